@@ -374,6 +374,15 @@ class Injector:
         """Nodes boot faster than the device acts or answers."""
         return slow_device(self._cluster, rng)
 
+    # -- routines --------------------------------------------------------------------------------------------------
+
+    def clocks_differ(self, rng: random.Random) -> str:
+        """Nobody keeps the clocks together: each is wrong by minutes of its own."""
+        machines = self._cluster.machines.values()
+        for machine in machines:
+            machine.set_clock(rng.randint(-600_000, 600_000))
+        return " ".join(f"{machine.name} {machine.clock_error_ms} ms" for machine in machines)
+
     # -- administrators and the controller's surroundings ----------------------------------------------------------
 
     def standby(self, rng: random.Random) -> str:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import random
-from dataclasses import dataclass, field
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
 from typing import Literal
 
 FAULTS_BEGIN_MS = 15_000
@@ -70,8 +71,15 @@ FIRST_WITH_WATCHDOGS = 4 * FIRST_WITH_HABITS
 FIRST_OF_TWO = 5 * FIRST_WITH_HABITS
 """Seeds from here on have two nodes, and an arbiter or an address of `ping` that decides between them."""
 
-SEEDS = 6 * FIRST_WITH_HABITS
-"""Fresh ones are drawn from below this: a sixth of each kind, and of those with habits alone three."""
+FIRST_WITH_ROUTINES = 6 * FIRST_WITH_HABITS
+"""Seeds from here on have habits, in one of seven watchdogs, and the ROUTINES."""
+
+SEEDS = 12 * FIRST_WITH_HABITS
+"""Fresh ones are drawn from below this: half of them have routines, a quarter habits alone."""
+
+ROUTINES: tuple[tuple[str, int, int], ...] = (("clocks_differ", 0, 2),)
+"""What is done to a cluster day by day: a method of `faults.Injector`, and how often at least and at most in a run.
+Each draws its times from a generator of its own: one more leaves the others where they are."""
 
 HABITS = (
     ("parameters_changed", 3),
@@ -132,6 +140,7 @@ class Scenario:
     """What fences: one switch; two power supplies, of which each node has both; a fabric, which can't reboot; or the
     nodes' own watchdogs."""
     habits: bool = False
+    routines: bool = False
     third_party: Literal["", "arbiter", "ping"] = ""
     """What decides between two nodes."""
     wait_for_all: bool = False
@@ -160,22 +169,22 @@ class Scenario:
 
 def make(seed: int) -> Scenario:
     """Decide. The same seed gives the same scenario on every machine and Python."""
+    if seed >= FIRST_WITH_ROUTINES:
+        return _with_routines(_of_any_size(seed, watchdogs=seed % 7 == 0))
     if seed >= FIRST_OF_TWO:
         return _of_two(seed)
+    return _of_any_size(seed, watchdogs=seed >= FIRST_WITH_WATCHDOGS)
+
+
+def _of_any_size(seed: int, *, watchdogs: bool) -> Scenario:
     rng = random.Random(seed)
-    watchdogs = seed >= FIRST_WITH_WATCHDOGS
     size = rng.choice((3, 3, 3, 5) if watchdogs else (2, 3, 3, 5))
     count = rng.randint(6, 12)
     kinds = [kind for kind, _ in KINDS]
     weights = [weight for _, weight in KINDS]
-    faults = tuple(
-        sorted(
-            (
-                Fault(rng.randint(FAULTS_BEGIN_MS, FAULTS_END_MS), rng.choices(kinds, weights)[0], rng.getrandbits(32))
-                for _ in range(count)
-            ),
-            key=lambda fault: (fault.at_ms, fault.kind, fault.seed),
-        )
+    faults = _in_order(
+        Fault(rng.randint(FAULTS_BEGIN_MS, FAULTS_END_MS), rng.choices(kinds, weights)[0], rng.getrandbits(32))
+        for _ in range(count)
     )
     fencing = rng.random() < 0.8 or watchdogs
     # By the number, so that the other seeds (those that once failed among them) mean what they meant before.
@@ -183,7 +192,7 @@ def make(seed: int) -> Scenario:
     if maintenance:
         own = random.Random(f"maintenance {seed}")
         fault = Fault(own.randint(FAULTS_BEGIN_MS, FAULTS_END_MS - 40_000), "maintenance", own.getrandbits(32))
-        faults = tuple(sorted((*faults, fault), key=lambda each: (each.at_ms, each.kind, each.seed)))
+        faults = _in_order((*faults, fault))
     habits = seed >= FIRST_WITH_HABITS
     return Scenario(
         seed=seed,
@@ -223,7 +232,20 @@ def _with_habits(seed: int, faults: tuple[Fault, ...]) -> tuple[Fault, ...]:
     rng = random.Random(f"habits of {seed}")
     kinds = rng.choices([kind for kind, _ in HABITS], [weight for _, weight in HABITS], k=HABITS_EACH)
     more = (Fault(rng.randint(FAULTS_BEGIN_MS, FAULTS_END_MS), kind, rng.getrandbits(32)) for kind in kinds)
-    return tuple(sorted((*faults, *more), key=lambda fault: (fault.at_ms, fault.kind, fault.seed)))
+    return _in_order((*faults, *more))
+
+
+def _with_routines(scenario: Scenario) -> Scenario:
+    faults = list(scenario.faults)
+    for kind, least, most in ROUTINES:
+        rng = random.Random(f"{kind} of {scenario.seed}")
+        times = range(rng.randint(least, most))
+        faults += (Fault(rng.randint(FAULTS_BEGIN_MS, FAULTS_END_MS), kind, rng.getrandbits(32)) for _ in times)
+    return replace(scenario, routines=True, faults=_in_order(faults))
+
+
+def _in_order(faults: Iterable[Fault]) -> tuple[Fault, ...]:
+    return tuple(sorted(faults, key=lambda fault: (fault.at_ms, fault.kind, fault.seed)))
 
 
 def configuration(scenario: Scenario) -> bytes:

@@ -10,18 +10,19 @@ import pytest
 
 from lab.simulator.__main__ import failures, fresh, run_many, summary, unreached
 from lab.simulator.runner import run_seed
-from lab.simulator.scenario import FIRST_OF_TWO, FIRST_WITH_HABITS, FIRST_WITH_WATCHDOGS, make
+from lab.simulator.scenario import FIRST_OF_TWO, FIRST_WITH_HABITS, FIRST_WITH_ROUTINES, FIRST_WITH_WATCHDOGS, make
 from tests.seeds import FULL
 
 pytestmark = pytest.mark.simulation
 
 ORDINARY_SEEDS = (
     *range(1000, 1008),
-    *range(FIRST_WITH_HABITS + 1000, FIRST_WITH_HABITS + 1022),
+    *range(FIRST_WITH_HABITS + 1000, FIRST_WITH_HABITS + 1012),
     *range(FIRST_WITH_WATCHDOGS + 1000, FIRST_WITH_WATCHDOGS + 1008),
     *range(FIRST_OF_TWO + 1000, FIRST_OF_TWO + 1004),
+    *range(FIRST_WITH_ROUTINES + 1000, FIRST_WITH_ROUTINES + 1012),
 )
-"""As many with habits, and with watchdogs, as of fresh ones."""
+"""Some of each kind."""
 FULL_SEEDS = 10_000
 REGRESSIONS = [int(line.split("#")[0]) for line in (Path(__file__).parent / "regressions.txt").read_text().splitlines()]
 
