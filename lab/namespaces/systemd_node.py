@@ -1,11 +1,13 @@
 """A node whose process 1 is a real systemd: it boots into heartbeat.service, and can shut itself down.
 
-Its files are those of this machine below and its own on top, as every node's; of the units that are enabled here it
-knows nothing. What it does reaches neither this machine's systemd nor its kernel.
+Its files are those of this machine below and its own on top, as every node's; /root, /opt, /srv and /mnt are its own
+alone. Of the units that are enabled here it knows nothing. What it does reaches neither this machine's systemd nor its
+kernel.
 """
 
 import os
 import subprocess
+import sys
 import time
 from collections.abc import Mapping
 from functools import cached_property
@@ -21,6 +23,8 @@ BUS = Path("/lib/systemd/system/dbus.socket")
 CGROUP = Path("/sys/fs/cgroup/systemd")
 """systemd wants a hierarchy of this name; where the machine has none, its own can't be made in a namespace."""
 UNIFIED = CGROUP.parent / "unified"
+_ENABLED_BY_PACKAGES = Path("/var/lib/systemd/deb-systemd-helper-enabled")
+"""Has the name of each link that a package made below /etc/systemd/system, whatever became of it here."""
 PATH = f"{COMMANDS}:/usr/sbin:/usr/bin:/sbin:/bin"
 
 _BOOT = """\
@@ -42,6 +46,7 @@ for d in /*; do
     /etc | /usr | /var)
         mkdir -p "$R$d" "$OWN$d" "$OWN/../work$d"
         mount -t overlay overlay -o "lowerdir=$d,upperdir=$OWN$d,workdir=$OWN/../work$d" "$R$d" ;;
+    /root | /opt | /srv | /mnt) mkdir -p "$R$d" "$OWN$d"; mount --bind "$OWN$d" "$R$d" ;;
     /proc | /sys | /run | /tmp | /dev) mkdir "$R$d" ;;
     *)  if [ -L "$d" ]; then cp -P "$d" "$R$d"
         elif [ -d "$d" ]; then mkdir "$R$d"; mount --rbind "$d" "$R$d"; mount -o remount,bind,ro "$R$d"
@@ -51,6 +56,8 @@ done
 mount -t proc proc "$R/proc"; mount -t sysfs sysfs "$R/sys" -o ro
 [ ! -e "$R/proc/sysrq-trigger" ] || mount --bind /dev/null "$R/proc/sysrq-trigger"
 for d in run tmp dev sys/fs/cgroup; do mount -t tmpfs tmpfs "$R/$d"; done
+cat /proc/sys/kernel/random/uuid >"$R/run/boot_id"; mount --bind "$R/run/boot_id" "$R/proc/sys/kernel/random/boot_id"
+for d in "$PYTHON" "$VENV"; do [ -d "$R$d/bin" ] || { mkdir -p "$R$d"; mount --bind -o ro "$d" "$R$d"; }; done
 for d in "$CHECKOUT" "$LAB"; do [ -d "$R$d" ] || mkdir -p "$R$d"; mount --bind "$d" "$R$d"; done  # they may lie in /tmp
 for d in null zero full random urandom tty; do touch "$R/dev/$d"; mount --bind "/dev/$d" "$R/dev/$d"; done
 mkdir "$R/dev/pts" "$R/dev/shm" "$R/sys/fs/cgroup/systemd" "$R/sys/fs/cgroup/unified"
@@ -110,6 +117,19 @@ class SystemdNode(Node):
             path = self.directory / "units" / name
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(content, encoding="utf-8")
+
+    def enable_as_packaged(self, package: str) -> None:
+        """Enable, before the first boot, the units that a Debian package of this machine enables when it comes."""
+        for file in map(Path, Path(f"/var/lib/dpkg/info/{package}.list").read_text(encoding="utf-8").splitlines()):
+            links = _ENABLED_BY_PACKAGES / f"{file.name}.dsh-also"
+            if not (file.parent.match("lib/systemd/system") and links.exists()):
+                continue
+            for line in links.read_text(encoding="utf-8").split():
+                name = Path(line).relative_to("/etc/systemd/system")
+                link = self.directory / "units" / name
+                if (_ENABLED_BY_PACKAGES / name).exists() and not link.is_symlink():
+                    link.parent.mkdir(parents=True, exist_ok=True)
+                    link.symlink_to(file)
 
     def file(self, path: str) -> Path:
         """As of any node."""
@@ -186,6 +206,8 @@ class SystemdNode(Node):
             "LAB": str(self.directory.parent),
             "OWN": str(self.directory / "own"),
             "CHECKOUT": str(ROOT),
+            "PYTHON": sys.base_prefix,
+            "VENV": sys.prefix,
             "NAME": self.name,
         }
         return subprocess.Popen(

@@ -1,0 +1,245 @@
+"""Machines as people have them: a real systemd, Debian's packages as they come, our package, `init` and `join`."""
+
+import os
+import shutil
+import sys
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
+from pathlib import Path
+
+import pexpect
+import pytest
+
+from lab.namespaces.journal import double_starts, read
+from lab.namespaces.lab import Lab
+from lab.namespaces.node import HANGS_S
+from lab.namespaces.systemd_node import BARE, SystemdNode, unavailable
+from lab.outage import Recording
+from tests.lab import debian_package
+from tests.manual import Block
+from tests.run import ROOT
+
+DEADTIME_S = 12
+"""That of `crm cluster init` is for machines that have their processors to themselves."""
+_AS_INSTALLED = "rm -f /usr/sbin/policy-rc.d /var/lib/man-db/auto-update"
+"""Images for containers let packages start nothing; the index of manual pages takes longer than a whole test."""
+
+
+class Site:
+    """Nodes are named node1, node2, …; commands that name no node are typed on the first one that is on."""
+
+    def __init__(self, lab: Lab, packages: Sequence[str], units: Mapping[str, str | None]) -> None:
+        self.lab = lab
+        self._packages = packages
+        self._units = units
+        for name in lab.nodes:
+            self._prepare(name)
+
+    def __getitem__(self, name: str) -> SystemdNode:
+        node = self.lab[name]
+        assert isinstance(node, SystemdNode)
+        return node
+
+    @property
+    def names(self) -> list[str]:
+        return list(self.lab.nodes)
+
+    def _prepare(self, name: str) -> None:
+        self[name].install_units({**BARE, **self._units})
+        self[name].commands = Path("/usr/sbin")
+        for package in self._packages:
+            self[name].enable_as_packaged(package)
+
+    # -- typing ------------------------------------------------------------------------------------------------------
+
+    def do(self, what: str | Block, on: str = "", *, stdin: str = "") -> str:
+        """Have root's shell run a script or the commands of a block, which all have to succeed; returns the output."""
+        script = what if isinstance(what, str) else "\n".join(what.commands)
+        environment = {"HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
+        return self._node(on).run(["bash", "-ec", f"cd\n{script}"], stdin=stdin, env=environment).stdout
+
+    def everywhere(self, what: str | Block, names: Iterable[str] = ()) -> list[str]:
+        """The same on all nodes at once, or on these."""
+        with ThreadPoolExecutor() as pool:
+            return list(pool.map(lambda name: self.do(what, name), names or self.names))
+
+    def ask(self, line: str, on: str = "") -> str:
+        """All that a command says, whether it succeeds or not."""
+        return self._node(on).run(["bash", "-c", f"exec 2>&1\n{line}"], check=False).stdout
+
+    def typed(self, line: str, on: str = "", answers: Sequence[str] = ("",) * 4) -> str:
+        """What a command that has to succeed prints on a terminal, with these answers typed ahead."""
+        node = self._node(on)
+        command = node.command(["sh", "-c", line])
+        terminal = pexpect.spawn(command[0], command[1:], env={**os.environ, **node.environment()}, encoding="utf-8")
+        terminal.send("".join(f"{answer}\r" for answer in answers))
+        terminal.expect(pexpect.EOF, timeout=HANGS_S)
+        terminal.close()
+        assert terminal.exitstatus == 0, terminal.before
+        return terminal.before
+
+    def configure(self, lines: str | Block) -> str:
+        """Enter lines in `crm configure`, and commit them; returns what it says, warnings too."""
+        return self.do("crm configure load update - 2>&1", stdin=lines if isinstance(lines, str) else lines.text)
+
+    def _node(self, name: str) -> SystemdNode:
+        return self[name or next(each for each in self.names if self[each].is_on)]
+
+    # -- a cluster ---------------------------------------------------------------------------------------------------
+
+    def bring(self, file: Path) -> str:
+        """Make a file known to all nodes; returns its path there."""
+        shutil.copy(file, self.lab.directory)
+        return f"/lab/{file.name}"
+
+    def install(self, names: Iterable[str] = (), package: Path | None = None) -> None:
+        """Install our package."""
+        self.everywhere(f"dpkg --force-unsafe-io --install {self.bring(package or debian_package.current())}", names)
+
+    def form(self, names: Sequence[str] = (), *, fencing: bool = True) -> None:
+        """`crm cluster init` and `join`. The device `power` resets nodes; without `fencing` nothing is said of that."""
+        first, *others = names or self.names
+        self.do("pacekeeper crm cluster init -y; crm cluster add --withdraw", first)
+        times = f"s/^deadtime .*/deadtime {DEADTIME_S}/; s/^warntime .*/warntime 6/; s/^keepalive .*/keepalive 1/"
+        self.do(f"sed -i '{times}; s/^initdead .*/initdead 60/' /etc/ha.d/ha.cf; systemctl restart heartbeat", first)
+        self.wait_online(first, on=first)
+        for name in others:
+            self.do(f"pacekeeper {join_line(self.do('crm cluster add', first))} -y", name)
+        self.wait_online(first, *others, on=first)
+        if fencing:
+            hosts = " ".join(self.names)
+            self.do(
+                f"crm configure primitive power stonith:fence_lab socket=/lab/power pcmk_host_list='{hosts}'", first
+            )
+
+    # -- waiting -----------------------------------------------------------------------------------------------------
+
+    def wait(self, what: str, holds: Callable[[], object]) -> None:
+        """Until it holds; the error has the status and the nodes' last words."""
+        try:
+            self.lab.wait_for(what, lambda: bool(holds()))
+        except BaseException as error:
+            if any(self[name].is_on for name in self.names):
+                error.add_note(self.ask("timeout 20 crm_mon -1rA"))
+            raise
+
+    def says(self, line: str, *words: str, on: str = "") -> None:
+        """Wait until a command says all of this."""
+        self.wait(f"'{line}' says {words}", lambda: all(map(self.ask(line, on).__contains__, words)))
+
+    def wait_online(self, *names: str, on: str = "") -> None:
+        """Until just these nodes are online, or all."""
+        self.says("crm_mon -1", f"Online: [ {' '.join(sorted(names or self.names))} ]", on=on)
+
+    def where(self, resource: str, on: str = "") -> list[str]:
+        """The nodes on which the cluster says that it runs."""
+        lines = self.ask(f"crm_resource --locate -r {resource}", on).splitlines()
+        return sorted(line.partition("is running on: ")[2].split()[0] for line in lines if "is running on: " in line)
+
+    def wait_running(self, resource: str, *, but_on: str = "", on: str = "") -> str:
+        """Until it runs, and not on that node; returns where."""
+        found: list[str] = []
+
+        def runs() -> bool:
+            found[:] = self.where(resource, on)
+            return bool(found) and but_on not in found
+
+        self.wait(f"{resource} runs" + (f", but not on {but_on}" if but_on else ""), runs)
+        return found[0]
+
+    def settle(self, on: str = "") -> None:
+        """Until the cluster has nothing left to do."""
+        self.do(f"crm cluster wait_for_startup {HANGS_S:.0f}", on)
+
+    # -- power -------------------------------------------------------------------------------------------------------
+
+    def boot(self, *names: str) -> None:
+        """Switch these on, or all, and wait until their systemd takes orders."""
+        for name in names or self.names:
+            if not self[name].is_on:
+                self[name].boot()
+        for name in names or self.names:
+            self.lab.wait_for(f"{name} has booted", self[name].has_booted)
+            self.do(_AS_INSTALLED, name)
+
+    def power_off(self, name: str, command: str = "systemctl poweroff") -> None:
+        """Shut a node down, until its process 1 has ended."""
+        self.ask(command, name)
+        self.wait(f"{name} is off", lambda: not self[name].is_on)
+        self.lab.power_cut(name)
+
+    def reboot(self, name: str) -> None:
+        """`systemctl reboot`, until its systemd takes orders again."""
+        self.power_off(name, "systemctl reboot")
+        self.boot(name)
+
+    def power_cut(self, name: str) -> None:
+        """Pull its plug. A device that resets it switches it on again."""
+        self.lab.power_cut(name)
+
+    def replace(self, name: str) -> None:
+        """Put a fresh machine of the same name and address in a node's place; it is off."""
+        self.power_cut(name)
+        node = self[name]
+        given = ("/etc/hosts", "/etc/hostname", "/usr/sbin/fence_lab", "/usr/lib/ocf/resource.d/lab/Logged")
+        by_the_lab = {path: (node.file(path).read_bytes(), node.file(path).stat().st_mode) for path in given}
+        for folder in ("own", "work", "units"):
+            shutil.rmtree(node.directory / folder)
+        for path, (content, mode) in by_the_lab.items():
+            node.file(path).parent.mkdir(parents=True, exist_ok=True)
+            node.file(path).write_bytes(content)
+            node.file(path).chmod(mode)
+        self._prepare(name)
+
+    # -- from outside ------------------------------------------------------------------------------------------------
+
+    @contextmanager
+    def client(self, address: str, port: int = 80, closed_port: int | None = None) -> Iterator[Recording]:
+        """A client that asks all the time: see lab.probe, and lab.outage for what it has seen."""
+        if not self.lab.client.is_on:
+            self.lab.client.boot()
+        ports = [str(port), *([str(closed_port)] if closed_port else [])]
+        command = ["env", f"PYTHONPATH={ROOT}", sys.executable, "-m", "lab.probe", address, *ports]
+        with closing(Recording(self.lab.client.spawn(command))) as recording:
+            yield recording
+
+
+def join_line(said: str) -> str:
+    """The line for the next machine in what `init` or `add` printed."""
+    (line,) = (line.strip() for line in said.splitlines() if line.strip().startswith("crm cluster join "))
+    return line
+
+
+@contextmanager
+def machines(
+    count: int = 2, *, packages: Sequence[str] = (), units: Mapping[str, str | None] | None = None
+) -> Iterator[Site]:
+    """Booted machines with nothing of ours. Afterwards no `ocf:lab:Logged` may ever have been active twice.
+
+    They have all packages of this machine; the units that `packages` enable are enabled, and no others. `units`: more
+    files below /etc/systemd/system. Skips the test where something is missing.
+    """
+    missing = [name for name in ("dpkg", *packages) if not Path(f"/var/lib/dpkg/info/{name}.list").exists()]
+    if reason := f"needs Debian's {', '.join(missing)}" if missing else unavailable():
+        pytest.skip(reason)
+    with Lab.create([f"node{number}" for number in range(1, count + 1)], SystemdNode) as lab:
+        site = Site(lab, packages, units or {})
+        site.boot()
+        yield site
+        assert double_starts(read(lab.journal)) == []
+
+
+@contextmanager
+def cluster(
+    count: int = 2,
+    *,
+    packages: Sequence[str] = (),
+    units: Mapping[str, str | None] | None = None,
+    fencing: bool = True,
+) -> Iterator[Site]:
+    """`machines` that have our package and are a cluster."""
+    with machines(count, packages=packages, units=units) as site:
+        site.install()
+        site.form(fencing=fencing)
+        yield site
