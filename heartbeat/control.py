@@ -128,8 +128,8 @@ class ControlSocket:
                     await self._serve_child(connection, process)
                 case StatusQuery():
                     await self._serve_status(connection)
-                case StopNode(reason):
-                    await self._serve_stop(connection, reason)
+                case StopNode() as stop:
+                    await self._serve_stop(connection, stop)
                 case TakeFiles() as take:
                     if self._may(connection, Deed.RELOAD, "have this node take changed files"):
                         connection.send(_encode(await self._shell.take_files(take)))
@@ -183,11 +183,11 @@ class ControlSocket:
             if frame is None or not isinstance(_decode_first(frame), StatusQuery):
                 return
 
-    async def _serve_stop(self, connection: unix.Connection, reason: str) -> None:
+    async def _serve_stop(self, connection: unix.Connection, stop: StopNode) -> None:
         """The answer comes with the end of the process: what was left running, and the end of the connection."""
         if not self._may(connection, Deed.STOP_NODE, "stop this node"):
             return
-        self._shell.give(StopNodeAsked(reason))
+        self._shell.give(StopNodeAsked(stop.reason, stop.within_ms))
         self._stoppers.append(connection)
         try:
             while await connection.receive() is not None:

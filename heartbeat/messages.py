@@ -253,6 +253,8 @@ class StopNode(msgspec.Struct, frozen=True, tag=True):
     """`heartbeat stop`: leave in good order; answered by Stopped and the end of the connection."""
 
     reason: str
+    within_ms: int = 0
+    """The machine goes down after so long, whatever the node has done by then; 0: it stays on."""
 
 
 class Stopped(msgspec.Struct, frozen=True, tag=True):

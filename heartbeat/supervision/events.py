@@ -18,6 +18,8 @@ class StopNodeAsked(msgspec.Struct, frozen=True, tag=True):
     """Somebody asked for the node to stop in good order (`heartbeat stop`, SIGTERM)."""
 
     reason: str
+    within_ms: int = 0
+    """The machine goes down after so long; 0: it stays on."""
 
 
 class ProcessStarted(msgspec.Struct, frozen=True, tag=True):
