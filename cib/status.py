@@ -36,6 +36,7 @@ __all__ = [
     "history_ids",
     "move_node_state",
     "record_operation",
+    "record_shutdown_lock",
     "replace_history",
     "set_transient_attribute",
     "update_cib_attributes",
@@ -188,17 +189,33 @@ def replace_history(
     )
 
 
-def _history_resource(resource: HistoryResource, records: Iterable[OperationRecord], origin: str) -> str:
+def record_shutdown_lock(node_id: str, resource: HistoryResource, since: int | None) -> Request:
+    """Write since when a resource is kept for a node, or (None) that it is kept no more.
+
+    That is an empty value, which every version reads as no lock: a request can't take an attribute away.
+    """
+    values = [*_names_of(resource), ("shutdown-lock", "" if since is None else str(since))]
+    return _into_status(
+        f"{tag('node_state', [('id', node_id)])}>{tag('lrm', [('id', node_id)])}><lrm_resources>"
+        f"{tag('lrm_resource', values)}/></lrm_resources></lrm></node_state>"
+    )
+
+
+def _names_of(resource: HistoryResource) -> list[tuple[str, str]]:
     values = [("id", resource.id), ("class", resource.standard)]
     if resource.provider:
         values.append(("provider", resource.provider))
     values.append(("type", resource.type))
     if resource.container:
         values.append(("container", resource.container))
+    return values
+
+
+def _history_resource(resource: HistoryResource, records: Iterable[OperationRecord], origin: str) -> str:
     # Two records may share an entry (a later failure): the last one stands.
     entries = {entry: record for record in records for entry in history_ids(resource.id, record)}
     inside = "".join(_entry(entry, resource.id, record, origin) for entry, record in entries.items())
-    return f"{tag('lrm_resource', values)}>{inside}</lrm_resource>"
+    return f"{tag('lrm_resource', _names_of(resource))}>{inside}</lrm_resource>"
 
 
 def _entry(entry: str, resource: str, record: OperationRecord, origin: str) -> str:
