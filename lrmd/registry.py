@@ -175,11 +175,15 @@ class Registry:
         return [name for name in self.active if name in self._resources and self._resources[name].unknown]
 
     def new_generation(self) -> None:
-        """This node was dead to its peers in between: what runs here counts only after a probe."""
-        for resource in self._resources.values():
-            if self.is_active(resource.name) and not resource.unknown:
-                resource.unknown = True
-                self.save(resource)
+        """This node was out of the cluster in between: nothing that is remembered of that time before counts.
+
+        What was stopped may have been started by hand or by a package, as well as the other way round. Without a
+        history every resource is probed. One with a report that waits is `unknown`, or that would become its history.
+        """
+        for resource in self.all():
+            resource.history.clear()
+            resource.unknown = resource.unknown or self.is_active(resource.name) or bool(resource.unacknowledged)
+            self._save_or_drop(resource)
 
     def restore(self, event: Recovered) -> list[tuple[Resource, SavedResource]]:
         """Take over what an earlier executor wrote; every resource with its record."""

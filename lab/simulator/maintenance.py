@@ -1,9 +1,11 @@
-"""What people do who update the cluster's software under running services: maintenance, stop, start, its end."""
+"""What people do who stop the cluster's software on a node: update it under running services, or start one by hand."""
 
 from __future__ import annotations
 
 import random
 from typing import TYPE_CHECKING
+
+from lab.simulator.scenario import PRIMITIVES
 
 if TYPE_CHECKING:
     from lab.simulator.cluster import Cluster
@@ -32,3 +34,23 @@ def update_software(cluster: Cluster, rng: random.Random) -> str:
     end = at + rng.randint(*ENDED_MS)
     world.after(end, lambda: cluster.clients.set_maintenance(on=False))
     return f"{' '.join(chosen)}, until {end} ms"
+
+
+def start_by_hand(cluster: Cluster, rng: random.Random) -> str:
+    """Stop one node's software, and start a service there before it is started again, as a package's update does.
+
+    That it runs twice then is not the cluster's doing; that it still does in the end would be.
+    """
+    machine = cluster.machines[rng.choice(cluster.scenario.nodes)]
+    resource = rng.choice(PRIMITIVES)
+
+    def come_back() -> None:
+        if machine.powered and not machine.processes() and resource not in machine.resources.active:
+            machine.resources.active[resource] = "started"
+            cluster.world.trace(machine.name, f"{resource} is started by hand")
+            cluster.world.reached["services started by hand"] += 1
+        machine.start_messaging()
+
+    machine.stop_messaging()
+    cluster.world.after(rng.randint(*AWAY_MS), come_back)
+    return f"{resource} on {machine.name}"

@@ -23,6 +23,7 @@ FAULTS = (
     ("failing_stop", 3),
     ("database", 2),
     ("restart", 2),
+    ("by_hand", 3),
 )
 DEVICES = (("quick", 5), ("slow", 3), ("late", 2))
 DAEMONS = ("crmd", "lrmd", "pengine", "heartbeat")
@@ -73,6 +74,7 @@ def describe(fault: Fault) -> str:
         "failing_stop": "the service is to move, and its stop fails",
         "database": "the database is killed",
         "restart": f"heartbeat stop on {where}",
+        "by_hand": f"heartbeat stop on {where}, and a service is started there by hand",
     }[fault.kind]
 
 
@@ -85,7 +87,7 @@ def draw(seed: int, number: int) -> Round:
             kind=_weighted(rng, FAULTS),
             on_active=rng.random() < 0.7,
             after_s=rng.uniform(0, APART_S),
-            lasts_s=rng.uniform(0.3, 8.0),
+            lasts_s=rng.uniform(0.3, 8.0) if rng.random() < 0.8 else rng.uniform(8.0, 15.0),
             daemon=rng.choice(DAEMONS),
         )
         for _ in range(rng.choice((1, 1, 2)))
@@ -122,6 +124,7 @@ class Harm:
         self._pass(max((at for at, _ in self._undo), default=0.0))
         for command in self._commands:
             command.communicate()  # what it does is part of the round
+        self._site.kept_down.clear()
 
     def _pass(self, until: float) -> None:
         """Let time go by, and end what lasts no longer."""
@@ -194,3 +197,8 @@ class Harm:
 
     def _restart(self, _fault: Fault, node: Node, _other: Node) -> None:
         self._commands.append(node.spawn(["timeout", ASKS_S, "heartbeat", "stop"]))
+
+    def _by_hand(self, _fault: Fault, node: Node, _other: Node) -> None:
+        self._site.kept_down.add(node.name)
+        script = f"timeout {ASKS_S} heartbeat stop && touch /run/Logged-{MARKERS[0]}"
+        self._commands.append(node.spawn(["sh", "-c", script]))

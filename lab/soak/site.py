@@ -82,6 +82,8 @@ class Site:
         self.lab = Lab.create([f"node{number}" for number in range(1, count + 1)])
         self.boot_s = 1.5
         """What a node takes from its power, or its last end, to `heartbeat start`."""
+        self.kept_down: set[str] = set()
+        """Nodes on which nobody starts the cluster's software for now."""
         self.double_addresses: list[str] = []
         self.acknowledged = self.lab.directory / "acknowledged"
         self._closing = threading.Event()
@@ -149,7 +151,8 @@ class Site:
                     return
                 if not node.is_on:
                     node.boot()
-                node.run(["heartbeat", "start"], check=False, timeout=START_S)
+                if node.name not in self.kept_down:
+                    node.run(["heartbeat", "start"], check=False, timeout=START_S)
 
     def _watch_address(self) -> None:
         while not self._closing.wait(LOOK_S):
