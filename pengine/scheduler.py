@@ -14,6 +14,7 @@ from pengine.document.state import (
     OrderDefinition,
     TicketDefinition,
 )
+from pengine.explain.doubled import doubled_plans
 from pengine.explain.unmet import unmet_reasons
 from pengine.graph import Graph
 from pengine.placement.assignment import add_internal_colocations, assign_resources
@@ -106,7 +107,7 @@ def finish(cluster: Cluster, *, complete: bool = False) -> Outcome:
     decide(cluster, complete=complete)
     graph = build_graph(cluster)
     notes = [*cluster.notes, *unmet_reasons(cluster)]
-    return Outcome(graph, notes, cluster.plans, cluster.ledger, cluster)
+    return Outcome(graph, notes, [*cluster.plans, *doubled_plans(cluster)], cluster.ledger, cluster)
 
 
 def decide(cluster: Cluster, *, complete: bool = False) -> None:

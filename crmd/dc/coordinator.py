@@ -483,6 +483,9 @@ class Coordinator:
             notes, plans = (*notes, other_manager.sentence(sorted(elsewhere))), ()
         actions = self.execution.prepare(graph)
         busy = self.execution.busy
+        for plan in plans if actions else ():
+            if plan not in self._plans:
+                self._outbox.note("notice", "transition.plan", plan)
         # Where nothing can be done, what should be done stays worth telling.
         self._notes, self._plans = (notes, plans) if busy else ((*notes, *plans), ())
         number = self.execution.number

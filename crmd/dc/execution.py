@@ -16,7 +16,7 @@ from cib.values.scalars import INFINITY
 from crmd.dc.abort import Due
 from crmd.dc.adopted import Adopted
 from crmd.dc.fencing_orders import FENCE_RETRY_TIMER, FencingOrders
-from crmd.dc.judgement import FailureOffsets, Judgement, in_words, judge
+from crmd.dc.judgement import FailureOffsets, Judgement, in_words, is_unanswered_probe, judge
 from crmd.dc.load import Load
 from crmd.dc.outbox import ActionWritten, DcOutbox, Upkeep
 from crmd.dc.repetition import Repetition
@@ -45,6 +45,9 @@ from pengine.graph import CRM_EVENT, Action, Busy, Graph
 PATIENCE_TIMER = Timer(Whose.DC, "patience")
 PATIENCE_MS = 500
 """What is in flight for less than this may be over soon, as most operations are: then everything is decided at once."""
+_UNANSWERED_PROBE = (
+    "; nobody knows whether {0} runs on {1}, so it counts as active there, and where it runs elsewhere as active twice"
+)
 
 
 class Execution:
@@ -422,11 +425,12 @@ class Execution:
             transition.confirm(judgement.action, now)
             self._go_on(now)
             return
-        level: Literal["warning", "info"] = "warning" if judgement.count else "info"
+        follows = _UNANSWERED_PROBE.format(operation.resource, node) if is_unanswered_probe(result) else ""
+        level: Literal["warning", "info"] = "warning" if judgement.count or follows else "info"
         self._outbox.note(
             level,
             f"result.{judgement.verdict}",
-            f"{what} {in_words(result)}",
+            f"{what} {in_words(result)}{follows}",
             node=node,
             resource=operation.resource,
         )

@@ -11,10 +11,13 @@ from cib.values.scalars import INFINITY, parse_score
 from crmd.dc.transition import Progress, Transition
 from crmd.recorded.orders import TransitionKey, meta
 from crmd.recorded.result_places import NOT_KEPT
+from lrmd.actions import is_probe
 from lrmd.messages import Finished, OcfExit, OperationStatus
 
 DONE = OperationStatus.DONE
 _MEANINGS = {int(code): code.name.lower().replace("_", " ") for code in OcfExit} | {int(OcfExit.GENERIC): "error"}
+_ANSWERS = (0, 2, 5, 7, 8, 190, 191)
+"""Exit codes of a probe that say whether it runs; where parameters are invalid or software is missing, it does not."""
 
 
 class Judgement(msgspec.Struct, frozen=True):
@@ -71,6 +74,16 @@ def in_words(result: Finished) -> str:
     else:
         ended = f"returned {result.exit_code} ({_MEANINGS.get(result.exit_code, 'no code of the OCF')})"
     return f"{ended}: {result.exit_reason}" if result.exit_reason else ended
+
+
+def is_unanswered_probe(result: Finished) -> bool:
+    """Whether a probe has left open if the resource runs: the policy engine takes it for active there, and failed."""
+    return (
+        is_probe(result.operation)
+        and result.exit_code != OcfExit.UNKNOWN
+        and result.status in (DONE, OperationStatus.TIMEOUT, OperationStatus.ERROR)
+        and (result.status is not DONE or result.exit_code not in _ANSWERS)
+    )
 
 
 def failure_value(result: Finished, offsets: FailureOffsets) -> str:

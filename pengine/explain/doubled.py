@@ -1,0 +1,46 @@
+"""Says in words what is done about a resource that is, or may be, active on several nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from pengine.run.working import Cluster, Node, Resource
+from pengine.status.operation_result import DONE, RC_OK, RC_PROMOTED, TIMED_OUT
+from pengine.status.resource_state import is_multiply_active
+from pengine.vocabulary import STOP_ONLY, STOP_START, STOP_UNEXPECTED
+
+_FOLLOWS = {
+    STOP_START: "it is stopped on all of them, and then started once (multiple-active=stop_start)",
+    STOP_ONLY: "it is stopped on all of them, and stays so (multiple-active=stop_only)",
+    STOP_UNEXPECTED: "it is stopped wherever it is not to run (multiple-active=stop_unexpected)",
+}
+
+
+def doubled_plans(cluster: Cluster) -> list[str]:
+    """Return a sentence for each such resource. What is left alone is told by `unmet`."""
+    return [
+        f"{resource.id} counts as active on {', '.join(_place(cluster, resource, node) for node in nodes)}: {follows}"
+        for resource in _doubled(cluster.resources)
+        if (follows := _FOLLOWS.get(resource.settings.multiple_active)) and (nodes := resource.found.running_on)
+    ]
+
+
+def _doubled(resources: Iterable[Resource]) -> Iterator[Resource]:
+    for resource in resources:
+        if resource.children:
+            yield from _doubled(resource.children)
+        elif is_multiply_active(resource) and resource.managed and resource.found.migration_target is None:
+            yield resource
+
+
+def _place(cluster: Cluster, resource: Resource, node: Node) -> str:
+    """Return a node's name, with the reason where nobody saw the resource run there."""
+    for failed in cluster.failed_operations:
+        entry = failed.entry
+        if (failed.resource_id, failed.node, entry.task, entry.interval_ms) != (resource.id, node, "monitor", 0):
+            continue
+        if entry.status == TIMED_OUT:
+            return f"{node.name} (its probe there had no answer in time)"
+        if entry.status != DONE or entry.rc not in (RC_OK, RC_PROMOTED):
+            return f"{node.name} (its probe there failed)"
+    return node.name

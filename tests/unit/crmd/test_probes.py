@@ -1,0 +1,110 @@
+"""Who starts, looks: what is probed when a node's software is back, and what is told of a probe without an answer."""
+
+import pytest
+
+from cib.settings import set_property
+from crmd.messages import ApplyCib
+from lab.simulator.stage import Stage
+from tests.unit.crmd.stack import STACK, cib, everything_runs_once, option, running_cluster, three
+
+
+def set_maintenance(cluster, value):
+    cluster.ask(cluster.acting_dc(), ApplyCib(1, (set_property("maintenance-mode", value),)))
+    cluster.run(200)
+    cluster.settle()
+
+
+def stop(cluster, *names):
+    """The stage switches off a node that has left; this one stays up, with what runs and what its executor kept."""
+    for name in names:
+        machine = cluster.machines[name]
+        cluster.stop_node(name)
+        cluster.run_until(lambda name=name: any(f"{name} leaves" in line for line in cluster.trace))
+        kept, active = machine.disk.run, dict(machine.resources.active)
+        cluster.run_until(lambda machine=machine: not machine.powered)
+        assert kept.resources
+        machine.disk.run, machine.resources.active = kept, active
+        cluster.run(500)
+
+
+def start(cluster, *names):
+    cluster.boot(*names)
+    cluster.run(20)
+    cluster.install(*cluster.names)
+    cluster.run(100)
+    cluster.settle()
+
+
+def without(cluster: Stage, resource):
+    return next(name for name in reversed(cluster.names) if name not in cluster.where(resource))
+
+
+@pytest.mark.parametrize("names", [("n1", "n2"), ("n1", "n2", "n3")])
+@pytest.mark.parametrize("all_are_stopped", [False, True])
+def test_what_was_started_by_hand_while_the_software_was_stopped_is_found(names, all_are_stopped):
+    cluster = running_cluster(*names, cib=cib(*STACK, stonith=True, options=option("no-quorum-policy", "ignore")))
+    other = without(cluster, "a")
+    stopped = names if all_are_stopped else (other,)
+    stop(cluster, *stopped)
+    for name in stopped:
+        cluster.machines[name].resources.active["a"] = "started"
+
+    start(cluster, *stopped)
+
+    assert len(cluster.where("a")) == 1
+    assert cluster.fence_log == []
+    assert any("a counts as active on" in text for text in cluster.told("transition.plan"))
+
+
+def test_in_maintenance_it_is_found_too_and_left_alone_until_that_ends():
+    cluster = three(stonith=True)
+    other = without(cluster, "a")
+    set_maintenance(cluster, "true")
+    stop(cluster, other)
+    cluster.machines[other].resources.active["a"] = "started"
+    before = len(cluster.told("order"))
+
+    start(cluster, other)
+
+    ordered = cluster.told("order")[before:]
+    assert any(text.endswith(f"a_monitor_0 on {other}") for text in ordered)
+    assert all("_monitor_0 on" in text for text in ordered)
+    set_maintenance(cluster, "false")
+    assert len(cluster.where("a")) == 1
+
+
+def test_a_controller_that_alone_is_replaced_needs_no_look():
+    cluster = three(stonith=True)
+    before = len(cluster.told("order"))
+    cluster.kill_controller("n2")
+    cluster.run(500)
+    cluster.settle()
+    assert cluster.told("order")[before:] == []
+
+
+@pytest.mark.parametrize(
+    ("result", "ended", "why"),
+    [((0, 60_000), "ended as timeout", "had no answer in time"), ((1, 10), "returned 1 (error)", "failed")],
+)
+def test_a_probe_without_an_answer_is_told_with_what_follows_before_anything_is_stopped(result, ended, why):
+    cluster = three(stonith=True)
+    other = without(cluster, "a")
+    stop(cluster, other)
+    (home,) = cluster.where("a")
+    cluster.results[other, "a", "monitor"] = result
+    before = len(cluster.notes)
+
+    cluster.boot(other)
+    cluster.run(20)
+    cluster.install(*cluster.names)
+    cluster.run_until(lambda: any(note.text == f"a_stop_0 on {home}" for _, _, note in cluster.notes[before:]))
+
+    told = {note.event: note for _, _, note in cluster.notes[before:]}
+    assert told["result.failed"].level == "warning"
+    assert told["result.failed"].text.startswith(f"a_monitor_0 on {other} {ended}")
+    assert f"nobody knows whether a runs on {other}, so it counts as active there" in told["result.failed"].text
+    assert f"{other} (its probe there {why})" in told["transition.plan"].text
+    assert "it is stopped on all of them, and then started once" in told["transition.plan"].text
+    cluster.results.clear()
+    cluster.settle()
+    everything_runs_once(cluster)
