@@ -37,7 +37,7 @@ SHELLS = {
     "lrmd": {
         "__main__", "agent_environment", "agent_processes", "agent_worker", "agents", "classes", "client", "clients",
         "commands", "daemon", "gate", "kept_secrets", "logged_reason", "run_directory", "supervisor_link",
-        "systemd.bus", "systemd.drop_in", "systemd.operation", "traits_keeper", "warm_process",
+        "systemd.bus", "systemd.drop_in", "systemd.init_script", "systemd.operation", "traits_keeper", "warm_process",
     },
     "pengine": {"__main__", "local_zone"},
     "stonith": set[str](),
