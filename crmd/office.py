@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 
+from msgspec.structs import replace
+
 from cib.replica_messages import Outcome
 from cib.typed.changes import classify
 from crmd.cib_side import CibSide, DcWrite, OthersChanged, dc_role
@@ -73,12 +75,16 @@ from crmd.states import State
 from crmd.timers import Timer
 from heartbeat.messages import Member
 from ipc import exit_codes
+from ipc.patience import STRETCH_MAX
 from ipc.units import Milliseconds
 
 _RECORDED = (State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE)
 """In these states the CIB has what the members told."""
 
 ToOffice = JoinRequest | CibHere | JoinConfirm | OrderDone | Results | Forward | ForwardAnswer | FilesAnswer
+
+AWAKE_MS = 3000
+"""For the answer of a member that has stood still."""
 
 
 class Office:
@@ -163,13 +169,18 @@ class Office:
     def _new_term(self, term: Term, me: Member) -> Coordinator:
         outbox = self._asked = DcOutbox()
         resets = Resets(self._membership.last_seen)
+        cluster = self._membership.settings
+        # A member may stand still for nearly deadtime, and has to have a chance to answer after that.
+        answer_ms = max(self._settings.join_bound_ms, cluster.deadtime_ms + AWAKE_MS)
+        settings = replace(self._settings, join_bound_ms=answer_ms)
         join = Join(
             outbox,
             term,
             me,
             self._settings.incarnation,
-            join_bound_ms=self._settings.join_bound_ms,
-            restart_bound_ms=self._membership.settings.crmd_restart_bound_ms,
+            join_bound_ms=settings.join_bound_ms,
+            # The member's own messaging layer says when that time is used up.
+            restart_bound_ms=STRETCH_MAX * cluster.crmd_restart_bound_ms + cluster.deadtime_ms,
         )
         execution = Execution(
             outbox,
@@ -182,7 +193,7 @@ class Office:
             join.joined,
             join.all_know,
         )
-        dc = Coordinator(outbox, term, me, self._settings, self._cib, execution, join, resets, self._last_request)
+        dc = Coordinator(outbox, term, me, settings, self._cib, execution, join, resets, self._last_request)
         dc.set_wall_offset(self._offset_ms)
         return dc
 

@@ -62,6 +62,7 @@ from heartbeat.state_file import write_state
 from heartbeat.streams import StreamHub
 from heartbeat.supervision.children import Children, CommandOf
 from heartbeat.supervision.events import (
+    SUPERVISOR_TIMERS,
     ChildAttached,
     Exit,
     KillProcess,
@@ -496,6 +497,8 @@ class Daemon:
             self._set_timer(name, at)  # the two clocks round differently
             return
         del self._timers[name]
+        if name.startswith(SUPERVISOR_TIMERS):
+            self._queue.extend(self._children.starvation())
         self.give(TimerFired(name))
 
     def _persist(self, effect: Persist) -> None:

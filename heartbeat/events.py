@@ -35,6 +35,7 @@ from heartbeat.supervision.events import (
     KillProcess,
     ProcessExited,
     ProcessStarted,
+    ProcessStarved,
     StartProcess,
     StopNodeAsked,
     ToController,
@@ -142,6 +143,7 @@ Event = (
     | StopNodeAsked
     | ProcessStarted
     | ProcessExited
+    | ProcessStarved
     | ChildAttached
     | ChildDetached
     | ExecutorReported

@@ -74,6 +74,7 @@ from heartbeat.standing import TIMER_PREFIX as STANDING_TIMERS
 from heartbeat.standing import Standing
 from heartbeat.succession import Installed
 from heartbeat.supervision.events import (
+    SUPERVISOR_TIMERS,
     Begin,
     ChildAttached,
     ChildDetached,
@@ -84,6 +85,7 @@ from heartbeat.supervision.events import (
     Leave,
     ProcessExited,
     ProcessStarted,
+    ProcessStarved,
     StopNodeAsked,
     SupervisorEvent,
     ToController,
@@ -261,11 +263,11 @@ class HeartbeatNode:
                 return [*self._greet(event), *self._supervise(event, now), *self._executor_began(event.process, now)]
             case ProcessStarted():
                 return [*self._supervise(event, now), *self._executor_began(event.process, now)]
-            case StopNodeAsked() | ProcessExited() | ChildDetached() | ExecutorReported():
+            case StopNodeAsked() | ProcessExited() | ProcessStarved() | ChildDetached() | ExecutorReported():
                 return self._supervise(event, now)
 
     def _timer(self, name: str, now: Milliseconds) -> list[Effect]:
-        if name.startswith("supervisor."):
+        if name.startswith(SUPERVISOR_TIMERS):
             return self._supervise(TimerFired(name), now)
         if name.startswith(EMPTYING_TIMERS):
             return [*self._emptying.expire(name.removeprefix(EMPTYING_TIMERS))]

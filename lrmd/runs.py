@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from enum import Enum
 
+from ipc.patience import Patience
 from ipc.timers import CancelTimer, SetTimer
 from ipc.units import Milliseconds
 from lrmd.events import ClearNote, Effect, NoteOperation, SignalGroup, SpawnAgent
@@ -36,6 +37,8 @@ class Run:
 
     run_id: int
     operation: Operation
+    patience: Patience | None = None
+    """Its time limit, where that does not count a pause of the machine."""
     phase: Phase = Phase.RUNNING
 
     @property
@@ -70,21 +73,26 @@ class Runs:
         """
         run_id = self.next_run_id
         self.next_run_id += 1
-        self._runs[run_id] = Run(run_id, operation)
         begun = now if limit_from is None else limit_from
-        deadline = Milliseconds(begun + (operation.timeout_ms or DEFAULT_TIMEOUT_MS))
+        limit = self._watch(run_id, operation, begun, now)
         return run_id, [
             NoteOperation(run_id, call_id, operation, begun),
             SpawnAgent(run_id, operation, secrets_since),
-            SetTimer(_name(run_id), deadline),
+            limit,
         ]
 
     def adopt(self, run_id: int, operation: Operation, started: Milliseconds, now: Milliseconds) -> list[Effect]:
         """Wait for a leftover: it keeps what is left of its time."""
         self.next_run_id = max(self.next_run_id, run_id + 1)
-        self._runs[run_id] = Run(run_id, operation)
-        deadline = started + (operation.timeout_ms or DEFAULT_TIMEOUT_MS)
-        return [SetTimer(_name(run_id), Milliseconds(max(now, deadline)))]
+        return [self._watch(run_id, operation, started, now)]
+
+    def _watch(self, run_id: int, operation: Operation, since: Milliseconds, now: Milliseconds) -> SetTimer:
+        """An agent is not blamed for a pause of its machine. A fence agent is ended by the clock: others count on it
+        that it does not act later."""
+        limit_ms = operation.timeout_ms or DEFAULT_TIMEOUT_MS
+        patience = Patience(_name(run_id), limit_ms, since) if operation.resource else None
+        self._runs[run_id] = Run(run_id, operation, patience)
+        return patience.step(now) if patience else SetTimer(_name(run_id), Milliseconds(max(now, since + limit_ms)))
 
     def give_up(self, run_id: int, now: Milliseconds) -> list[Effect]:
         """End it at once, without the grace of SIGTERM."""
@@ -98,6 +106,8 @@ class Runs:
         if run is None:
             return None, []
         match run.phase:
+            case Phase.RUNNING if run.patience is not None and (step := run.patience.fired(now)) is not None:
+                return None, [step]
             case Phase.RUNNING:
                 run.phase = Phase.TERMINATED
                 return None, [SignalGroup(run.run_id, SIGTERM), self._again(run, now, self._kill_grace_ms)]

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from heartbeat.file_changes import Death
 from heartbeat.lock_file import is_locked
-from heartbeat.supervision.events import ChildAttached, ProcessExited, ProcessStarted
+from heartbeat.supervision.events import ChildAttached, ProcessExited, ProcessStarted, ProcessStarved
 from ipc.directories import NodeDirectories
 from ipc.note import Note
 from ipc.output import OUTPUT_VARIABLE, open_output, rotation_waits
@@ -31,6 +31,7 @@ CommandOf = Callable[[str], tuple[list[str], dict[str, str]]]
 
 @dataclass(slots=True)
 class _Watched:
+    process: ProcessName
     pid: int
     pidfd: int
     popen: subprocess.Popen[bytes] | None
@@ -89,6 +90,10 @@ class Children:
         watched = self._watched.get(pid)
         if watched is not None:
             _signal(watched, signal.SIGKILL)
+
+    def starvation(self) -> list[ProcessStarved]:
+        """How long each has waited for a processor."""
+        return [ProcessStarved(each.process, each.pid, _starved_ms(each.pid)) for each in self._watched.values()]
 
     def reopen_logs(self) -> None:
         """SIGHUP to all: the file that they write to was renamed."""
@@ -159,12 +164,13 @@ class Children:
             os.close(output)
 
     def _watch(self, process: ProcessName, pid: int, popen: subprocess.Popen[bytes] | None) -> None:
-        watched = _Watched(pid, os.pidfd_open(pid), popen)
+        watched = _Watched(process, pid, os.pidfd_open(pid), popen)
         self._watched[pid] = watched
         self._none_left.clear()
-        asyncio.get_running_loop().add_reader(watched.pidfd, self._exited, process, watched)
+        asyncio.get_running_loop().add_reader(watched.pidfd, self._exited, watched)
 
-    def _exited(self, process: ProcessName, watched: _Watched) -> None:
+    def _exited(self, watched: _Watched) -> None:
+        process = watched.process
         asyncio.get_running_loop().remove_reader(watched.pidfd)
         os.close(watched.pidfd)
         del self._watched[watched.pid]
@@ -184,6 +190,14 @@ def _make_killable(pid: int) -> None:
     """
     with contextlib.suppress(OSError):
         Path(f"/proc/{pid}/oom_score_adj").write_text("0", encoding="ascii")
+
+
+def _starved_ms(pid: int) -> int:
+    """The time of its main thread on a run queue (the kernel's sched-stats.rst); 0 where the kernel does not count."""
+    try:
+        return int(Path(f"/proc/{pid}/schedstat").read_bytes().split()[1]) // 1_000_000
+    except OSError:
+        return 0
 
 
 def _raise_mistakes(task: asyncio.Task[None]) -> None:

@@ -1,4 +1,4 @@
-"""What the supervisor is told, and what it asks for. Its timers are named `supervisor.*`."""
+"""What the supervisor is told, and what it asks for."""
 
 import msgspec
 
@@ -6,6 +6,9 @@ from heartbeat.messages import HeartbeatToController, StillHere, StopReady, Stop
 from ipc.note import Note
 from ipc.supervision import ExecutorState, ProcessName, SupervisorToChild
 from ipc.timers import CancelTimer, SetTimer, TimerFired
+
+SUPERVISOR_TIMERS = "supervisor."
+"""The names of its timers begin so."""
 
 # events
 
@@ -36,6 +39,14 @@ class ProcessExited(msgspec.Struct, frozen=True, tag=True):
     pid: int
     status: str
     """In words: `exit code 1`, `signal KILL`, `cannot be started: ...`."""
+
+
+class ProcessStarved(msgspec.Struct, frozen=True, tag=True):
+    """Before a timer of the supervisor: how long a child has waited for a processor in all its life."""
+
+    process: ProcessName
+    pid: int
+    total_ms: int
 
 
 class ChildAttached(msgspec.Struct, frozen=True, tag=True):
@@ -75,6 +86,7 @@ SupervisorEvent = (
     | StopNodeAsked
     | ProcessStarted
     | ProcessExited
+    | ProcessStarved
     | ChildAttached
     | ChildDetached
     | ExecutorReported

@@ -2,6 +2,7 @@
 
 Starting: lrmd, then crmd; the node may join once lrmd has said that nothing unknown is active here and crmd is there.
 Respawning: at once; a child that dies for the third time within a minute waits longer and longer.
+Limits for a child (to attach, to come back, to say that it is there) count the chances that it had: `ipc.patience`.
 Stopping, one phase after the other: crmd moves resources away, lrmd stops what is left and exits, the node says
 goodbye and ends. A goodbye tells the peers that nothing runs here, and they act on it without fencing: so it is said
 only after lrmd reported that it is empty. Where that fails the node leaves without one.
@@ -10,6 +11,7 @@ Surrendering: as soon as crmd counts as gone, the peers may start elsewhere what
 first; without, this node has to stop everything before it says that its crmd is gone.
 """
 
+from dataclasses import dataclass
 from enum import Enum
 
 from heartbeat.messages import PeerState, StillHere, StopReady, StopRequested, StopWaits
@@ -25,6 +27,7 @@ from heartbeat.supervision.events import (
     Leave,
     ProcessExited,
     ProcessStarted,
+    ProcessStarved,
     StartProcess,
     StopNodeAsked,
     SupervisorEffect,
@@ -33,6 +36,7 @@ from heartbeat.supervision.events import (
     ToExecutor,
 )
 from ipc.note import Level, Note
+from ipc.patience import Patience
 from ipc.supervision import ProcessName, StopEverything
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
@@ -96,10 +100,22 @@ class _Child:
         self.pid = 0
         self.deaths: list[Milliseconds] = []
         self.timer = f"supervisor.{name}"
+        self.starved_ms = 0
+        """How long this process has waited for a processor, as the shell said last."""
 
     @property
     def alive(self) -> bool:
         return self.state in (ChildState.RUNNING, ChildState.ATTACHED)
+
+
+@dataclass(slots=True)
+class _Limit:
+    """Something that a child has to do in time."""
+
+    child: _Child
+    patience: Patience
+    starved_ms: int
+    """The child's at the last step."""
 
 
 class Supervisor:
@@ -123,6 +139,8 @@ class Supervisor:
         """While not empty, lrmd stops everything because crmd is gone and nothing fences."""
         self._fencing = True
         self._accompanied = False
+        self._limits: dict[str, _Limit] = {}
+        """By timer: the last one that was set."""
 
     @property
     def phase(self) -> Phase:
@@ -167,6 +185,9 @@ class Supervisor:
                 self._started(self._child(process), pid, now, effects)
             case ProcessExited(process, pid, status):
                 self._exited(self._child(process), pid, status, now, effects)
+            case ProcessStarved(process, pid, total_ms):
+                if pid == self._child(process).pid:
+                    self._child(process).starved_ms = total_ms
             case ChildAttached(process, pid):
                 self._attached(self._child(process), pid, effects)
             case ChildDetached(process, pid):
@@ -182,7 +203,7 @@ class Supervisor:
                 self._waits = text
             case ControllerTold(StillHere(fencing)):
                 self._fencing = fencing
-                effects.append(SetTimer(_SILENCE_TIMER, Milliseconds(now + HANG_MS)))
+                effects.append(self._limit(_SILENCE_TIMER, self._crmd, HANG_MS, now))
             case CompanyChanged(accompanied):
                 self._accompanied = accompanied
                 if self._controller == "gone" and self._was_ready:
@@ -211,7 +232,7 @@ class Supervisor:
         if child.alive:
             return  # one of an earlier life attached meanwhile; the new one finds the lock held and exits
         child.state, child.pid = ChildState.RUNNING, pid
-        effects.append(SetTimer(child.timer, Milliseconds(now + ATTACH_MS)))
+        effects.append(self._limit(child.timer, child, ATTACH_MS, now))
         effects.append(_note("info", "process.started", f"{child.name} is started", child))
 
     def _attached(self, child: _Child, pid: int, effects: list[SupervisorEffect]) -> None:
@@ -240,7 +261,7 @@ class Supervisor:
         if pid != child.pid or child.state is not ChildState.ATTACHED:
             return
         child.state = ChildState.RUNNING
-        effects.append(SetTimer(child.timer, Milliseconds(now + ATTACH_MS)))
+        effects.append(self._limit(child.timer, child, ATTACH_MS, now))
         if child is self._crmd:
             effects.append(CancelTimer(_SILENCE_TIMER))
             self._controller_down(now, effects)
@@ -249,7 +270,11 @@ class Supervisor:
         failed_to_start = pid == 0 and child.state is ChildState.STARTING
         if not failed_to_start and (pid != child.pid or not child.alive):
             return
-        child.state, child.pid = ChildState.ABSENT, 0
+        child.state, child.pid, child.starved_ms = ChildState.ABSENT, 0, 0
+        self._limits.pop(child.timer, None)
+        for limit in self._limits.values():
+            if limit.child is child:
+                limit.starved_ms = 0
         effects.append(CancelTimer(child.timer))
         if self._is_wanted_end(child):
             self._leave(child, effects)
@@ -297,7 +322,7 @@ class Supervisor:
             text = f"{child.name} runs but is not attached; it is killed and started again"
             effects.append(_note("error", "process.unattached", text, child))
             effects.append(KillProcess(child.name, child.pid))
-            effects.append(SetTimer(child.timer, Milliseconds(now + ATTACH_MS)))
+            effects.append(self._limit(child.timer, child, ATTACH_MS, now))
 
     # what the peers know of crmd
 
@@ -308,7 +333,7 @@ class Supervisor:
             self._controller = "emptying"
         elif self._controller == "up":
             self._controller = "restarting"
-            effects.append(SetTimer(_BOUND_TIMER, Milliseconds(now + self._crmd_restart_bound_ms)))
+            effects.append(self._limit(_BOUND_TIMER, self._crmd, self._crmd_restart_bound_ms, now))
 
     def _controller_gone(self, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
         if self._controller == "emptying":
@@ -397,8 +422,23 @@ class Supervisor:
 
     # timers
 
+    def _limit(self, timer: str, child: _Child, limit_ms: int, now: Milliseconds) -> SetTimer:
+        patience = Patience(timer, limit_ms, now)
+        self._limits[timer] = _Limit(child, patience, child.starved_ms)
+        return patience.step(now)
+
+    def _next_step(self, timer: str, now: Milliseconds) -> SetTimer | None:
+        """None where this timer is no limit for a child, or the limit is used up."""
+        limit = self._limits.get(timer)
+        if limit is None:
+            return None
+        before, limit.starved_ms = limit.starved_ms, limit.child.starved_ms
+        return limit.patience.fired(now, max(0, limit.starved_ms - before))
+
     def _timer(self, name: str, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        if name == self._lrmd.timer:
+        if (step := self._next_step(name, now)) is not None:
+            effects.append(step)
+        elif name == self._lrmd.timer:
             self._child_timer(self._lrmd, now, effects)
         elif name == self._crmd.timer:
             self._child_timer(self._crmd, now, effects)

@@ -9,6 +9,7 @@ from crmd.events import ExecutorConnected, ExecutorGone, ToHeartbeat
 from crmd.member.member_side import SILENCE_TIMER
 from crmd.messages import ApplyCib, CibApplied
 from crmd.states import State
+from heartbeat.messages import ClusterSettings
 from ipc.timers import TimerFired
 from ipc.units import Milliseconds
 from lab.simulator.stage import Stage
@@ -297,3 +298,34 @@ def test_a_node_that_has_left_joins_nobody_when_its_executor_is_replaced() -> No
 
     assert [effect for effect in effects if isinstance(effect, ToHeartbeat)] == []
     assert controller.state is State.STOPPING
+
+
+def patient_three():
+    cluster = Stage("n1", "n2", "n3", cib=cib(*STACK, stonith=True), settings=ClusterSettings(deadtime_ms=30_000))
+    cluster.boot(*cluster.names)
+    cluster.run(20)
+    cluster.install(*cluster.names)
+    cluster.settle()
+    return cluster
+
+
+@pytest.mark.parametrize("pause_ms", [12_000, 28_000])
+def test_a_dc_that_stands_still_for_less_than_deadtime_is_not_fenced(pause_ms):
+    cluster = patient_three()
+    dc = cluster.machines[cluster.acting_dc()]
+    starts = [cluster.started(resource) for resource in "abc"]
+    dc.pause()
+    cluster.run(pause_ms)
+    dc.resume()
+    cluster.run(10_000)
+    cluster.settle()
+    assert cluster.fence_log == []
+    assert [cluster.started(resource) for resource in "abc"] == starts
+
+
+def test_a_controller_that_stays_silent_beyond_that_is():
+    cluster = patient_three()
+    dc = cluster.acting_dc()
+    cluster.stall_controller(dc)
+    cluster.run(45_000)
+    assert [name for _, name in cluster.fence_log] == [dc]

@@ -1,5 +1,7 @@
 """The supervisor: children stay alive, the peers learn what became of crmd, and a goodbye is never a lie."""
 
+import pytest
+
 from heartbeat.messages import PeerState, StillHere, StopReady, StopRequested
 from heartbeat.supervision.events import (
     Begin,
@@ -13,6 +15,7 @@ from heartbeat.supervision.events import (
     Leave,
     ProcessExited,
     ProcessStarted,
+    ProcessStarved,
     StartProcess,
     StopNodeAsked,
     SupervisorEffect,
@@ -40,6 +43,9 @@ class Node:
         self.timers: dict[str, int] = {}
         self.pids: dict[ProcessName, int] = {}
         self.next_pid = 100
+        self.started_at = 0
+        self.starved_share = 0.0
+        """So much of its time crmd waits for a processor."""
 
     def give(self, event: SupervisorEvent) -> list[SupervisorEffect]:
         effects = self.core.handle(event, Milliseconds(self.now))
@@ -58,8 +64,12 @@ class Node:
         end = self.now + milliseconds
         effects: list[SupervisorEffect] = []
         while due := [(at, name) for name, at in self.timers.items() if at <= end]:
-            self.now, name = min(due)
+            at, name = min(due)
+            self.now = max(self.now, at)
             del self.timers[name]
+            if self.starved_share:
+                starved_ms = int((self.now - self.started_at) * self.starved_share)
+                self.give(ProcessStarved("crmd", self.pids["crmd"], starved_ms))
             effects += self.give(TimerFired(name))
         self.now = end
         return effects
@@ -67,6 +77,7 @@ class Node:
     def run(self, process: ProcessName) -> None:
         self.next_pid += 1
         self.pids[process] = self.next_pid
+        self.started_at = self.now
         self.give(ProcessStarted(process, self.next_pid))
 
     def attach(self, process: ProcessName) -> list[SupervisorEffect]:
@@ -174,6 +185,41 @@ def test_a_crmd_that_stops_saying_that_it_turns_is_killed_and_replaced() -> None
     assert node.wait(1) == [KillProcess("crmd", node.pids["crmd"])]
     assert node.die("crmd") == [StartProcess("crmd")]
     assert node.wait(ATTACH_MS - 1) == []
+
+
+@pytest.mark.parametrize("pause_ms", [8_700, 9_990, 12_000, 28_000])
+@pytest.mark.parametrize("after_ms", [0, 999])
+def test_a_pause_of_the_machine_is_not_held_against_crmd(after_ms, pause_ms):
+    node = running()
+    for _ in range(3):
+        node.give(ControllerTold(StillHere()))
+        node.wait(after_ms)
+        node.now += pause_ms
+        assert node.wait(5_000) == []
+    assert node.wait(HANG_MS - 5_000) == [KillProcess("crmd", node.pids["crmd"])], "one that hangs is still found"
+
+
+def test_nor_against_one_that_is_being_started():
+    node = running()
+    node.die("crmd")
+    node.run("crmd")
+    node.now += 28_000
+    assert node.wait(3_000) == []
+    assert node.controller() == "restarting"
+    node.wait(2_000)
+    assert node.controller() == "gone"
+
+
+@pytest.mark.parametrize(("share", "least_ms", "most_ms"), [(0.5, 8_000, 10_000), (1.0, 15_000, 20_000)])
+def test_the_time_in_which_crmd_has_no_processor_does_not_count_up_to_a_limit(share, least_ms, most_ms):
+    node = running()
+    node.die("crmd")
+    node.run("crmd")
+    node.starved_share = share
+    assert node.wait(least_ms) == []
+    assert node.controller() == "restarting"
+    node.wait(most_ms - least_ms)
+    assert node.controller() == "gone"
 
 
 def test_a_child_that_can_not_be_started_is_tried_again_later_and_later() -> None:

@@ -4,7 +4,6 @@ import msgspec
 
 from ipc.note import Note
 from ipc.supervision import StopEverything
-from ipc.units import Milliseconds
 from lrmd.events import AsStarted, SavedResource
 from lrmd.messages import AgentName, Forget
 from tests.unit.lrmd.node import DUMMY, STAMP, Node, operation
@@ -159,15 +158,25 @@ def test_a_probe_asks_for_what_was_started_and_tells_so_when_it_still_runs() -> 
 def test_where_that_does_not_run_the_probe_goes_on_with_what_is_ordered() -> None:
     node = started()
     request = node.order(operation("vip", "monitor", parameters=NEW, timeout_ms=10_000))
-    node.now = Milliseconds(node.now + 3_000)
+    node.advance(node.now + 3_000)
     node.end("vip", 7)
     assert running(node) == ("monitor", NEW)
-    assert [at for name, at in node.timers.items() if name.startswith("run:")] == [node.now + 7_000]
+    node.advance(node.now + 6_999)
+    assert node.signals == []
     assert len(node.finished()) == 1
     node.end("vip", 0)
     assert (node.finished()[-1].request, node.finished()[-1].operation.parameters) == (request, NEW)
     node.order(operation("vip", "stop", parameters=OLD))
     assert running(node) == ("stop", NEW)
+
+
+def test_both_looks_of_a_probe_share_its_time() -> None:
+    node = started()
+    node.order(operation("vip", "monitor", parameters=NEW, timeout_ms=10_000))
+    node.advance(node.now + 3_000)
+    node.end("vip", 7)
+    node.advance(node.now + 7_000)
+    assert [signal for _, signal in node.signals] == [15]
 
 
 def test_a_corrected_parameter_is_tried_where_the_old_one_never_worked() -> None:

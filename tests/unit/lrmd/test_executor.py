@@ -448,3 +448,13 @@ def test_the_reason_of_a_failure_is_what_the_agent_said_last_where_it_gave_none(
         effects = node.end("web", OcfExit.GENERIC, **fields)
         told += [each.message.exit_reason for each in effects if isinstance(getattr(each, "message", None), Finished)]
     assert told == ["AH00526: Syntax error on line 1", "Address already in use", "no configuration", ""]
+
+
+def test_a_pause_of_the_machine_does_not_use_up_the_time_of_an_agent():
+    node = Node.ready()
+    node.order(operation("db", "stop", timeout_ms=10_000))
+    node.now += 12_000
+    node.advance(node.now + 8_000)
+    assert node.signals == []
+    node.advance(node.now + 2_000)
+    assert [signal for _, signal in node.signals] == [15]
