@@ -35,6 +35,18 @@ class HistoryEntryView(msgspec.Struct, frozen=True):
     status: int
     call_id: int
     last_rc_change: int
+    migrate_source: str = ""
+    migrate_target: str = ""
+
+
+class ShutdownLock(msgspec.Struct, frozen=True):
+    """A resource is kept for the node that was shut down with it."""
+
+    resource: str
+    agent: tuple[str, str, str]
+    """Class, provider and type."""
+    since: int
+    """Wall clock seconds."""
 
 
 def node_states(document: Document) -> tuple[NodeState, ...]:
@@ -78,7 +90,27 @@ def resource_history(document: Document, node_id: str, resource: str) -> tuple[H
 def recorded_agent(document: Document, node_id: str, resource: str) -> tuple[str, str, str] | None:
     """Class, provider and type of the agent whose results are recorded of a resource on a node; None: of none."""
     element = _history(document, node_id, resource)
-    return None if element is None else (element.get("class", ""), element.get("provider", ""), element.get("type", ""))
+    return None if element is None else _agent(element)
+
+
+def _agent(history: Element) -> tuple[str, str, str]:
+    return history.get("class", ""), history.get("provider", ""), history.get("type", "")
+
+
+def shutdown_lock(document: Document, node_id: str, resource: str) -> ShutdownLock | None:
+    """The lock of one resource to a node; None: there is none."""
+    element = _history(document, node_id, resource)
+    return None if element is None else _lock(element)
+
+
+def shutdown_locks(document: Document, node_id: str) -> tuple[ShutdownLock, ...]:
+    """All locks to a node."""
+    return tuple(lock for element in _histories(document, node_id) if (lock := _lock(element)))
+
+
+def _lock(history: Element) -> ShutdownLock | None:
+    since = _number(history.get("shutdown-lock"), 0)
+    return ShutdownLock(history.get("id", ""), _agent(history), since) if since else None
 
 
 def _history(document: Document, node_id: str, resource: str) -> Element | None:
@@ -88,10 +120,12 @@ def _history(document: Document, node_id: str, resource: str) -> Element | None:
 
 def node_history(document: Document, node_id: str) -> tuple[HistoryEntryView, ...]:
     """Everything that is recorded of a node's operations."""
+    return tuple(entry for element in _histories(document, node_id) for entry in _entries(element))
+
+
+def _histories(document: Document, node_id: str) -> list[Element]:
     block = document.find(f"/cib/status/node_state[@id='{node_id}']/lrm[@id='{node_id}']/lrm_resources")
-    if block is None:
-        return ()
-    return tuple(entry for element in elements(block) if element.tag == "lrm_resource" for entry in _entries(element))
+    return [] if block is None else [element for element in elements(block) if element.tag == "lrm_resource"]
 
 
 def _entries(resource: Element) -> tuple[HistoryEntryView, ...]:
@@ -107,6 +141,8 @@ def _entries(resource: Element) -> tuple[HistoryEntryView, ...]:
             _number(element.get("op-status"), 0),
             _number(element.get("call-id"), -1),
             _number(element.get("last-rc-change"), 0),
+            migrate_source=element.get("migrate_source", ""),
+            migrate_target=element.get("migrate_target", ""),
         )
         for element in elements(resource)
         if element.tag == "lrm_rsc_op"
