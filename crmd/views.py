@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from crmd.dc.outbox import Happened
+from crmd.events import ToHeartbeat
 from crmd.member.election import Election, Standing
 from crmd.member.fence_side import FenceSide
 from crmd.member.member_side import MemberSide
@@ -15,7 +16,7 @@ from crmd.office import Office
 from crmd.outbox import Outbox
 from crmd.recorded.cib_view import CibView
 from crmd.states import Input, State, StateMachine
-from heartbeat.messages import PeerState, Quorum, SelfReset, ViewInstalled, Welcome
+from heartbeat.messages import PeerState, Quorum, Reset, SelfReset, ViewInstalled, Welcome
 from ipc.note import Level
 from ipc.units import Milliseconds
 from stonith.events import OwnReset
@@ -77,6 +78,18 @@ class Views:
         self._fence_side.members(view.names, self._membership.lives, now)
         self._tell_own_resets(now)
         self._outbox.put(Happened(Input.VIEW))
+        self._reset_if_cut_off(message)
+
+    def _reset_if_cut_off(self, message: ViewInstalled) -> None:
+        """`no-quorum-policy=fence`: each member does it to itself, since a part that is cut off may reach no device.
+
+        Not a node that never had quorum, which would be reset at each boot; nor where the others said goodbye, and so
+        take over nothing; nor one of two, which may be without quorum only until an arbiter has answered.
+        """
+        options, quorum = self._cib.options(), message.quorum
+        wanted = options.no_quorum_policy == "fence" and options.stonith_enabled and not options.maintenance_mode
+        if wanted and self._member.met_quorum and message.lost and not quorum.quorate and quorum.expected > 2:
+            self._outbox.put(ToHeartbeat(Reset("this node has lost quorum, and no-quorum-policy is fence")))
 
     def lost(self, reason: str, now: Milliseconds) -> None:
         """This node is in no view any more; what runs here goes on for a while, as far as that is safe."""
