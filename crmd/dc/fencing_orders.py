@@ -113,7 +113,7 @@ class FencingOrders:
         if by:
             self._outbox.note("info", "fence.elsewhere", f"{by} is at the fencing of {target} already", target=target)
             return
-        delay_s = meta(action, "priority-fencing-delay", "0")
+        delay_s = meta(action, "priority_fencing_delay", "0")
         self._outbox.note("info", "fence.ordered", f"fencing {target} ({kind})", target=target, transition=transition)
         delay_ms = int(delay_s) * 1000 if delay_s.isdigit() else 0
         self._outbox.put(
