@@ -57,7 +57,9 @@ class ClusterOptions(msgspec.Struct, frozen=True):
     shutdown_escalation_ms: int
     """0: a node waits for ever until it may leave."""
     batch_limit: int
-    """0: as many actions at once as the load allows."""
+    """0: no limit."""
+    node_action_limit: int
+    """0 or less: as many operations on a node as its executor runs at once."""
     migration_limit: int
     """-1: no limit."""
     transition_delay_ms: int
@@ -67,6 +69,9 @@ class ClusterOptions(msgspec.Struct, frozen=True):
     enable_acl: bool
     concurrent_fencing: bool
     startup_fencing: bool
+    shutdown_lock: bool
+    inputs_max: int
+    """How many inputs of the policy engine are kept; less than 0: all."""
 
 
 def cluster_options(document: Document) -> ClusterOptions:
@@ -91,6 +96,7 @@ def cluster_options(document: Document) -> ClusterOptions:
         dc_deadtime_ms=options.milliseconds("dc-deadtime"),
         shutdown_escalation_ms=options.milliseconds("shutdown-escalation"),
         batch_limit=options.integer("batch-limit"),
+        node_action_limit=options.integer("node-action-limit"),
         migration_limit=options.integer("migration-limit"),
         transition_delay_ms=options.milliseconds("transition-delay"),
         start_failure_is_fatal=options.flag("start-failure-is-fatal"),
@@ -99,6 +105,8 @@ def cluster_options(document: Document) -> ClusterOptions:
         enable_acl=options.flag("enable-acl"),
         concurrent_fencing=options.flag("concurrent-fencing"),
         startup_fencing=options.flag("startup-fencing"),
+        shutdown_lock=options.flag("shutdown-lock"),
+        inputs_max=options.integer("pe-input-series-max"),
     )
 
 

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from cib.requests import Request
 from cib.values.scalars import is_true
+from crmd.recorded import shutdown_locks
 from crmd.recorded.cib_view import CibView
 from ipc.units import Milliseconds
 from lrmd.messages import Operation
@@ -42,6 +43,7 @@ def entries(cib: CibView, under_way: Iterable[UnderWay], now: Milliseconds) -> l
             and cib.under_way(node, operation.resource, operation.transition_key) is None
         ):
             requests += cib.record_under_way(node, operation, cib.wall - (now - since) // 1000)
+            requests += shutdown_locks.while_under_way(cib, node, operation)
     return requests
 
 

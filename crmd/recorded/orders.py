@@ -13,6 +13,8 @@ from pengine.graph import CRM_EVENT, RSC_OP, Action
 __all__ = ["RSC_OP", "TransitionKey", "action_timeout_ms", "is_cancel", "migration_nodes", "operation_of"]
 
 META = "CRM_meta_"
+SHUTDOWN_LOCK = META + "shutdown_lock"
+"""Said with a stop that locks its resource to the node: since when (`crmd.recorded.shutdown_locks`)."""
 _NOT_PARAMETERS = ("crm_feature_set",)
 DEFAULT_TIMEOUT_MS = 20_000
 """Pacemaker's default for an operation without a timeout."""
@@ -105,6 +107,9 @@ def operation_of(action: Action, key: str) -> Operation:
         name: value for name, value in attributes.items() if not name.startswith(META) and name not in _NOT_PARAMETERS
     }
     parameters.update(action.parameters)
+    said = {name: value for name, value in attributes.items() if name.startswith(META)}
+    if action.task == "stop" and action.shutdown_lock:
+        said[SHUTDOWN_LOCK] = str(action.shutdown_lock)
     return Operation(
         resource=action.resource.id,
         agent=AgentName(action.resource.standard, action.resource.provider or "", action.resource.type),
@@ -112,7 +117,7 @@ def operation_of(action: Action, key: str) -> Operation:
         interval_ms=interval_ms(action),
         timeout_ms=_meta_ms(action, "timeout", DEFAULT_TIMEOUT_MS),
         parameters=parameters,
-        meta={name: value for name, value in attributes.items() if name.startswith(META)},
+        meta=said,
         start_delay_ms=_meta_ms(action, "start_delay", 0),
         transition_key=key,
     )

@@ -130,7 +130,7 @@ class _Numbers(dict[str | None, int | None]):
 
 def _agent(values: Values) -> Agent:
     identifier, standard, provider, kind, container, shutdown_lock = values
-    return identifier or "", standard or "", provider, kind or "", container, leading_integer(shutdown_lock)
+    return identifier or "", standard or "", provider, kind or "", container, leading_integer(shutdown_lock) or None
 
 
 class ListingReader:

@@ -15,7 +15,7 @@ def read_history(element: Element) -> ResourceHistory:
         provider=element.get("provider"),
         type=element.get("type") or "",
         container=element.get("container"),
-        shutdown_lock=leading_integer(element.get("shutdown-lock")),
+        shutdown_lock=leading_integer(element.get("shutdown-lock")) or None,  # 0: a lock that is over
         entries=tuple([_history_entry(op) for op in element if op.tag == "lrm_rsc_op"]),
     )
 
