@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any, assert_never
 
 from cib.access.lists import Subject, are_in_force
+from cib.configuration import cluster_options
 from cib.errors import CibError
 from cib.operations import read
 from cib.replica import Replica, ReplicaSettings
@@ -292,7 +293,8 @@ class Daemon:
                         self._import.run(lambda: (self._core.cluster_state(), self._core.document))
                     )
             case KeepInput(transition, severity):
-                self._inputs.keep(transition, severity, self._whole_document(), self._decided_at)
+                limit = cluster_options(self._core.document).inputs_max
+                self._inputs.keep(transition, severity, self._whole_document(), self._decided_at, limit)
             case Note():
                 self._log.note(effect)
             case SetTimer() | CancelTimer():

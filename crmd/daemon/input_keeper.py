@@ -16,21 +16,26 @@ class InputKeeper:
     def __init__(self, files: InputFiles, note: Callable[[Note], None]) -> None:
         self._files = files
         self._note = note
-        self._waiting: asyncio.Queue[tuple[int, str, bytes, int]] = asyncio.Queue(MAX_WAITING)
+        self._waiting: asyncio.Queue[tuple[int, str, bytes, int, int]] = asyncio.Queue(MAX_WAITING)
 
-    def keep(self, transition: int, severity: str, document: bytes, at: int) -> None:
-        """Keep this document, which was decided about at this time (seconds), as the input of the transition."""
+    def keep(self, transition: int, severity: str, document: bytes, at: int, limit: int) -> None:
+        """Keep this document, which was decided about at this time (seconds), as the input of the transition.
+
+        `limit` is pe-input-series-max.
+        """
+        if not limit:
+            return
         try:
-            self._waiting.put_nowait((transition, severity, document, at))
+            self._waiting.put_nowait((transition, severity, document, at, limit))
         except asyncio.QueueFull:
             self._note(Note("info", "pengine.input_skipped", f"the input of transition {transition} is not kept"))
 
     async def run(self) -> None:
         """Write until cancelled."""
         while True:
-            transition, severity, document, at = await self._waiting.get()
+            transition, severity, document, at, limit = await self._waiting.get()
             try:
-                path = await asyncio.to_thread(self._files.keep, document, severity, at)
+                path = await asyncio.to_thread(self._files.keep, document, severity, at, limit)
             except OSError as error:
                 self._note(Note("warning", "pengine.input_lost", f"an input can't be kept: {error}"))
                 continue

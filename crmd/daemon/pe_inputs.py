@@ -7,10 +7,6 @@ from pathlib import Path
 from cib.values.parameter_digests import FEATURE_SET
 from ipc.modes import make_directory
 
-LIMITS = {"input": 400, "warn": 400, "error": 400}
-"""How many files of each kind are kept; the numbers start again at 0 after that."""
-
-
 _START = re.compile(rb"(?:<\?[^>]*\?>\s*)?<cib\b")
 _OLD_TIME = re.compile(rb' execution-date="[^"]*"')
 
@@ -41,21 +37,25 @@ class InputFiles:
     def __init__(self, directory: Path) -> None:
         self._directory = directory
 
-    def keep(self, document: bytes, severity: str, at: int) -> Path:
-        """Write the document that was decided about at this time (seconds), and return the file. Raises OSError."""
-        kind = severity if severity in LIMITS else "input"
+    def keep(self, document: bytes, kind: str, at: int, limit: int) -> Path:
+        """Write the document that was decided about at this time (seconds), and return the file. Raises OSError.
+
+        After `limit` files of a kind the numbers start again at 0; with a negative one they never do.
+        """
         make_directory(self._directory, 0o750)
-        number = self._next(kind)
+        number = self._next(kind, limit)
         path = self._directory / f"pe-{kind}-{number}.bz2"
         draft = path.with_suffix(".new")
         draft.write_bytes(bz2.compress(as_input(document, at)))
         draft.replace(path)
-        (self._directory / f"pe-{kind}.last").write_text(f"{(number + 1) % LIMITS[kind]}\n", encoding="ascii")
+        (self._directory / f"pe-{kind}.last").write_text(
+            f"{0 if number + 1 == limit else number + 1}\n", encoding="ascii"
+        )
         return path
 
-    def _next(self, kind: str) -> int:
+    def _next(self, kind: str, limit: int) -> int:
         try:
             number = int((self._directory / f"pe-{kind}.last").read_text(encoding="ascii"))
         except (OSError, ValueError):
             return 0
-        return number if 0 <= number < LIMITS[kind] else 0
+        return number if number >= 0 and (limit < 0 or number < limit) else 0

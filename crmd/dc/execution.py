@@ -202,7 +202,8 @@ class Execution:
         assert self.is_as_told, "a transition begins while something is in flight that it does not know"
         self._older = self._open
         self.number += 1
-        self._transition = Transition(self._steps, self.number, graph, self._uuid, self._load)
+        limit = self._cib.options().node_action_limit
+        self._transition = Transition(self._steps, self.number, graph, self._uuid, self._load, limit)
         self._offsets = FailureOffsets(graph.failed_start_offset, graph.failed_stop_offset)
         actions = [action for synapse in graph.synapses for action in synapse.actions]
         self.repetition.decided(actions)

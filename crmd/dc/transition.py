@@ -61,9 +61,16 @@ class Transition:
     """One graph on its way. Invariant: an action leaves WAITING once, and only when all its inputs are confirmed."""
 
     def __init__(
-        self, outbox: Outbox[TransitionEffect], number: int, graph: Graph, uuid: str, load: Load | None = None
+        self,
+        outbox: Outbox[TransitionEffect],
+        number: int,
+        graph: Graph,
+        uuid: str,
+        load: Load | None = None,
+        node_action_limit: int = 0,
     ) -> None:
         """`load` is that of all transitions of the cluster."""
+        self._jobs_max = min(node_action_limit, NODE_JOBS_MAX) if node_action_limit > 0 else NODE_JOBS_MAX
         self._outbox = outbox
         self._load = load if load is not None else Load()
         self.number = number
@@ -89,7 +96,7 @@ class Transition:
         self._in_flight: dict[int, Milliseconds] = {}
         """Since when, in the order of firing."""
         self._blocked: dict[str, list[tuple[int, int]]] = {}
-        """Heaps of ready actions by a node that has NODE_JOBS_MAX operations in flight."""
+        """Heaps of ready actions by a node that has as many operations in flight as it may."""
         for position, synapse in enumerate(graph.synapses):
             self._read(position, synapse)
 
@@ -226,7 +233,7 @@ class Transition:
             return
         held: list[tuple[int, int]] = []
         for node, blocked in self._blocked.items():
-            for _ in range(min(len(blocked), NODE_JOBS_MAX - self._load.jobs[node])):
+            for _ in range(min(len(blocked), self._jobs_max - self._load.jobs[node])):
                 heapq.heappush(self._ready, heapq.heappop(blocked))
         while self._ready:
             entry = heapq.heappop(self._ready)
@@ -235,7 +242,7 @@ class Transition:
                 continue
             action = self._actions[identity]
             executor = _executor(action)
-            if executor is not None and self._load.jobs[executor] >= NODE_JOBS_MAX:
+            if executor is not None and self._load.jobs[executor] >= self._jobs_max:
                 heapq.heappush(self._blocked.setdefault(executor, []), entry)
                 continue
             if self._throttled(action):

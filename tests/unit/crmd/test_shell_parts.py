@@ -15,7 +15,7 @@ from cib.values.parameter_digests import FEATURE_SET
 from cib.values.reports import Report
 from crmd.daemon.apart_worker import ApartWorker
 from crmd.daemon.link import Link
-from crmd.daemon.pe_inputs import LIMITS, InputFiles, as_input
+from crmd.daemon.pe_inputs import InputFiles, as_input
 from crmd.events import WorkedApart
 from crmd.log import NoteLog
 from ipc.note import Note
@@ -39,15 +39,15 @@ def test_only_what_matters_is_shown_unless_debug_is_on() -> None:
 
 
 def test_inputs_are_numbered_over_restarts_and_start_again_after_the_limit(tmp_path: Path) -> None:
-    first = InputFiles(tmp_path / "pengine").keep(b"<cib/>", "input", 5)
-    second = InputFiles(tmp_path / "pengine").keep(b"<cib a='1'/>", "input", 7)
-    error = InputFiles(tmp_path / "pengine").keep(b"<cib/>", "error", 5)
+    first = InputFiles(tmp_path / "pengine").keep(b"<cib/>", "input", 5, 400)
+    second = InputFiles(tmp_path / "pengine").keep(b"<cib a='1'/>", "input", 7, 400)
+    error = InputFiles(tmp_path / "pengine").keep(b"<cib/>", "error", 5, 400)
     assert [path.name for path in (first, second, error)] == ["pe-input-0.bz2", "pe-input-1.bz2", "pe-error-0.bz2"]
     features = f'crm_feature_set="{FEATURE_SET}"'
     assert bz2.decompress(second.read_bytes()).decode() == f"<cib execution-date=\"7\" {features} a='1'/>"
-    (tmp_path / "pengine" / "pe-input.last").write_text(f"{LIMITS['input'] - 1}\n")
-    InputFiles(tmp_path / "pengine").keep(b"<cib/>", "input", 5)
-    assert InputFiles(tmp_path / "pengine").keep(b"<cib/>", "input", 5).name == "pe-input-0.bz2"
+    (tmp_path / "pengine" / "pe-input.last").write_text("399\n")
+    InputFiles(tmp_path / "pengine").keep(b"<cib/>", "input", 5, 400)
+    assert InputFiles(tmp_path / "pengine").keep(b"<cib/>", "input", 5, 400).name == "pe-input-0.bz2"
 
 
 def test_an_input_tells_the_time_of_its_decision_and_keeps_its_own_feature_set() -> None:
@@ -60,7 +60,7 @@ def test_an_input_tells_the_time_of_its_decision_and_keeps_its_own_feature_set()
 @pytest.mark.parametrize("content", ["", "x", "-3", "999999"])
 def test_a_damaged_number_file_starts_the_numbers_again(tmp_path: Path, content: str) -> None:
     (tmp_path / "pe-input.last").write_text(content)
-    assert InputFiles(tmp_path).keep(b"<cib/>", "input", 5).name == "pe-input-0.bz2"
+    assert InputFiles(tmp_path).keep(b"<cib/>", "input", 5, 400).name == "pe-input-0.bz2"
 
 
 class Scripted:
