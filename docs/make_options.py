@@ -43,6 +43,7 @@ not in it.
   off: write `1500ms`, not `1.5s`.
 - A **score** is a whole number, `INFINITY` or `-INFINITY`.
 - Where no **default** is named, nothing is set.
+- What has no meaning here says "without effect here"; `crm configure` warns whoever sets it.
 - Former names are still understood. Set an option by one of its names only: where both are set, the present one counts.
 """
 CLUSTER = """\
@@ -68,6 +69,8 @@ OPERATIONS = """\
     crm configure primitive db ocf:heartbeat:pgsql op monitor interval=10s timeout=30s on-fail=restart
     crm configure op_defaults timeout=60s               for all that do not say otherwise
     crm configure operations db                         what is in force for db, and what its agent advises
+
+`interval`, `role` and `enabled` count only where an operation says them itself, not in `op_defaults`.
 """
 
 

@@ -5,9 +5,10 @@ Source: Pacemaker Explained, "Cluster options".
 
 from __future__ import annotations
 
-from cib.catalogue.setting import Setting, by_name
+from cib.catalogue.setting import Setting, by_name, without_effect
 
-_UNUSED = "Accepted, and without effect here: "
+_NO_ANSWER = "a node that does not answer leaves the view"
+_ONE_SERIES = "all inputs are kept alike, as pe-input-series-max says"
 CLUSTER_OPTIONS = (
     Setting("dc-version", "version", "", "Version of the software on the DC", generated=True),
     Setting(
@@ -33,13 +34,9 @@ CLUSTER_OPTIONS = (
         "How often the cluster decides without a reason",
         "Rules with date_spec take effect that late. 0: never.",
     ),
-    Setting(
-        "election-timeout",
-        "duration",
-        "2min",
-        "How long an election may take",
-        _UNUSED + "an election is one round of messages in each view.",
-        advanced=True,
+    without_effect(
+        Setting("election-timeout", "duration", "2min", "How long an election may take", advanced=True),
+        "an election is one round of messages in each view",
     ),
     Setting(
         "shutdown-escalation",
@@ -49,21 +46,21 @@ CLUSTER_OPTIONS = (
         "After that it stops its resources by itself. 0: never.",
         advanced=True,
     ),
-    Setting(
-        "join-integration-timeout",
-        "duration",
-        "3min",
-        "How long a node may take to ask for admission",
-        _UNUSED + "a node that does not answer leaves the view.",
-        advanced=True,
+    without_effect(
+        Setting(
+            "join-integration-timeout",
+            "duration",
+            "3min",
+            "How long a node may take to ask for admission",
+            advanced=True,
+        ),
+        _NO_ANSWER,
     ),
-    Setting(
-        "join-finalization-timeout",
-        "duration",
-        "30min",
-        "How long a node may take to be admitted",
-        _UNUSED + "a node that does not answer leaves the view.",
-        advanced=True,
+    without_effect(
+        Setting(
+            "join-finalization-timeout", "duration", "30min", "How long a node may take to be admitted", advanced=True
+        ),
+        _NO_ANSWER,
     ),
     Setting(
         "transition-delay",
@@ -78,6 +75,8 @@ CLUSTER_OPTIONS = (
         "select",
         "stop",
         "What a part of the cluster without quorum does",
+        "fence (or suicide): each node that is cut off from quorum reboots. It is like stop with two nodes, without "
+        "fencing, and where the others were shut down.",
         words=("stop", "freeze", "ignore", "demote", "fence", "suicide"),
     ),
     Setting(
@@ -85,9 +84,16 @@ CLUSTER_OPTIONS = (
         "boolean",
         "false",
         "Keep resources for the node that was shut down with them",
-        "They start again when that node is back, and nowhere else before.",
+        "They start nowhere else until they have started there again, shutdown-lock-limit is over, the node is fenced, "
+        "or `crm resource refresh RSC NODE` gives the lock up. Clones and fencing devices are never kept.",
     ),
-    Setting("shutdown-lock-limit", "duration", "0", "How long shutdown-lock keeps them", "0: without end."),
+    Setting(
+        "shutdown-lock-limit",
+        "duration",
+        "0",
+        "How long shutdown-lock keeps them",
+        "Counted from when the node was asked to stop. 0: without end.",
+    ),
     Setting("enable-acl", "boolean", "false", "Let access lists decide who may read and change what"),
     Setting(
         "symmetric-cluster",
@@ -111,7 +117,12 @@ CLUSTER_OPTIONS = (
         "Look on a starting node for what runs there already",
         deprecated=True,
     ),
-    Setting("fence-remote-without-quorum", "boolean", "false", "Fence remote nodes also without quorum", advanced=True),
+    without_effect(
+        Setting(
+            "fence-remote-without-quorum", "boolean", "false", "Fence remote nodes also without quorum", advanced=True
+        ),
+        "remote nodes are not run",
+    ),
     Setting(
         "fencing-enabled",
         "boolean",
@@ -187,35 +198,33 @@ CLUSTER_OPTIONS = (
         "duration",
         "0",
         "How long to spare the node with the more important part",
-        "In a cluster that fell into halves, the one with the higher sum of priorities then wins.",
+        "In a cluster that fell into halves, the one with the higher sum of priorities then wins. Take well more than "
+        "the other half may wait: a device's own delay, or 5 s between two nodes.",
     ),
-    Setting(
-        "node-pending-timeout",
-        "duration",
-        "0",
-        "How long a node may be there without taking part",
-        "It is fenced afterwards. 0: never.",
+    without_effect(
+        Setting("node-pending-timeout", "duration", "0", "How long a node may be there without taking part"),
+        "a node whose controller does not come in time is fenced in any case",
     ),
     Setting("cluster-delay", "duration", "60s", "What a message may take from node to node, added to limits"),
-    Setting(
-        "load-threshold",
-        "percentage",
-        "80%",
-        "From which load on a node gets fewer operations",
-        _UNUSED + "batch-limit says how many run at once.",
+    without_effect(
+        Setting("load-threshold", "percentage", "80%", "From which load on a node gets fewer operations"),
+        "node-action-limit and batch-limit say how many run at once, whatever the load",
     ),
     Setting(
         "node-action-limit",
         "integer",
         "0",
         "How many operations may run on a node at once",
-        _UNUSED + "batch-limit says how many run at once.",
+        "0: 64, which is also the most. Repetitions of a monitor do not count.",
     ),
     Setting("batch-limit", "integer", "0", "How many operations the whole cluster runs at once", "0: no limit."),
     Setting(
         "migration-limit", "integer", "-1", "How many live migrations a node takes part in at once", "-1: no limit."
     ),
-    Setting("cluster-ipc-limit", "integer", "", "Ignored", deprecated=True),
+    without_effect(
+        Setting("cluster-ipc-limit", "integer", "", "How many messages may wait for a daemon", deprecated=True),
+        "each connection has a bound of its own",
+    ),
     Setting("stop-all-resources", "boolean", "false", "Stop everything"),
     Setting(
         "stop-removed-resources",
@@ -233,26 +242,20 @@ CLUSTER_OPTIONS = (
         older=("stop-orphan-actions",),
         deprecated=True,
     ),
-    Setting(
-        "pe-error-series-max",
-        "integer",
-        "-1",
-        "How many inputs of decisions with errors are kept",
-        _UNUSED + "400 of each kind are kept.",
+    without_effect(
+        Setting("pe-error-series-max", "integer", "-1", "How many inputs of decisions with errors are kept"),
+        _ONE_SERIES,
     ),
-    Setting(
-        "pe-warn-series-max",
-        "integer",
-        "5000",
-        "How many inputs of decisions with warnings are kept",
-        _UNUSED + "400 of each kind are kept.",
+    without_effect(
+        Setting("pe-warn-series-max", "integer", "5000", "How many inputs of decisions with warnings are kept"),
+        _ONE_SERIES,
     ),
     Setting(
         "pe-input-series-max",
         "integer",
-        "4000",
-        "How many other inputs of decisions are kept",
-        _UNUSED + "400 of each kind are kept.",
+        "400",
+        "How many inputs of decisions each node keeps",
+        "The history of decisions is read from them. 0: none. -1: all.",
     ),
     Setting(
         "node-health-strategy",

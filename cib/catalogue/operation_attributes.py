@@ -15,7 +15,8 @@ OPERATION_ATTRIBUTES = (
         "select",
         "",
         "what to do when it fails",
-        "Where nothing is set it is restart; for a stop fence, or block where fencing is off.",
+        "Where nothing is set it is restart; for a stop fence, or block where fencing is off. restart-container is "
+        "like restart, since bundles are not run.",
         words=("restart", "ignore", "block", "stop", "demote", "fence", "standby", "restart-container"),
     ),
     Setting(
@@ -31,3 +32,5 @@ OPERATION_ATTRIBUTES = (
     Setting("enabled", "boolean", "true", "whether it is done at all"),
     Setting("record-pending", "boolean", "true", "tell that it is under way"),
 )
+NO_DEFAULTS = ("interval", "role", "enabled")
+"""They say which operations there are, and so count only on an operation itself: not in `op_defaults`."""

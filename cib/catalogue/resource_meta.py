@@ -5,16 +5,20 @@ Source: Pacemaker Explained, "Resource meta-attributes", "Clones".
 
 from __future__ import annotations
 
-from cib.catalogue.setting import Setting, by_name
+from cib.catalogue.setting import Setting, by_name, without_effect
 
+_NO_GUESTS = "guest nodes are not run"
 RESOURCE_META = (
     Setting("allow-migrate", "boolean", "false", "move it live, without a stop, where its agent can"),
     Setting("allow-unhealthy-nodes", "boolean", "false", "leave it on nodes whose health is bad"),
-    Setting(
-        "container-attribute-target",
-        "string",
-        "",
-        "where a bundle's attributes are kept: on its node (empty) or on its host",
+    without_effect(
+        Setting(
+            "container-attribute-target",
+            "string",
+            "",
+            "where a bundle's attributes are kept: on its node (empty) or on its host",
+        ),
+        "bundles are not run",
     ),
     Setting(
         "critical",
@@ -22,7 +26,10 @@ RESOURCE_META = (
         "true",
         "whether it takes down with it what is colocated with it, when it can't run",
     ),
-    Setting("description", "string", "", "a remark for people"),
+    without_effect(
+        Setting("description", "string", "", "a remark for people"),
+        "the status shows the description=… that stands before `params` and `meta`",
+    ),
     Setting("failure-timeout", "duration", "0", "after how long a failure is forgotten (0: never)"),
     Setting("is-managed", "boolean", "true", "whether the cluster may start and stop it"),
     Setting("maintenance", "boolean", "false", "let the cluster keep its hands off it, monitors included"),
@@ -35,10 +42,12 @@ RESOURCE_META = (
         words=("stop_start", "stop_only", "block", "stop_unexpected"),
     ),
     Setting("priority", "score", "0", "when not everything can run, what is lower stops first"),
-    Setting("remote-addr", "string", "", "address of the guest that runs in it (its name)"),
-    Setting("remote-connect-timeout", "duration", "60s", "how long connecting to the guest may take"),
-    Setting("remote-node", "string", "", "name of the guest node that runs in it"),
-    Setting("remote-port", "port", "3121", "port of the guest's executor (3121)"),
+    without_effect(Setting("remote-addr", "string", "", "address of the guest that runs in it (its name)"), _NO_GUESTS),
+    without_effect(
+        Setting("remote-connect-timeout", "duration", "60s", "how long connecting to the guest may take"), _NO_GUESTS
+    ),
+    without_effect(Setting("remote-node", "string", "", "name of the guest node that runs in it"), _NO_GUESTS),
+    without_effect(Setting("remote-port", "port", "3121", "port of the guest's executor (3121)"), _NO_GUESTS),
     Setting(
         "requires",
         "select",

@@ -30,11 +30,18 @@ class Setting(msgspec.Struct, frozen=True):
     """The cluster writes it itself."""
     private: bool = False
     """A mark that a program leaves for itself: nobody sets it, and no list of options shows it."""
+    ignored: str = ""
+    """Why it has no effect here (`without_effect`); empty: it has one, which tests/unit/options shows."""
 
     @property
     def names(self) -> tuple[str, ...]:
         """All names under which it may stand, the present one first."""
         return (self.name, *self.older)
+
+
+def without_effect(setting: Setting, why: str) -> Setting:
+    """Return a setting of Pacemaker's that has no meaning here, and says so wherever it is described."""
+    return msgspec.structs.replace(setting, more=f"Accepted, and without effect here: {why}.", ignored=why)
 
 
 def by_name(settings: Iterable[Setting]) -> dict[str, Setting]:

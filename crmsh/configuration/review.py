@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from cib.checking.without_effect import without_effect
 from cib.errors import CibError
+from cib.tree.xml import Element
 from cib.values.reports import Report
 from crmsh.backend import Backend
 from crmsh.configuration.agents_check import as_warnings, check_agents
@@ -22,16 +24,20 @@ def problems(copy: WorkingCopy, since_base: bool = False, agents: list[Report] |
     warnings that were there before are left out.
     """
     # The working copy is no file: lines of its text would mean nothing to a person.
-    reports = [report.at(0, report.column) for report in verify_cib(to_line(copy.cib).encode())] + (agents or [])
+    reports = [report.at(0, report.column) for report in _reports(copy.cib)] + (agents or [])
     if not since_base or not reports:
         return reports
-    known = {(r.code, r.id, r.text) for r in verify_cib(to_line(copy.base).encode())}
+    known = {(r.code, r.id, r.text) for r in _reports(copy.base)}
     is_new = [(report.code, report.id, report.text) not in known for report in reports]
     return [
         report if new else as_warnings([report])[0]
         for report, new in zip(reports, is_new, strict=True)
         if new or report.severity == "error"
     ]
+
+
+def _reports(cib: Element) -> list[Report]:
+    return [*verify_cib(to_line(cib).encode()), *without_effect(cib)]
 
 
 def agents_reports(copy: WorkingCopy, backend: Backend, *, relaxed: bool = False) -> list[Report]:

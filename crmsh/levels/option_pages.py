@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
-from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
+from cib.catalogue.operation_attributes import NO_DEFAULTS, OPERATION_ATTRIBUTES
 from cib.catalogue.problems import any_of
 from cib.catalogue.resource_meta import CLONE_META, DEVICE_META, GROUP_META, RESOURCE_META
 from cib.catalogue.setting import Setting
@@ -28,8 +28,13 @@ _PLACES = (
     ),
     (
         "an attribute of operations",
-        OPERATION_ATTRIBUTES,
+        tuple(each for each in OPERATION_ATTRIBUTES if each.name not in NO_DEFAULTS),
         ("crm configure primitive … op monitor interval=10s {}=VALUE", "crm configure op_defaults {}=VALUE"),
+    ),
+    (
+        "an attribute of operations",
+        tuple(each for each in OPERATION_ATTRIBUTES if each.name in NO_DEFAULTS),
+        ("crm configure primitive … op monitor … {}=VALUE",),
     ),
 )
 

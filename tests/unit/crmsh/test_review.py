@@ -33,3 +33,19 @@ def test_only_what_the_changes_brought_is_an_error(copy: WorkingCopy) -> None:
     old = WorkingCopy(copy.cib)
     assert "error" not in [report.severity for report in problems(old, since_base=True)]
     assert "error" in [report.severity for report in problems(old)]
+
+
+@pytest.mark.parametrize(
+    ("line", "name"),
+    [
+        ("property load-threshold=50%", "load-threshold"),
+        ("primitive x ocf:pacekeeper:Dummy meta remote-port=3122", "remote-port"),
+        ("op_defaults enabled=false", "enabled"),
+    ],
+)
+def test_who_sets_something_without_effect_is_told_once(copy: WorkingCopy, line: str, name: str) -> None:
+    copy.enter(line)
+    (report,) = problems(copy, since_base=True)
+    assert report.severity == "warning"
+    assert f"{name} is accepted, and without effect here: " in report.text
+    assert problems(WorkingCopy(copy.cib), since_base=True) == []

@@ -1,0 +1,32 @@
+"""Settings that are accepted and do nothing here. They are told to whoever sets them, and are no fault of a cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from cib.catalogue.cluster_options import OPTION_BY_NAME
+from cib.catalogue.operation_attributes import NO_DEFAULTS
+from cib.catalogue.resource_meta import META_BY_NAME
+from cib.tree.xml import Element
+from cib.values.reports import Report
+
+_OF_CLUSTER = {name: option.ignored for name, option in OPTION_BY_NAME.items()}
+_OF_RESOURCES = {name: meta.ignored for name, meta in META_BY_NAME.items() if name != "remote-node"}
+"""Of a guest node `cib.checks` says more."""
+_OF_OPERATIONS = dict.fromkeys(NO_DEFAULTS, "it counts only where an operation says it itself")
+_PLACES = (
+    ("crm_config/cluster_property_set", _OF_CLUSTER),
+    ("resources//meta_attributes", _OF_RESOURCES),
+    ("rsc_defaults/meta_attributes", _OF_RESOURCES),
+    ("op_defaults/meta_attributes", _OF_OPERATIONS),
+)
+
+
+def without_effect(root: Element) -> Iterator[Report]:
+    """Yield a warning for each such setting of a `cib`."""
+    for place, reasons in _PLACES:
+        for pair in root.iterfind(f"configuration/{place}/nvpair"):
+            name = pair.get("name", "")
+            if why := reasons.get(name):
+                text = f"{name} is accepted, and without effect here: {why}"
+                yield Report("setting.ignored", "warning", text, "nvpair", pair.get("id", ""))
