@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from lab.simulator.agents import Fault as AgentFault
-from lab.simulator.maintenance import update_software
+from lab.simulator.maintenance import start_by_hand, update_software
 from lab.simulator.network import Weather
 from lab.simulator.scenario import MOVABLE, PRIMITIVES, Fault
 from lab.simulator.slow_device import slow_device
@@ -382,6 +382,10 @@ class Injector:
         for machine in machines:
             machine.set_clock(rng.randint(-600_000, 600_000))
         return " ".join(f"{machine.name} {machine.clock_error_ms} ms" for machine in machines)
+
+    def start_by_hand(self, rng: random.Random) -> str:
+        """A service is started by hand on a node whose software is stopped."""
+        return start_by_hand(self._cluster, rng)
 
     # -- administrators and the controller's surroundings ----------------------------------------------------------
 

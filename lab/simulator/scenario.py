@@ -77,7 +77,10 @@ FIRST_WITH_ROUTINES = 6 * FIRST_WITH_HABITS
 SEEDS = 12 * FIRST_WITH_HABITS
 """Fresh ones are drawn from below this: half of them have routines, a quarter habits alone."""
 
-ROUTINES: tuple[tuple[str, int, int], ...] = (("clocks_differ", 0, 2),)
+ROUTINES: tuple[tuple[str, int, int], ...] = (
+    ("clocks_differ", 0, 2),
+    ("start_by_hand", 0, 2),
+)
 """What is done to a cluster day by day: a method of `faults.Injector`, and how often at least and at most in a run.
 Each draws its times from a generator of its own: one more leaves the others where they are."""
 
