@@ -50,6 +50,12 @@ def is_probe(operation: Operation) -> bool:
     return operation.action == "monitor" and not operation.interval_ms
 
 
+def announces_migration(operation: Operation) -> bool:
+    """Whether it is the probe after which a resource may arrive here from another node, without any operation here."""
+    target = operation.meta.get("CRM_meta_migrate_target")
+    return is_probe(operation) and target is not None and target == operation.meta.get("CRM_meta_on_node")
+
+
 def found_stopped(operation: Operation, exit_code: int, status: OperationStatus) -> bool:
     """Whether this was a probe, and found that the resource does not run: monitors of a running one say nothing now."""
     return is_probe(operation) and may_be_active(exit_code, status) is False

@@ -3,7 +3,7 @@
 import msgspec
 
 from ipc.note import Note
-from lrmd.actions import RELOADS, STARTS, STONITH, is_probe, may_be_active, says_active
+from lrmd.actions import RELOADS, STARTS, STONITH, announces_migration, is_probe, may_be_active, says_active
 from lrmd.as_started import Step, begun_with, from_history
 from lrmd.events import (
     DropResource,
@@ -113,6 +113,8 @@ class Registry:
                 self.mark_active(resource.name, again=False)
             elif active is False:
                 self._mark_inactive(resource)
+                if announces_migration(operation):
+                    self.mark_active(resource.name, again=True)  # it may come at any moment, and unseen
             if good:
                 resource.unknown = False
         elif operation.action in STARTS and good:

@@ -18,6 +18,9 @@ PSEUDO_EVENT = "pseudo_event"
 CRM_EVENT = "crm_event"
 """Kind: the controller's own work: fencing (`stonith`), `do_shutdown`, `clear_failcount`, `lrm_delete`."""
 
+ANNOUNCED = "CRM_meta_migrate_announced"
+"""Attribute of a `migrate_to` of which the history of its target tells (`pengine.transition.announcements`)."""
+
 
 class Busy(NamedTuple):
     """An operation that an earlier graph has begun, or may still begin: what is tied to it has to wait."""

@@ -17,6 +17,7 @@ from cib.values.version import CibVersion
 from pengine import wire
 from pengine.beside import beside
 from pengine.successive import SuccessiveDecisions
+from pengine.transition.announcements import with_announcements
 from pengine.unpack import LiveDocument
 
 
@@ -86,7 +87,7 @@ class Worker:
             return wire.Refused(request.request, f"nothing can be decided: {error}")
         # Whoever carries the graph out has no use for what is outside of it.
         graph = msgspec.structs.replace(outcome.graph, outside=())
-        graph = beside(graph, outcome.cluster, self._decisions.islands, request.busy)
+        graph = with_announcements(beside(graph, outcome.cluster, self._decisions.islands, request.busy))
         return wire.Outcome(request.request, graph, tuple(outcome.notes), tuple(outcome.plans))
 
     def _difference(self, document: LiveDocument, request: wire.Schedule) -> str:

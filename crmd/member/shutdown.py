@@ -17,6 +17,7 @@ from crmd.member.open_orders import OpenOrders
 from crmd.outbox import Outbox
 from crmd.timers import Timer, Whose
 from heartbeat.messages import Reset
+from lrmd.actions import announces_migration
 from lrmd.messages import AgentName, Finished, OcfExit, Operation, OperationStatus, OrderStamp, ResourceTable
 
 LEAVE_TIMER = Timer(Whose.LEAVING, "wish")
@@ -81,7 +82,9 @@ class ActiveResources:
         stopped = (operation.action == "stop" and done and result.exit_code == OcfExit.OK) or (
             operation.action == "monitor" and done and result.exit_code == OcfExit.NOT_RUNNING
         )
-        if stopped:
+        if stopped and announces_migration(operation):
+            self._operations[name] = operation
+        elif stopped:
             self._operations.pop(name, None)
         elif operation.action == "stop":
             self._stop_failed[name] = None

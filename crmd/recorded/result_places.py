@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from crmd.recorded.journeys import without_past_journeys
 from lrmd.messages import Finished, OcfExit, ResourceState, ResourceTable
 
 Place = tuple[str, str, int]
@@ -17,7 +18,7 @@ NOT_KEPT = ("notify", "meta-data", "validate-all")
 def kept(state: ResourceState) -> tuple[Finished, ...]:
     """What belongs into a resource's history of all that its executor remembers, oldest first."""
     results = (result for result in state.history if result.operation.action not in NOT_KEPT)
-    return tuple(sorted(results, key=lambda result: result.call_id))
+    return without_past_journeys(sorted(results, key=lambda result: result.call_id))
 
 
 def call_place(result: Finished) -> Place:

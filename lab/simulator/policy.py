@@ -40,7 +40,7 @@ class PolicyProcess:
     def schedule(self, wanted: Schedule) -> Scheduled | ScheduleFailed:
         """Ask for a decision."""
         if self._worker is None:
-            self._worker = Worker()
+            self._worker = Worker(as_run=True)
             self._tell(LoadDocument(self._document()))
         question = Question(wanted.request, wanted.at, wanted.version, wanted.configuration, wanted.busy)
         answer = self._tell(question)

@@ -391,6 +391,7 @@ class Cluster:
         "options",
         "ordering_requests",
         "plans",
+        "possible_arrivals",
         "preference_steps",
         "printed_texts",
         "quorate",
@@ -482,6 +483,8 @@ class Cluster:
         """The key of the operation and the node of each of them."""
         self.clear_failcounts: set[tuple[str, int]] = set()
         self.restart_containers: list[Resource] = []
+        self.possible_arrivals: list[tuple[Resource, str, Node]] = []
+        """Resources, the names of the nodes that may have sent them, and the nodes where they may have arrived."""
         self.removed_launched: list[tuple[Resource, str]] = []
         """Removed resources and the ids of what launched them, as long as that is not known."""
         self.ledger = Ledger()

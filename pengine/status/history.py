@@ -17,6 +17,7 @@ from pengine.run.working import (
 from pengine.status.digest_check import runs_as_configured
 from pengine.status.failcounts import expected_rc
 from pengine.status.history_order import active_range, sort_entries
+from pengine.status.migration_history import read_announcement
 from pengine.status.operation_result import RC_OK, OperationReader
 from pengine.status.resource_state import apply_history
 from pengine.vocabulary import (
@@ -113,6 +114,7 @@ def _read_entries(cluster: Cluster, resource: Resource, node: Node, history: Res
         for entry in entries:
             reader.read(entry)
         reaction = reader.reaction
+        read_announcement(cluster, resource, node, entries)
     _keep_recurring(cluster, resource, node, entries)
     return reaction
 

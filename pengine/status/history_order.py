@@ -6,6 +6,11 @@ from cib.values.scalars import leading_integer
 from pengine.document.state import HistoryEntry
 from pengine.merge_sort import merge_sort
 
+_SIMULATED = -1
+"""The number of the transition of results that were put in by hand."""
+_UNORDERED = ":stopped-by-", ":probed-by-"
+"""What stands for the controller in the keys of operations that none has ordered."""
+
 
 def sort_entries(entries: tuple[HistoryEntry, ...]) -> list[HistoryEntry]:
     """Return the entries in the order in which the operations were carried out."""
@@ -27,22 +32,37 @@ def _call(entry: HistoryEntry) -> int:
 
 def compare_entries(left: HistoryEntry, right: HistoryEntry) -> int:
     """Compare two entries of one resource on one node by age; negative: `left` is older."""
-    return 0 if left.id == right.id else _compare(left, right, same_node=True)
-
-
-def compare_across_nodes(left: HistoryEntry, right: HistoryEntry) -> int:
-    """Compare two entries of one resource on different nodes, of which the call ids say nothing about each other."""
-    return _compare(left, right, same_node=False)
-
-
-def _compare(left: HistoryEntry, right: HistoryEntry, *, same_node: bool) -> int:
-    if left.call_id == -1 and right.call_id == -1:
+    if left.id == right.id or (left.call_id == -1 and right.call_id == -1):
         return 0
     if left.call_id >= 0 and right.call_id >= 0:
-        if same_node and left.call_id != right.call_id:
+        if left.call_id != right.call_id:
             return -1 if left.call_id < right.call_id else 1
         return _compare_times(left, right)
     return _compare_by_transition(left, right)
+
+
+def compare_decisions(left: HistoryEntry, right: HistoryEntry) -> int | None:
+    """Compare two entries of one resource on any nodes by the decisions that ordered them; negative: `left` is older.
+
+    0: one decision ordered both. None: nothing tells, since only one controller's numbers can be compared, and two
+    machines' clocks never. What a simulation put in comes after all that happened, and has the time of its one clock.
+    """
+    left_origin, right_origin = _transition(left), _transition(right)
+    if left_origin is None or right_origin is None or is_unordered(left) or is_unordered(right):
+        return None
+    (left_uuid, left_number), (right_uuid, right_number) = left_origin, right_origin
+    if left_number == right_number == _SIMULATED:
+        return _compare_times(left, right) or None
+    if _SIMULATED in (left_number, right_number):
+        return 1 if left_number == _SIMULATED else -1
+    if left_uuid != right_uuid:
+        return None
+    return (left_number > right_number) - (left_number < right_number)
+
+
+def is_unordered(entry: HistoryEntry) -> bool:
+    """Say whether a node did this by itself, and so whatever was under way elsewhere."""
+    return any(word in (entry.transition_key or "") for word in _UNORDERED)
 
 
 def _compare_times(left: HistoryEntry, right: HistoryEntry) -> int:

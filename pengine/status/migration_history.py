@@ -1,18 +1,28 @@
 """What the history of a live migration says about where a resource is now.
 
-A migration is two operations on two nodes; either may be missing, pending or failed, and later operations
-on either node may have settled the matter.
+A migration is a departure (`migrate_to`) on one node and an arrival (`migrate_from`) on another. Either may be missing,
+pending, failed, or left from an earlier journey. What came first is told by one node's call numbers and by one
+controller's decisions, never by two machines' clocks:
+
+- An arrival is over with the next stop or departure on its node.
+- A departure is *answered* when the target has confirmed the arrival since, or that nothing is there.
+- An announcement (`pengine.transition.announcements`) is answered by whatever is ordered next on its node.
+
+Where nothing proves an answer, the resource may be on the target: see `settle_possible_arrivals`.
 """
 
 from __future__ import annotations
 
-from pengine.document.state import HistoryEntry, ResourceHistory
+from collections.abc import Sequence
+
+from pengine.document.state import HistoryEntry
+from pengine.run.actions import fence_node
 from pengine.run.working import (
     Cluster,
     Node,
     Resource,
 )
-from pengine.status.history_order import compare_across_nodes, compare_entries, sort_entries
+from pengine.status.history_order import compare_decisions, compare_entries, is_unordered, sort_entries
 from pengine.status.resource_state import add_running
 from pengine.vocabulary import (
     STARTED,
@@ -20,72 +30,197 @@ from pengine.vocabulary import (
 )
 
 _CHANGES = frozenset({"start", "stop", "migrate_to", "migrate_from"})
+_PENDING = -1
+_RC_NOT_RUNNING, _RC_UNKNOWN = 7, 193
+
+Entries = Sequence[HistoryEntry]
+
+
+class _Journey:
+    """A departure, and what the histories of both nodes say of it."""
+
+    def __init__(self, cluster: Cluster, resource: Resource, source: Node, departure: HistoryEntry) -> None:
+        name = (departure.migrate_target or "").lower()
+        self.source = source
+        self.target = cluster.node_by_name.get(name)
+        self.departure = departure
+        self.there = _entries(cluster, resource, name)
+        self.since = _changes_after(_entries(cluster, resource, source.name_lower), departure)
+        """What the source has done since."""
+        arrivals = [each for each in self.there if _is_step(each, "migrate_from", source.name_lower, name)]
+        last = arrivals[0] if len(arrivals) == 1 else None
+        self.answered = self._answer(last, name)
+        """True or False where that is proven, else None."""
+        self.arrival = last if last is not None and self._is_its_arrival(last) else None
+
+    def _answer(self, arrival: HistoryEntry | None, target: str) -> bool | None:
+        departure = self.departure
+        if any(_is_step(each, "migrate_from", target, self.source.name_lower) for each in self.since):
+            return True  # it has come back from there
+        words = [each for each in self.there if each.task in _CHANGES or _found_nothing(each)]
+        # A decision that did more on the source after the departure was made when that had ended.
+        later = [each for each in self.since if compare_decisions(each, departure) != 0]
+        for word in words:
+            if word is not arrival and (compare_decisions(word, departure) or 0) > 0:
+                return True
+            if word is not arrival and any(compare_decisions(word, each) in (0, 1) for each in later):
+                return True
+        if arrival is not None and compare_decisions(arrival, departure) in (0, 1):
+            ends = _changes_after(self.there, arrival)
+            if any(compare_decisions(each, departure) != 0 for each in ends):
+                return True
+        last = sort_entries(tuple(words))[-1] if words else None
+        if last is None or compare_decisions(last, departure) == -1 or _is_announcement_of(last, departure):
+            return False
+        return None
+
+    def _is_its_arrival(self, arrival: HistoryEntry) -> bool:
+        if compare_decisions(arrival, self.departure) == -1:
+            return False
+        return bool(self.answered) or not _changes_after(self.there, arrival)
+
+    @property
+    def is_half_done(self) -> bool:
+        """Whether nothing speaks of more than the departure, so that the arrival may follow."""
+        failed = any(
+            each.task == "migrate_from" and each.status != _PENDING and not _is_done(each)
+            for each in self.there
+            if self.answered is None
+        )
+        return not (self.since or failed or _last_word(self.there).task == "migrate_to")
+
+    @property
+    def target_is_known(self) -> bool:
+        """Whether anything is known of the resource on the target."""
+        return any(each.rc != _RC_UNKNOWN for each in self.there)
 
 
 def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> None:
     """Take in a migrate_to that succeeded on its source."""
-    if not _concerns(entry.migrate_source, node) or entry.migrate_target is None:
+    if not _concerns(entry.migrate_source, node) or not entry.migrate_target:
         return
-    name = entry.migrate_target.lower()
-    target = cluster.node_by_name.get(name)
-    source_newer = _newer_change(cluster, resource, node.name_lower, entry)
-    migrate_from = _find_migrate_from(cluster, resource, name, node)
-    if migrate_from is not None and source_newer:
+    journey = _Journey(cluster, resource, node, entry)
+    arrival, target = journey.arrival, journey.target
+    if journey.since and (arrival is not None or journey.answered is not False):
+        if arrival is None:
+            _note_unproven(cluster, resource, journey)
         return
-    target_newer = _newer_state(cluster, resource, name, migrate_from or entry)
-    if source_newer and target_newer:
-        return
-    if migrate_from is not None and migrate_from.rc == 0 and migrate_from.status == 0:
+    if arrival is not None and _is_done(arrival):
         _dangle(resource, node)
         return
     resource.found.orig_role = STARTED
-    target_counts = target is not None and target.online and not target_newer
-    if migrate_from is not None and migrate_from.status != -1:
-        if target_counts and target is not None:
-            _add_target(cluster, resource, target, failed=True)
-        else:
+    if target is None or not target.online or journey.answered:
+        if not journey.since:
             _fail_stuck(resource)
-        return
-    if target is not None and target.online and not _has_history(cluster, resource, name):
-        return
-    if target_counts and target is not None:
+    elif arrival is not None and arrival.status != _PENDING:
+        _add_target(cluster, resource, target, failed=True)
+    elif journey.target_is_known:
         _add_target(cluster, resource, target, failed=False)
         if node.online:
             resource.found.migration_target = target
             resource.found.migration_source = node
-    elif not source_newer:
-        _fail_stuck(resource)
+        if not journey.is_half_done:
+            resource.settings.allow_migrate = False
 
 
 def read_failed_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> None:
     """Take in a migrate_to that failed: the resource may be on either node."""
-    if not _concerns(entry.migrate_source, node) or entry.migrate_target is None:
+    if not _concerns(entry.migrate_source, node) or not entry.migrate_target:
         return
     resource.found.orig_role = STARTED
-    name = entry.migrate_target.lower()
-    target = cluster.node_by_name.get(name)
-    migrate_from = _find_migrate_from(cluster, resource, name, node)
-    if _has_history(cluster, resource, name) and not _newer_state(
-        cluster, resource, name, _if_done(migrate_from) or entry
-    ):
-        if target is not None and target.online:
-            _add_target(cluster, resource, target, failed=False)
-    elif not _newer_change(cluster, resource, node.name_lower, entry):
+    journey = _Journey(cluster, resource, node, entry)
+    if journey.since and journey.answered is None:
+        _note_unproven(cluster, resource, journey)
+    elif journey.target_is_known and not journey.answered:
+        if journey.target is not None and journey.target.online:
+            _add_target(cluster, resource, journey.target, failed=False)
+    elif not journey.since:
         resource.found.dangling_sources.append(node)
 
 
 def read_failed_migrate_from(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> None:
-    """Take in a migrate_from that failed: the resource may still be on the source."""
+    """Take in a migrate_from that failed: the resource may still be on the source, until something is done there."""
     if not _concerns(entry.migrate_target, node) or entry.migrate_source is None:
         return
     resource.found.orig_role = STARTED
     name = entry.migrate_source.lower()
     source = cluster.node_by_name.get(name)
-    if source is None or not source.online or not _has_history(cluster, resource, name):
+    there = _entries(cluster, resource, name)
+    if source is None or not source.online or all(each.rc == _RC_UNKNOWN for each in there):
         return
-    migrate_to = _find_migrate_to(cluster, resource, name, node)
-    if not _newer_state(cluster, resource, name, _if_done(migrate_to) or entry):
+    # The source's own history tells: it has the resource from its last start or arrival to its next stop.
+    last = _last_word(there)
+    if _is_step(last, "migrate_to", name, node.name_lower) and last.status != _PENDING:
         add_running(cluster, resource, source, failed=False)
+
+
+def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries: Entries) -> None:
+    """Take in that the last that a node was told of a resource is that it is about to arrive.
+
+    What the node then did by itself has the same names, and is no answer: the resource may have come after that.
+    """
+    if not any(_concerns(each.migrate_target, node) for each in entries):
+        return
+    last = _last_word(entries)
+    stopped_itself = last.task == "stop" and _is_done(last) and is_unordered(last)
+    if (_found_nothing(last) or stopped_itself) and _concerns(last.migrate_target, node) and last.migrate_source:
+        cluster.possible_arrivals.append((resource, last.migrate_source.lower(), node))
+
+
+def settle_possible_arrivals(cluster: Cluster) -> None:
+    """Deal with the nodes whose history says that a resource is stopped, though it may have migrated to them since.
+
+    Where it runs elsewhere it most likely has not: it is probed for, which disturbs nothing. Else it is stopped there
+    before it is started anywhere.
+    """
+    for resource, name, target in cluster.possible_arrivals:
+        found, source = resource.found, cluster.node_by_name.get(name)
+        if target in found.running_on or target in found.dangling_sources:
+            continue
+        if not target.online:
+            _fence_if_sent(cluster, resource, name, target)
+            continue
+        source_unknown = source is not None and source.online and source.index not in found.known_on
+        only_lost = bool(found.running_on) and all(node.unclean for node in found.running_on)
+        if not resource.managed or ((found.running_on or source_unknown) and not (only_lost or target.shutdown)):
+            _forget(resource, target)
+        elif found.running_on:
+            found.dangling_sources.append(target)
+        else:
+            found.orig_role = STARTED
+            _add_target(cluster, resource, target, failed=True)
+            _fail_stuck(resource)
+
+
+def _note_unproven(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
+    """The source is done with a departure: keep its target in mind, unless that has answered or needs no reminder."""
+    target = journey.target
+    if journey.answered or target is None or not target.online or not journey.target_is_known:
+        return
+    last = _last_word(journey.there)
+    stopped = _found_nothing(last) or (last.task == "stop" and _is_done(last))
+    if stopped and any(each.status != _PENDING for each in journey.since):
+        cluster.possible_arrivals.append((resource, journey.source.name_lower, target))
+
+
+def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: Node) -> None:
+    """A node has left while it expected a resource. Where that was sent, nobody else can stop it."""
+    here, there = _entries(cluster, resource, source), _entries(cluster, resource, target.name_lower)
+    sent = any(
+        _is_step(each, "migrate_to", source, target.name_lower)
+        and (not _changes_after(here, each) or _is_announcement_of(_last_word(there), each))
+        for each in here
+    )
+    if sent and resource.managed and cluster.options.fencing_enabled and not target.maintenance:
+        fence_node(cluster, target, f"{resource.id} may have migrated there")
+
+
+def _forget(resource: Resource, node: Node) -> None:
+    """Take back that it is known whether a resource is active on a node."""
+    current: Resource | None = resource
+    while current is not None:
+        current.found.known_on.pop(node.index, None)
+        current = None if current.settings.unique else current.parent
 
 
 def _add_target(cluster: Cluster, resource: Resource, target: Node, *, failed: bool) -> None:
@@ -94,7 +229,7 @@ def _add_target(cluster: Cluster, resource: Resource, target: Node, *, failed: b
     What the target itself knows may be no more than that nothing ran there, and was passed over then: now it counts
     for whether the configuration has changed.
     """
-    history = _history_of(cluster, resource, target.name_lower)
+    history = cluster.history(resource.id, target.name_lower)
     if (
         history is not None
         and target.history_unpacked
@@ -121,77 +256,37 @@ def _fail_stuck(resource: Resource) -> None:
     resource.settings.allow_migrate = False
 
 
-def _history_of(cluster: Cluster, resource: Resource, node: str) -> ResourceHistory | None:
+def _entries(cluster: Cluster, resource: Resource, node: str) -> Entries:
     """Return what happened on a node of that name, known or not any more, under the resource's own id.
 
-    Anonymous instances, whose history goes by another name, have no migrations to be judged.
+    Anonymous instances, whose history goes by another name, have no departures to be judged.
     """
-    return cluster.history(resource.id, node)
+    history = cluster.history(resource.id, node)
+    return () if history is None else history.entries
 
 
-def _has_history(cluster: Cluster, resource: Resource, node: str) -> bool:
-    """Say whether anything is known of the resource on a node (193: known not to be known)."""
-    history = _history_of(cluster, resource, node)
-    return history is not None and any(entry.rc != 193 for entry in history.entries)
+def _last_word(entries: Entries) -> HistoryEntry:
+    """Return the newest of a node's entries, of which there is one; that of a recurring operation if all are."""
+    return sort_entries(tuple(each for each in entries if not each.interval_ms) or tuple(entries))[-1]
 
 
-def _find_migrate_from(cluster: Cluster, resource: Resource, target: str, source: Node) -> HistoryEntry | None:
-    history = _history_of(cluster, resource, target)
-    if history is None:
-        return None
-    return _only_one(
-        [entry for entry in history.entries if entry.task == "migrate_from" and _concerns(entry.migrate_source, source)]
-    )
+def _changes_after(entries: Entries, reference: HistoryEntry) -> list[HistoryEntry]:
+    """Return the starts, stops and migrations on a node that are newer than one of its entries."""
+    return [each for each in entries if each.task in _CHANGES and compare_entries(each, reference) > 0]
 
 
-def _find_migrate_to(cluster: Cluster, resource: Resource, source: str, target: Node) -> HistoryEntry | None:
-    history = _history_of(cluster, resource, source)
-    if history is None:
-        return None
-    return _only_one(
-        [entry for entry in history.entries if entry.task == "migrate_to" and _concerns(entry.migrate_target, target)]
-    )
+def _is_step(entry: HistoryEntry, task: str, source: str, target: str) -> bool:
+    ends = ((entry.migrate_source or "").lower(), (entry.migrate_target or "").lower())
+    return entry.task == task and ends == (source, target)
 
 
-def _only_one(entries: list[HistoryEntry]) -> HistoryEntry | None:
-    """Return the entry that is looked for, if it is the only one: of several none is believed."""
-    return entries[0] if len(entries) == 1 else None
+def _is_announcement_of(entry: HistoryEntry, departure: HistoryEntry) -> bool:
+    return entry.task == "monitor" and bool(entry.migrate_target) and compare_decisions(entry, departure) == 0
 
 
-def _if_done(entry: HistoryEntry | None) -> HistoryEntry | None:
-    """Leave out what is still running, or failed: what comes after that is not what comes after a migration."""
-    return entry if entry is not None and entry.rc == 0 and entry.status == 0 else None
+def _is_done(entry: HistoryEntry) -> bool:
+    return entry.rc == 0 and entry.status == 0
 
 
-def _newer_change(cluster: Cluster, resource: Resource, node: str, reference: HistoryEntry) -> bool:
-    """Say whether the node has a start, stop or migration newer than the reference."""
-    history = _history_of(cluster, resource, node)
-    if history is None:
-        return False
-    return any(
-        entry.task in _CHANGES and _is_newer(entry, reference, reference in history.entries)
-        for entry in history.entries
-    )
-
-
-def _newer_state(cluster: Cluster, resource: Resource, node: str, reference: HistoryEntry) -> bool:
-    """Say whether the node has a change, or as its only monitor one that found nothing running, newer than that."""
-    if _newer_change(cluster, resource, node, reference):
-        return True
-    history = _history_of(cluster, resource, node)
-    if history is None:
-        return False
-    found = _only_one([entry for entry in history.entries if entry.task == "monitor"])
-    return (
-        found is not None
-        and found.rc == 7
-        and found.status == 0
-        and _is_newer(found, reference, reference in history.entries)
-    )
-
-
-def _is_newer(entry: HistoryEntry, reference: HistoryEntry, same_node: bool) -> bool:
-    if entry is reference:
-        return False
-    order = compare_entries(entry, reference) if same_node else compare_across_nodes(entry, reference)
-    return order > 0
+def _found_nothing(entry: HistoryEntry) -> bool:
+    return entry.task == "monitor" and not entry.interval_ms and entry.rc == _RC_NOT_RUNNING and entry.status == 0

@@ -15,6 +15,7 @@ from pengine.run.working import (
     Node,
 )
 from pengine.status.history import read_resource_history
+from pengine.status.migration_history import settle_possible_arrivals
 from pengine.status.node_states import read_node_state, read_remote_attributes, update_remote_state
 from pengine.vocabulary import (
     STARTED,
@@ -38,6 +39,7 @@ def read_status(cluster: Cluster) -> None:
     while _history_pass(cluster, everything=False):
         pass
     _history_pass(cluster, everything=cluster.options.fencing_enabled)
+    settle_possible_arrivals(cluster)
     _stop_failed_containers(cluster)
     _finish_remote_nodes(cluster)
 

@@ -111,6 +111,8 @@ def _order_resource(cluster: Cluster, resource: Resource, fencing: Action) -> No
     elif resource.managed:
         _order_starts(resource, fencing)
         _order_stops(cluster, resource, fencing)
+        if cluster.state.as_run:
+            _order_looks_for_migrant(resource, fencing)
 
 
 def _order_starts(resource: Resource, fencing: Action) -> None:
@@ -157,6 +159,19 @@ def _order_stops(cluster: Cluster, resource: Resource, fencing: Action) -> None:
         demote.set(PSEUDO | RUNNABLE)
         if implied and not _is_bundled(resource):
             order_actions(fencing, demote, GUEST_ALLOWED | ORDERED)
+
+
+def _order_looks_for_migrant(resource: Resource, fencing: Action) -> None:
+    """Until it is fenced, a lost node may go on sending a resource: what is found or stopped elsewhere before that
+    says nothing."""
+    found = resource.found
+    may_send = resource.settings.allow_migrate or found.pending_task == "migrate_to"
+    if not may_send or resource.is_connection or fencing.node not in found.running_on:
+        return
+    for action in resource.work.actions:
+        looks = action.task == "stop" or action.key == operation_key(resource.id, "monitor")
+        if looks and action.node is not None and not action.node.unclean:
+            order_actions(fencing, action, ORDERED | UNRUNNABLE_FIRST_BLOCKS)
 
 
 def _is_bundled(resource: Resource) -> bool:

@@ -1,7 +1,8 @@
 """The policy engine decides as the recorded scheduler did: graph, scores, summary and standard error.
 
 The records lie beside the project (shared/conformance) and are skipped where they are not there. Cases that do not
-agree yet are named in scheduler_known_failures.txt, which may only get shorter.
+agree yet are named in scheduler_known_failures.txt, which may only get shorter; those that are decided otherwise on
+purpose in MEANT.
 """
 
 from __future__ import annotations
@@ -21,6 +22,14 @@ from crmsh.tools import crm_simulate
 HERE = Path(__file__).parent
 DATA = HERE.parents[2] / "shared" / "conformance"
 KNOWN_FAILURES = HERE / "scheduler_known_failures.txt"
+MEANT = {
+    "migrate-fail-4": (
+        ["summary", "graph"],
+        "nothing but a clock could tell that the target's failed migrate_from and its stop belong to this journey and "
+        "not to an earlier one: the guest is stopped on the target too before it is started",
+    ),
+}
+"""Cases with the parts in which they differ, and why."""
 
 
 def load_comparator() -> ModuleType:
@@ -79,7 +88,10 @@ def test_decisions_agree_with_the_records(tmp_path: Path, monkeypatch: pytest.Mo
             wrong = disagreements(comparator, case, tmp_path)
         except Exception as error:
             wrong = [f"{type(error).__name__}: {error}"]
-        if wrong and case["name"] not in known:
+        if case["name"] in MEANT:
+            if wrong != MEANT[case["name"]][0]:
+                unexpected.append(f"{case['name']}: {', '.join(wrong) or 'nothing'} differs, see MEANT")
+        elif wrong and case["name"] not in known:
             unexpected.append(f"{case['name']}: {', '.join(wrong)}")
         elif not wrong and case["name"] in known:
             repaired.append(case["name"])

@@ -1,0 +1,56 @@
+"""A live migration is announced on its target before it begins.
+
+`migrate_to` runs on the source and changes the target, whose history and executor know nothing of that. So a cluster
+first probes the resource on the target, with the names of both nodes. From then on the target's own history says that
+the resource may arrive, whatever becomes of the source, of its history and of the DC, until the next operation there
+(`pengine.status.migration_history`). It is an ordinary probe, which members of every release carry out and keep.
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from pengine.graph import ANNOUNCED, RSC_OP, Action, Graph, Synapse
+from pengine.run.actions import operation_key
+
+_OF_ARRIVAL_ALONE = ("CRM_meta_on_fail", "CRM_meta_start_delay", "CRM_meta_record_pending")
+
+
+def with_announcements(graph: Graph) -> Graph:
+    """Return the graph with such a probe before each `migrate_to`."""
+    actions = [action for synapse in graph.synapses for action in synapse.actions]
+    if not any(action.task == "migrate_to" for action in actions):
+        return graph
+    arrivals = {_name(action): action for action in actions if action.task == "migrate_from"}
+    stops = {(_name(action), action.node_name): action.id for action in actions if action.task == "stop"}
+    number = max(
+        max((synapse.id, *synapse.inputs, *(each.id for each in synapse.actions))) for synapse in graph.synapses
+    )
+    synapses: list[Synapse] = []
+    for synapse in graph.synapses:
+        action = synapse.actions[0]
+        arrival = arrivals.get(_name(action)) if action.task == "migrate_to" and action.kind == RSC_OP else None
+        if arrival is None:
+            synapses.append(synapse)
+            continue
+        number += 1
+        # What an earlier journey left on the target is stopped first: a later stop would meet the resource itself.
+        left = stops.get((_name(action), arrival.node_name))
+        inputs = synapse.inputs if left is None or left in synapse.inputs else (*synapse.inputs, left)
+        synapses.append(Synapse(number, synapse.priority, (_announcement(number, arrival),), inputs))
+        announced = replace(action, attributes={**(action.attributes or {}), ANNOUNCED: "true"})
+        synapses.append(replace(synapse, actions=(announced,), inputs=(*synapse.inputs, number)))
+    return replace(graph, synapses=tuple(synapses))
+
+
+def _name(action: Action) -> str:
+    """Return the resource of an action; instances of a clone differ in it."""
+    return "" if action.resource is None else action.resource.long_id or action.resource.id
+
+
+def _announcement(number: int, arrival: Action) -> Action:
+    assert arrival.resource is not None
+    attributes = {name: value for name, value in (arrival.attributes or {}).items() if name not in _OF_ARRIVAL_ALONE}
+    attributes |= {"CRM_meta_name": "monitor", "CRM_meta_op_target_rc": "7"}
+    key = operation_key(arrival.resource.id, "monitor")
+    return replace(arrival, id=number, task="monitor", task_key=key, internal_key=None, attributes=attributes)
