@@ -36,7 +36,7 @@ from crmd.peer_messages import (
 )
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.clearing import forget_last_failure, forget_resource
-from crmd.recorded.orders import RSC_OP, TransitionKey, is_cancel, is_delete, meta, operation_of
+from crmd.recorded.orders import RSC_OP, TransitionKey, is_cancel, is_delete, leaves_unwatched, meta, operation_of
 from crmd.timers import Timer, Whose
 from ipc.units import Milliseconds
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus, OrderStamp
@@ -281,6 +281,10 @@ class Execution:
         if self._transition is not None and self._transition.number == effect.transition:
             self.repetition.over(in_vain=self._transition.in_vain)
             self.unfinished = effect.unfinished
+        ended = (each for each in (*self._older, self._transition) if each and each.number == effect.transition)
+        if any(leaves_unwatched(each.graph) for each in ended):
+            # The policy engine, like Pacemaker's, sees only in the next history that monitors are missing.
+            self._recompute = Due.NOW
         outcome = f"aborted: {effect.aborted}" if effect.aborted else "complete"
         self._outbox.note(
             "notice",

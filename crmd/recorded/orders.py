@@ -8,7 +8,7 @@ import msgspec
 
 from cib.values.scalars import is_true
 from lrmd.messages import AgentName, Operation
-from pengine.graph import CRM_EVENT, RSC_OP, Action
+from pengine.graph import CRM_EVENT, RSC_OP, Action, Graph
 
 __all__ = ["RSC_OP", "TransitionKey", "action_timeout_ms", "is_cancel", "migration_nodes", "operation_of"]
 
@@ -76,6 +76,16 @@ def waits_for_result(action: Action) -> bool:
         # Both are writes to the CIB by the DC itself, done when fired.
         return False
     return not is_true(meta(action, "op_no_wait")) or action.task == "do_shutdown"
+
+
+def leaves_unwatched(graph: Graph) -> bool:
+    """Whether it promotes again what it demotes (on-fail=demote) and orders no monitor: those before end by that."""
+    tasks: dict[tuple[str, str | None], set[str]] = {}
+    for synapse in graph.synapses:
+        for action in synapse.actions:
+            if action.kind == RSC_OP and action.resource is not None:
+                tasks.setdefault((action.resource.id, action.node_name), set()).add(action.task)
+    return any({"demote", "promote"} <= each and "monitor" not in each for each in tasks.values())
 
 
 def migration_nodes(action: Action) -> tuple[str, ...]:
