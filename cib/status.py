@@ -1,6 +1,6 @@
 """Writing the status section: requests made of typed values, in Pacemaker's format.
 
-All of them name what they change by ids from the root down, so that none is searched for. `classify` (in
+They name what they change by ids from the root down, so that none is searched for. `classify` (in
 `cib.typed.changes`) reads patches of the status back into typed values.
 
 Source: Pacemaker's status section (node_state, lrm history, transient attributes).
@@ -18,8 +18,10 @@ from cib.document import Document
 from cib.requests import Request
 from cib.tree.xml import serialise
 from cib.typed.changes import Change, classify
+from cib.typed.transient import PRIVATE
 from cib.values.attribute_names import attribute_id
 from cib.values.parameter_digests import FEATURE_SET
+from cib.values.xpath_literal import literal
 
 __all__ = [
     "Change",
@@ -27,6 +29,7 @@ __all__ = [
     "NodeStateUpdate",
     "OperationRecord",
     "classify",
+    "delete_foreign_attribute",
     "delete_history",
     "delete_history_entry",
     "delete_node_state",
@@ -292,10 +295,12 @@ def move_node_state(document: Document, old: str, new: str) -> tuple[Request, ..
     return delete_node_state(old), Request("modify", section="status", xml=xml, allow_create=True)
 
 
-def set_transient_attribute(node_id: str, name: str, value: str) -> Request:
+def set_transient_attribute(node_id: str, name: str, value: str, *, private: bool = False) -> Request:
     """Set an attribute that is lost when the node restarts; `value++` and `value+=N` add to a present value."""
     set_id = f"status-{node_id}"
     pair = [("id", attribute_id(set_id, name)), ("name", name), ("value", value)]
+    if private:
+        pair.append((PRIVATE, "true"))
     return _into_status(
         f"{tag('node_state', [('id', node_id)])}>{tag('transient_attributes', [('id', node_id)])}>"
         f"{tag('instance_attributes', [('id', set_id)])}>{tag('nvpair', pair)}/></instance_attributes>"
@@ -311,9 +316,15 @@ def delete_transient_attribute(node_id: str, name: str) -> Request:
     return Request("delete", xpath=f"{path}/nvpair[@id='{attribute_id(set_id, name)}']")
 
 
+def delete_foreign_attribute(node_id: str, name: str) -> Request:
+    """Delete a transient attribute under whatever ids it stands, however often."""
+    path = f"{_node_path(node_id)}/transient_attributes/instance_attributes/nvpair[@name={literal(name)}]"
+    return Request("delete", xpath=path, multiple=True)
+
+
 def delete_transient_attributes(node_id: str) -> Request:
-    """Delete all transient attributes of a node (it was restarted)."""
-    return Request("delete", xpath=f"{_node_path(node_id)}/transient_attributes[@id='{node_id}']")
+    """Delete all transient attributes of a node (it was restarted), whoever wrote them."""
+    return Request("delete", xpath=f"{_node_path(node_id)}/transient_attributes", multiple=True)
 
 
 def update_cib_attributes(**attributes: str) -> Request:

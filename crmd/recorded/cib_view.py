@@ -14,6 +14,7 @@ import msgspec
 from cib import status
 from cib.configuration import ClusterOptions, attribute_places, cluster_options, node_name, nodes, voters
 from cib.document import Document
+from cib.editing.merge import incremented
 from cib.replication.history import HistoryPoint
 from cib.requests import Request
 from cib.settings import add_node, delete_node_attribute, set_node_attribute, set_property
@@ -25,8 +26,8 @@ from cib.typed.status_view import (
     node_states,
     recorded_agent,
     resource_history,
-    transient_attributes,
 )
+from cib.typed.transient import foreign_names, transient_values
 from cib.values.attribute_names import DIGESTS_ALL, DIGESTS_SECURE, LEFT_RUNNING, SHUTDOWN, UNFENCED, failures_of
 from cib.values.other_manager_mark import OTHER_MANAGER
 from cib.values.parameter_digests import operation_digest, restart_digest, secure_digest
@@ -132,7 +133,11 @@ class CibView:
 
     def transient(self, name: str) -> dict[str, str]:
         """A node's transient attributes."""
-        return transient_attributes(self.document, self.id_of(name))
+        return transient_values(self.document, self.id_of(name))
+
+    def private(self, name: str) -> dict[str, str]:
+        """Those of them that are marked as private (`crmd.dc.private_changes`)."""
+        return transient_values(self.document, self.id_of(name), only_private=True)
 
     def history(self, name: str, resource: str = "") -> tuple[HistoryEntryView, ...]:
         """What is recorded of a node's operations, of one resource or of all."""
@@ -273,36 +278,63 @@ class CibView:
 
     # writing: attributes
 
-    def set_transient(self, name: str, attribute: str, value: str) -> list[Request]:
-        """Set a transient attribute; `value++` and `value+=N` count from 0 where there is none."""
-        if attribute not in self.transient(name):
+    def set_transient(self, name: str, attribute: str, value: str, *, private: bool = False) -> list[Request]:
+        """Set a transient attribute; `value++` and `value+=N` count from 0 where there is none.
+
+        What another program has written under ids of its own is replaced: of two values one would not count.
+        """
+        node_id, present = self.id_of(name), self.transient(name).get(attribute)
+        requests = []
+        if present is None:
             value = _first(value)
-        return [status.set_transient_attribute(self.id_of(name), attribute, value)]
+        elif attribute in foreign_names(self.document, node_id):
+            value = incremented("value", present, value)
+            requests.append(status.delete_foreign_attribute(node_id, attribute))
+        return [*requests, status.set_transient_attribute(node_id, attribute, value, private=private)]
+
+    def set_private(self, name: str, attributes: dict[str, str]) -> list[Request]:
+        """Enter private attributes of a node, for members that can't keep them elsewhere."""
+        node_id = self.id_of(name)
+        return [status.set_transient_attribute(node_id, *pair, private=True) for pair in attributes.items()]
 
     def delete_transient(self, name: str, attributes: Iterable[str]) -> list[Request]:
-        """Delete transient attributes."""
-        return [status.delete_transient_attribute(self.id_of(name), attribute) for attribute in attributes]
+        """Delete transient attributes, whoever wrote them."""
+        node_id = self.id_of(name)
+        foreign = foreign_names(self.document, node_id)
+        return [
+            (status.delete_foreign_attribute if each in foreign else status.delete_transient_attribute)(node_id, each)
+            for each in attributes
+        ]
 
     def replace_transient(self, name: str, attributes: dict[str, str]) -> list[Request]:
-        """Let a node's transient attributes be these."""
-        present = self.transient(name)
-        if present == attributes:
+        """Let a node's transient attributes be these; what is marked as private stays so."""
+        if attributes and self.transient(name) == attributes:
             return []
-        requests = [status.delete_transient_attributes(self.id_of(name))] if present else []
-        node_id = self.id_of(name)
-        return requests + [
-            status.set_transient_attribute(node_id, attribute, value) for attribute, value in attributes.items()
+        node_id, private = self.id_of(name), self.private(name)
+        return [
+            status.delete_transient_attributes(node_id),
+            *(
+                status.set_transient_attribute(node_id, *pair, private=pair[0] in private)
+                for pair in attributes.items()
+            ),
         ]
 
     def set_attribute(
-        self, name: str, attribute: str, value: str | None, *, permanent: bool, set_name: str = ""
+        self,
+        name: str,
+        attribute: str,
+        value: str | None,
+        *,
+        permanent: bool,
+        set_name: str = "",
+        private: bool = False,
     ) -> list[Request]:
         """Set an attribute of a node, or with None delete it; a permanent one is part of the configuration."""
         if not permanent:
             return (
                 self.delete_transient(name, (attribute,))
                 if value is None
-                else self.set_transient(name, attribute, value)
+                else self.set_transient(name, attribute, value, private=private)
             )
         node_id = self.id_of(name)
         if value is None:

@@ -1,0 +1,70 @@
+"""Reading the transient attributes of nodes, whoever wrote them: other programs give the elements ids of their own."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from cib.document import Document
+from cib.tree.xml import Element
+from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE, SHUTDOWN, attribute_id
+
+PRIVATE = "private"
+"""Marks the nvpair of a private attribute, which is in the CIB only while a member can't keep it elsewhere."""
+
+_BUILT_IN = (SHUTDOWN, "standby", "maintenance", "terminate", "site-name", "resource-discovery-enabled")
+_BUILT_IN_PREFIXES = ("#", FAIL_COUNT, LAST_FAILURE, PROMOTION_SCORE)
+_NAMING = {
+    "expression": "attribute",
+    "rule": "score-attribute",
+    "rsc_colocation": "node-attribute",
+    "fencing-level": "target-attribute",
+}
+"""Where the configuration names an attribute of nodes."""
+
+
+def transient_values(document: Document, node_id: str, *, only_private: bool = False) -> dict[str, str]:
+    """Name and value of each transient attribute of a node."""
+    return {
+        pair.get("name", ""): pair.get("value", "")
+        for _, _, pair in _pairs(document, node_id)
+        if not only_private or pair.get(PRIVATE)
+    }
+
+
+def foreign_names(document: Document, node_id: str) -> set[str]:
+    """The attributes of a node that stand, or stand once more, under other ids than `cib.status` gives them."""
+    set_id = f"status-{node_id}"
+    return {
+        pair.get("name", "")
+        for block, content, pair in _pairs(document, node_id)
+        if (block.get("id"), content.get("id")) != (node_id, set_id) or not _has_our_id(pair, set_id)
+    }
+
+
+def _has_our_id(pair: Element, set_id: str) -> bool:
+    name = pair.get("name", "")
+    # The first form is right for nearly all names, and costs less.
+    return pair.get("id") == f"{set_id}-{name.replace('#', '.')}" or pair.get("id") == attribute_id(set_id, name)
+
+
+def _pairs(document: Document, node_id: str) -> Iterator[tuple[Element, Element, Element]]:
+    state = document.find(f"/cib/status/node_state[@id='{node_id}']")
+    for block in () if state is None else state.iterchildren("transient_attributes"):
+        for content in block.iterchildren("instance_attributes"):
+            for pair in content.iterchildren("nvpair"):
+                yield block, content, pair
+
+
+def may_decide(document: Document, name: str) -> bool:
+    """Whether a decision may depend on an attribute of nodes: it has a meaning, or the configuration names it.
+
+    Names are compared as they stand in ids, since no more is known of an attribute that a patch deletes.
+    """
+    configuration = document.section("configuration")
+    naming = () if configuration is None else configuration.iter(*_NAMING)
+    named = {element.get(_NAMING[str(element.tag)], "") for element in naming}
+    if any("%" in each for each in named):
+        return True  # it is made of what a pattern matches
+    wanted = attribute_id("", name)
+    prefixes = tuple(attribute_id("", prefix) for prefix in _BUILT_IN_PREFIXES)
+    return wanted.startswith(prefixes) or any(attribute_id("", each) == wanted for each in (*_BUILT_IN, *named))
