@@ -34,8 +34,10 @@ from crmd.messages import (
     FilesChanged,
     ListDivergences,
     Metadata,
+    PrivateValues,
     QueryCib,
     QueryNode,
+    QueryPrivate,
     ReadMetadata,
     Subscribe,
     UpdateAttribute,
@@ -80,6 +82,7 @@ ReplyType = TypeVar(
     FilesChanged,
     Divergences,
     Metadata,
+    PrivateValues,
 )
 
 
@@ -167,14 +170,25 @@ class Client:
         lifetime: Literal["forever", "reboot"] = "forever",
         set_name: str = "",
         dampen_ms: int = 0,
+        private: bool = False,
     ) -> Done:
         """Set a node attribute, or delete it (None); `node` empty: this node.
 
-        With `dampen_ms` it counts when the attribute has not changed on any node for so long.
+        With `dampen_ms` it counts when the attribute has not changed on any node for so long. `private`: see
+        `UpdateAttribute`.
         """
         return self._ask(
-            lambda n: UpdateAttribute(n, node, name, value, lifetime, set_name, self._user, dampen_ms), Done
+            lambda n: UpdateAttribute(n, node, name, value, lifetime, set_name, self._user, dampen_ms, private), Done
         )
+
+    def private_attributes(self, node: str = "", name: str = "") -> tuple[tuple[str, str, str], ...]:
+        """Node, name and value of private attributes; empty strings mean all."""
+        try:
+            return self._ask(lambda n: QueryPrivate(n, node, name, self._user), PrivateValues).values
+        except ClientError as error:
+            if error.rc != exit_codes.PROTOCOL:
+                raise
+            return ()  # the controller is older than its tools, as during an update, and has them in the CIB
 
     def fence(self, target: str, action: Literal["off", "on", "reboot"] = "reboot", timeout_ms: int = 60_000) -> Done:
         """Fence a node now; returns when a device has confirmed it. `timeout_ms` is for each action on each device."""

@@ -68,7 +68,7 @@ from crmd.member.member_side import OFFER_TIMER, LetGo, MemberSide
 from crmd.member.membership import Membership
 from crmd.member.node_side import NodeEffect, NodeSide, RanHere, TableHere
 from crmd.member.shutdown import LEAVE_TIMER, EverythingStopped
-from crmd.messages import CheckFencing, ClusterState, Failed, FenceHistory, QueryNode
+from crmd.messages import CheckFencing, ClusterState, Failed, FenceHistory, QueryNode, QueryPrivate, UpdateAttribute
 from crmd.office import Office
 from crmd.outbox import Common, Outbox, Say, TellDc, take
 from crmd.peer_messages import (
@@ -94,6 +94,7 @@ from crmd.peer_messages import (
     OrderDone,
     PeerMessage,
     PeerMessageError,
+    PrivateChanged,
     Recorded,
     Refuse,
     Results,
@@ -104,6 +105,7 @@ from crmd.peer_messages import (
 )
 from crmd.recorded.cib_view import CibView
 from crmd.reports import Reports
+from crmd.serving.private_requests import PRIVATE_TIMER, PrivateRequests
 from crmd.serving.requests import Clients, WriteForTool
 from crmd.states import Action, Input, State, StateMachine
 from crmd.timers import Timers, Whose, timer_of
@@ -178,6 +180,7 @@ class Controller:
             self._node.open_orders,
             self._office.all_know,
         )
+        self._private = PrivateRequests(outbox, me, self._cib, self._membership, self._member, self._clients)
         self._views = Views(
             outbox,
             me,
@@ -292,6 +295,8 @@ class Controller:
             case ClientAsked(request=CheckFencing(id=number)) if not self._office.all_know(FENCING_CHECKS):
                 text = "this takes a cluster whose members are all up, have joined, and are of a version that can do it"
                 self._outbox.put(Answer(event.client, Failed(number, exit_codes.UNAVAILABLE, text)))
+            case ClientAsked(request=UpdateAttribute(lifetime="reboot") | QueryPrivate() as about_attributes):
+                self._private.asked(event, about_attributes, now)
             case ClientAsked():
                 self._clients.asked(event, now)
             case FromStore(store_event):
@@ -339,6 +344,7 @@ class Controller:
         while True:
             self._member.tell_of_fencing(self._fence_side.known(self._membership.lives))
             self._fencing_checks.give_way(self._member.fencing.resets)
+            self._private.go_on(self._now)
             self._carry_out()
             self._perform_dc()
             if self._inbox:
@@ -455,6 +461,7 @@ class Controller:
                 self._office.written(writer, outcome, self._now)
             case ToolWrite(number):
                 self._clients.written(number, outcome)
+                self._private.written(number)
             case MarkWrite(key):
                 self._leaving.mark_written(key, outcome.text if outcome.rc else "", self._now)
             case NodeWrite():
@@ -530,6 +537,7 @@ class Controller:
             case Action.VOTE:
                 view = self._membership.view
                 assert view is not None
+                self._member.private.view(view.members)
                 self._election.view(view.number, view.names, self._membership.controllers_up(), now)
             case Action.RESIGN:
                 self._office.resign()
@@ -559,6 +567,7 @@ class Controller:
                 # Only now: a winner that nobody has confirmed has nothing that would speak for it.
                 self._election.standing = Standing(is_dc=True, served=len(self._dc.taking_part()))
                 self._dc.record(now)
+                self._members_recorded()
                 if self._membership.own_resets:
                     self._dc.nodes_reset_themselves(now)
                 self._clients.new_dc(self._me)
@@ -579,6 +588,10 @@ class Controller:
                 pass
             case _:
                 assert_never(action)
+
+    def _members_recorded(self) -> None:
+        assert self._membership.view is not None
+        self._member.recorded = self._membership.view.members
 
     @property
     def _dc(self) -> Coordinator:
@@ -602,11 +615,14 @@ class Controller:
                 if term == self._member.term:
                     document = self.document.to_compact_bytes()
                     self._outbox.say(sender, CibHere(term, document, self._cib.point(), self._cib_side.settled))
-            case JoinAck(term):
-                if self._member.acknowledged(term):
+            case JoinAck(term, private):
+                if self._member.acknowledged(term, private):
                     self._cib_side.role(member_role(term, self._cib.voters, self._membership.quorum), now)
             case DcStatus():
-                self._member.dc_status(sender, message, now)
+                if self._member.dc_status(sender, message, now) and self._member.is_recorded:
+                    self._members_recorded()
+            case PrivateChanged():
+                self._member.private_changed(message)
             case VotersCommitted(term, nodes):
                 if term == self._member.term:
                     self._voters(nodes)
@@ -623,6 +639,7 @@ class Controller:
                 self._fencing_checks.asked(sender, number, request, self._fence_side.resets, now)
             case ForwardAnswer(number) if number >= 0:
                 self._clients.answered(message)
+                self._private.answered(sender, message)
             case OfReplica(inner):
                 self._cib_side.peer(sender, inner, now)
             case OfFencer(inner):
@@ -673,6 +690,8 @@ class Controller:
                 self._election.expired(now)
             case Whose.RECORDER:
                 self._node.recorder.expired(now)
+            case Whose.TOOLS if timer.of() == PRIVATE_TIMER:
+                self._private.expired(*timer.about)
             case Whose.TOOLS:
                 self._clients.expired(*timer.about)
             case Whose.LEAVING if timer == LEAVE_TIMER:

@@ -96,6 +96,19 @@ class UpdateAttribute(msgspec.Struct, frozen=True, tag=True):
     """See `QueryCib`."""
     dampen_ms: int = 0
     """How long to wait for further changes of this attribute, on any node, before it counts; only until reboot."""
+    private: bool = False
+    """Keep it out of the CIB, unless the node has it there already; only until reboot. Such a one counts at once, and
+    stays private until it is deleted, whatever later requests say."""
+
+
+class QueryPrivate(msgspec.Struct, frozen=True, tag=True):
+    """Read private attributes as this node has them. Empty strings mean all. Answered with PrivateValues."""
+
+    id: int
+    node: str = ""
+    name: str = ""
+    user: str = ""
+    """See `QueryCib`."""
 
 
 class Fence(msgspec.Struct, frozen=True, tag=True):
@@ -197,6 +210,7 @@ ClientRequest = (
     | WaitIdle
     | CleanupResource
     | UpdateAttribute
+    | QueryPrivate
     | Fence
     | ConfirmFenced
     | FenceHistory
@@ -272,6 +286,13 @@ class Failed(msgspec.Struct, frozen=True, tag=True):
     rc: int
     text: str
     details: tuple[str, ...] = ()
+
+
+class PrivateValues(msgspec.Struct, frozen=True, tag=True):
+    """Answer to QueryPrivate: node, name and value of each that the user may read."""
+
+    id: int
+    values: tuple[tuple[str, str, str], ...]
 
 
 class FenceRecord(msgspec.Struct, frozen=True):
@@ -357,6 +378,7 @@ ClientReply = (
     | ClusterState
     | Done
     | Failed
+    | PrivateValues
     | FenceRecords
     | FencingChecked
     | FilesChanged

@@ -54,7 +54,7 @@ from crmd.member.election import Election
 from crmd.member.fence_side import Asked, FenceSide, FencingOver
 from crmd.member.member_side import MemberSide
 from crmd.member.membership import Membership
-from crmd.messages import Failed
+from crmd.messages import Failed, UpdateAttribute
 from crmd.outbox import Common, Outbox, take
 from crmd.peer_messages import (
     NO_TERM,
@@ -71,15 +71,12 @@ from crmd.peer_messages import (
     VotersCommitted,
 )
 from crmd.recorded.cib_view import CibView
-from crmd.states import State
+from crmd.states import RECORDED, State
 from crmd.timers import Timer
 from heartbeat.messages import Member
 from ipc import exit_codes
 from ipc.patience import STRETCH_MAX
 from ipc.units import Milliseconds
-
-_RECORDED = (State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE)
-"""In these states the CIB has what the members told."""
 
 ToOffice = JoinRequest | CibHere | JoinConfirm | OrderDone | Results | Forward | ForwardAnswer | FilesAnswer
 
@@ -193,7 +190,8 @@ class Office:
             join.joined,
             join.all_know,
         )
-        dc = Coordinator(outbox, term, me, settings, self._cib, execution, join, resets, self._last_request)
+        private = self._member.private
+        dc = Coordinator(outbox, term, me, settings, self._cib, execution, join, resets, private, self._last_request)
         dc.set_wall_offset(self._offset_ms)
         return dc
 
@@ -312,9 +310,11 @@ class Office:
             case OrderDone():
                 dc.order_done(sender, message, now)
             case Results(fencing=FencingHere() as fencing):
-                dc.register.fencing_told(sender, fencing, now, recorded=state in _RECORDED)
+                dc.register.fencing_told(sender, fencing, now, recorded=state in RECORDED)
             case Results():
                 dc.results(sender, message, now)
+            case Forward(number, UpdateAttribute(private=True) as request):
+                dc.private.asked(sender, number, request)
             case Forward():
                 dc.clients.asked(sender, message)
             case ForwardAnswer(number):
@@ -340,7 +340,9 @@ class Office:
 
     def others_changed(self, change: OthersChanged, now: Milliseconds) -> None:
         """Somebody else changed the CIB: what was decided may be out of date."""
-        if self.dc is not None and (abort := abort_for(classify(change.patch, self._cib.document))):
+        if self.dc is None:
+            return
+        if abort := abort_for(self.dc.private.others_changed(classify(change.patch, self._cib.document))):
             self.dc.execution.abort(abort.reason, now, abort.priority, abort.due)
 
     def fencing_over(self, over: FencingOver, now: Milliseconds) -> None:

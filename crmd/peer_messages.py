@@ -15,6 +15,7 @@ from cib.replica_messages import ReplicaMessage, Settled
 from cib.replication.history import HistoryPoint
 from crmd.messages import ClientReply, ClientRequest
 from heartbeat.file_changes import FilesTaken, TakeFiles
+from heartbeat.messages import Member
 from lrmd.messages import Finished, Operation, OrderStamp, ResourceTable
 from stonith.messages import FencerMessage
 
@@ -42,7 +43,9 @@ FILES = "files"
 """The ability to change ha.cf and authkeys, and to go on with them (`FilesOrder`)."""
 NODE_NUMBERS = "node-numbers"
 """The ability to keep from giving a node the id that another one has or had."""
-ABILITIES = (LEFT_RUNNING, FENCING_CHECKS, DAMPENING, FILES, NODE_NUMBERS)
+PRIVATE_ATTRIBUTES = "private-attributes"
+"""The ability to keep private attributes outside of the CIB (`PrivateChanged`)."""
+ABILITIES = (LEFT_RUNNING, FENCING_CHECKS, DAMPENING, FILES, NODE_NUMBERS, PRIVATE_ATTRIBUTES)
 """What a controller of this version can do that one of release 0.1 can't. What needs all members to be able to do it is
 done only when all have said so in their JoinRequest."""
 
@@ -70,6 +73,26 @@ class FencingHere(msgspec.Struct, frozen=True):
 
 
 NO_FENCING = FencingHere((), ())
+
+
+class PrivateSet(msgspec.Struct, frozen=True):
+    """The private attributes of one node."""
+
+    node: str
+    life: int | None
+    """The generation of the member whose they are; None: they were set while the node was none."""
+    version: tuple[int, int, int]
+    """View and round of the DC that changed them last, and the number of that change."""
+    values: tuple[tuple[str, str], ...] = ()
+    counted: tuple[tuple[str, int], ...] = ()
+    """The last requests that added to a value, by member and number: those must not be done twice."""
+
+
+class PrivateChanged(msgspec.Struct, frozen=True, tag=True):
+    """DC to the members that have said that they keep them: these nodes have other private attributes."""
+
+    term: Term
+    sets: tuple[PrivateSet, ...]
 
 
 class Offer(msgspec.Struct, frozen=True, tag=True):
@@ -119,6 +142,10 @@ class JoinRequest(msgspec.Struct, frozen=True, tag=True):
     """None: this member does not say such things."""
     served: Term = NO_TERM
     """The last term in which this controller took orders, if that DC was one that tells first."""
+    private: tuple[PrivateSet, ...] = ()
+    """The private attributes of all nodes, as this controller has them."""
+    recorded: tuple[Member, ...] = ()
+    """The members whose state a DC recorded last, as far as this controller knows: of these lives the CIB speaks."""
 
 
 class FetchCib(msgspec.Struct, frozen=True, tag=True):
@@ -141,6 +168,8 @@ class JoinAck(msgspec.Struct, frozen=True, tag=True):
     """DC to a member: you are in. The replicas then see to it that all have the agreed document."""
 
     term: Term
+    private: tuple[PrivateSet, ...] | None = None
+    """The private attributes of all nodes; None: this DC can't keep them."""
 
 
 class JoinConfirm(msgspec.Struct, frozen=True, tag=True):
@@ -296,6 +325,7 @@ PeerMessage = (
     | JoinConfirm
     | DcStatus
     | VotersCommitted
+    | PrivateChanged
     | Order
     | CancelOrder
     | ForgetOrder

@@ -40,6 +40,10 @@ class State(Enum):
     """This node said that it is ready to leave; nothing of the cluster's runs here."""
 
 
+RECORDED = (State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE)
+"""In these states of the DC the CIB has what the members told."""
+
+
 class Input(Enum):
     """What can happen to the state machine."""
 

@@ -15,6 +15,7 @@ from crmd.messages import (
     ListDivergences,
     QueryCib,
     QueryNode,
+    QueryPrivate,
     ReadMetadata,
     Subscribe,
     WaitIdle,
@@ -28,9 +29,9 @@ _REFUSED = "this login is for looking only"
 def only_reads(request: ClientRequest) -> bool:
     """Whether a request leaves the cluster as it is."""
     match request:
-        case (
-            QueryCib() | QueryNode() | Subscribe() | AskClusterState() | ListDivergences() | ReadMetadata() | WaitIdle()
-        ):
+        case QueryCib() | QueryNode() | QueryPrivate() | Subscribe():
+            return True
+        case AskClusterState() | ListDivergences() | ReadMetadata() | WaitIdle():
             return True
         case FenceHistory():
             return not request.cleanup

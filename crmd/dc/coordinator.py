@@ -28,16 +28,19 @@ from crmd.dc.outbox import (
     Happened,
     JoinRecorded,
     NodesEntered,
+    PrivateWritten,
     Purpose,
     ResultsRecorded,
     TakeRole,
     Upkeep,
 )
+from crmd.dc.private_changes import PrivateChanges
 from crmd.dc.register import Register
 from crmd.dc.resets import Resets
 from crmd.dc.tool_requests import DcClients
 from crmd.dc.under_way import entries
 from crmd.events import ControllerSettings, KeepInput
+from crmd.member.private_attributes import PrivateAttributes
 from crmd.peer_messages import (
     ABILITIES,
     CibHere,
@@ -92,6 +95,7 @@ class Coordinator:
         execution: Execution,
         join: Join,
         resets: Resets,
+        private: PrivateAttributes,
         last_request: int = 0,
     ) -> None:
         """`last_request` is the number of this node's last question to the policy engine in its earlier terms.
@@ -103,6 +107,7 @@ class Coordinator:
         self.join = join
         self.execution = execution
         self.clients = DcClients(outbox, term, cib, join, execution)
+        self.private = PrivateChanges(outbox, term, cib, join, private)
         self.register = Register(outbox, term, cib, join, execution, resets, settings.join_bound_ms)
         self._to_start = False
         """Whether a graph waits until every member knows what was written of the nodes."""
@@ -378,9 +383,10 @@ class Coordinator:
     def finalize(self, now: Milliseconds) -> None:
         """Tell those that requested that they are in, then let the replicas agree (in this order: a replica must know
         its DC before it hears from it)."""
+        private = self.private.gather()
         for name in self.join.acked(now):
             if name != self._me.name:
-                self._outbox.say(name, JoinAck(self.term))
+                self._outbox.say(name, JoinAck(self.term, private))
         self.join.expired(now)
         self.take_role()
 
@@ -561,9 +567,12 @@ class Coordinator:
                 self.join.exclude(purpose.target)
             case JoinRecorded():
                 if ok:
+                    self.private.recorded()
                     self.register.written(self.recorded_members(), now)
                 else:
                     self._outbox.put(Happened(Input.REJOIN))
+            case PrivateWritten():
+                self.private.written(purpose, "" if ok else reason)
             case CleanedUp():
                 self.clients.cleaned_up(purpose, ok, now)
             case Upkeep() | NodesEntered():

@@ -51,6 +51,15 @@ class CleanedUp(msgspec.Struct, frozen=True, tag=True):
     key: str
 
 
+class PrivateWritten(msgspec.Struct, frozen=True, tag=True):
+    """Private attributes, into the CIB or out of it; with `origin` for a tool's request."""
+
+    origin: str = ""
+    number: int = 0
+    counted_on: str = ""
+    """The node to whose value the request added."""
+
+
 class NodesEntered(msgspec.Struct, frozen=True, tag=True):
     """Nodes that have a vote, and the DC's version, into the configuration. Carried out before what is written after
     it; that it is kept on disks is not waited for."""
@@ -62,7 +71,9 @@ class Upkeep(msgspec.Struct, frozen=True, tag=True):
     what: str
 
 
-Purpose = JoinRecorded | ResultsRecorded | ActionWritten | FencedRecorded | CleanedUp | NodesEntered | Upkeep
+Purpose = (
+    JoinRecorded | ResultsRecorded | ActionWritten | FencedRecorded | CleanedUp | PrivateWritten | NodesEntered | Upkeep
+)
 
 
 # effects

@@ -7,6 +7,7 @@ import msgspec
 from cib.replication.history import HistoryPoint
 from crmd.member.allegiance import Allegiance, Verdict
 from crmd.member.node_side import NodeSide
+from crmd.member.private_attributes import PrivateAttributes
 from crmd.outbox import Outbox
 from crmd.peer_messages import (
     ABILITIES,
@@ -23,18 +24,23 @@ from crmd.peer_messages import (
     Offer,
     Order,
     OrderDone,
+    PrivateChanged,
+    PrivateSet,
     Refuse,
     Results,
     Term,
 )
 from crmd.recorded.cib_view import CibView
+from crmd.states import RECORDED
 from crmd.timers import Timer, Whose
+from heartbeat.messages import Member
 from ipc.units import Milliseconds
 from lrmd.messages import OrderStamp, ResourceTable
 
 OFFER_TIMER = Timer(Whose.MEMBER, "offer")
 SILENCE_TIMER = Timer(Whose.MEMBER, "silence")
 _SILENT_BEATS = 4
+_RECORDED = tuple(state.value for state in RECORDED)
 
 CLOCKS_APART_S = 5
 """A difference between a node's clock and the DC's that is worth a warning."""
@@ -81,6 +87,11 @@ class MemberSide:
         """What this node's fencer knows."""
         self.joined_once = False
         """Whether this controller was in a running cluster since it started."""
+        self.recorded: tuple[Member, ...] = ()
+        """The members whose state a DC recorded last, while this node served it."""
+        self.private = PrivateAttributes()
+        self.dc_keeps_private = False
+        """Whether the DC that this node joined last can keep private attributes."""
         self.met_quorum = False
         """Whether this controller took part while there was quorum since it started."""
         self.status: DcStatus | None = None
@@ -99,6 +110,11 @@ class MemberSide:
     def serving(self) -> bool:
         """Whether orders are taken."""
         return self._allegiance.serving
+
+    @property
+    def is_recorded(self) -> bool:
+        """Whether the DC has said that the CIB has what the members told."""
+        return self.serving and self.status is not None and self.status.fsa_state in _RECORDED
 
     def is_new_controller(self, node: str, incarnation: int) -> bool:
         """Whether the accepted DC's controller is another one than that which made the offer."""
@@ -134,6 +150,7 @@ class MemberSide:
         if self._allegiance.offered(term) is not Verdict.ACCEPT:
             return False
         self._dc_incarnation, self._dc_tells_first = self._incarnation, True
+        self.dc_keeps_private = True
         return True
 
     def forget_dc(self) -> None:
@@ -175,7 +192,8 @@ class MemberSide:
 
     def request(self, term: Term, table: ResourceTable | None, stopping: bool) -> JoinRequest:
         """What a DC must know of this node."""
-        attributes = self._cib.transient(self._me) if self.joined_once else None
+        # Before that the replica has what the others knew of this node's last life.
+        attributes = self._cib.transient(self._me) if self.recorded else None
         self._fencing_told = self.fencing
         return JoinRequest(
             term,
@@ -191,6 +209,8 @@ class MemberSide:
             tuple(ability for ability in ABILITIES if ability != FILES or self.takes_files),
             self.fencing,
             self._served_told_first,
+            self.private.sets,
+            self.recorded,
         )
 
     def _is_held(self) -> bool:
@@ -201,7 +221,7 @@ class MemberSide:
     def _point(self) -> HistoryPoint:
         return self._cib.point()
 
-    def acknowledged(self, term: Term) -> bool:
+    def acknowledged(self, term: Term, private: tuple[PrivateSet, ...] | None = None) -> bool:
         """The DC took this node in; the replica is to follow it now. False if it is not this node's DC.
 
         While another offer of the same DC waits for its answer, this is about an earlier one: the DC will ask for a
@@ -210,7 +230,14 @@ class MemberSide:
         if term != self.term or self._pending is not None:
             return False
         self._acknowledged = True
+        self.dc_keeps_private = private is not None
+        self.private.take(private or ())
         return True
+
+    def private_changed(self, message: PrivateChanged) -> None:
+        """A DC changed private attributes. Between two DCs the last one is still believed: the next hears of it."""
+        if self.term in (message.term, NO_TERM):
+            self.private.take(message.sets)
 
     def in_step(self, view: int, round_: int) -> bool:
         """The replica has the agreed document; whether that completes the join."""

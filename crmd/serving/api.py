@@ -41,6 +41,7 @@ from crmd.messages import (
     ListDivergences,
     QueryCib,
     QueryNode,
+    QueryPrivate,
     ReadMetadata,
     Subscribe,
     UpdateAttribute,
@@ -274,6 +275,8 @@ class ClientApi:
                 await self._change(client, request)
             case QueryNode():
                 self._refuse_costly(request)
+                await self._hand_over(client, request, request.user)
+            case QueryPrivate():
                 await self._hand_over(client, request, request.user)
             case ChangeFiles():
                 await self._change_files(client, request)

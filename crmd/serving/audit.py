@@ -113,7 +113,7 @@ def _attribute(request: UpdateAttribute) -> str:
     what = f"the attribute {request.name} of {request.node or 'this node'}"
     if request.value is None:
         return f"delete {what}"
-    value = "(hidden)" if _SECRET.search(request.name) else request.value
+    value = "(hidden)" if request.private or _SECRET.search(request.name) else request.value
     until = " until its next start" if request.lifetime == "reboot" else ""
     return f"set {what} to {value}{until}"
 

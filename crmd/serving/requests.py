@@ -108,6 +108,11 @@ class Clients:
         self._metadata: dict[int, int] = {}
         """By their number at lrmd: the requests for which an agent's meta-data is read."""
 
+    def next_number(self) -> int:
+        """A number that no other request of this node has."""
+        self._last += 1
+        return self._last
+
     def asked(self, event: ClientAsked, now: Milliseconds) -> None:
         """A tool asks."""
         request, user = self._by_name(event.request), event.user
@@ -115,8 +120,7 @@ class Clients:
             text = "too many requests are open, try again later"
             self._outbox.put(Answer(event.client, Failed(request.id, exit_codes.TIMEOUT, text)))
             return
-        self._last += 1
-        number = self._last
+        number = self.next_number()
         self._open[number] = _Open(event.client, request, user, event.asker, self._dc)
         match request:
             case ApplyCib():
@@ -188,19 +192,26 @@ class Clients:
             self._outbox.put(TellDc(Forward(number, request, user, asker)))
 
     def _update_attribute(self, number: int, request: UpdateAttribute, user: str, program: str) -> None:
-        node = request.node or self._me
-        if request.dampen_ms and self._may_wait(request, user):
-            forward = self._dampened[number] = Forward(number, msgspec.structs.replace(request, node=node), user)
+        node, permanent = request.node or self._me, request.lifetime == "forever"
+        # The DC has to hear of what overtakes a value that waits there, or it would write that one afterwards.
+        if (request.dampen_ms or self._waits(node, request.name)) and self._may_wait(request, user):
+            passed = msgspec.structs.replace(request, node=node, private=False)
+            forward = self._dampened[number] = Forward(number, passed, user)
             self._outbox.put(TellDc(forward))
-            self._close(number, Done(request.id))
-            return
+            if request.dampen_ms:
+                self._close(number, Done(request.id))
+                return
         requests = self._cib.set_attribute(
-            node, request.name, request.value, permanent=request.lifetime == "forever", set_name=request.set_name
+            node, request.name, request.value, permanent=permanent, set_name=request.set_name, private=request.private
         )
         if requests:
             self._outbox.put(WriteForTool(number, tuple(requests), user, program, False))
         else:
             self._close(number, Done(request.id, changed=False))
+
+    def _waits(self, node: str, name: str) -> bool:
+        waiting = (forward.request for forward in self._dampened.values())
+        return any(isinstance(each, UpdateAttribute) and (each.node, each.name) == (node, name) for each in waiting)
 
     def _may_wait(self, request: UpdateAttribute, user: str) -> bool:
         """Whether the DC may write a change later: one that counts from what is there, or that access lists concern,
@@ -257,9 +268,9 @@ class Clients:
 
     def answered(self, answer: ForwardAnswer) -> None:
         """The DC, or another node, answered."""
-        self._dampened.pop(answer.number, None)
+        dampened = self._dampened.pop(answer.number, None)
         entry = self._open.get(answer.number)
-        if entry is not None:
+        if entry is not None and dampened is None:
             self._close(answer.number, msgspec.structs.replace(answer.reply, id=entry.request.id))
 
     def controller_away(self, node: str) -> None:

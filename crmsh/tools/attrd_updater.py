@@ -6,6 +6,7 @@ import re
 import sys
 
 from cib.values.scalars import parse_interval_ms
+from cib.values.xpath_literal import literal
 from crmd.client import Client
 from crmsh.actions.nodes import Lifetime
 from crmsh.caller.frame import Call, Tool, run, stray_words
@@ -13,7 +14,7 @@ from crmsh.caller.opening import acting_user
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, UsageError
 from crmsh.language.xml import descendants
-from crmsh.tools.live_elements import elements_at, literal
+from crmsh.tools.live_elements import elements_at
 
 TOOL = Tool(
     "attrd_updater",
@@ -26,13 +27,15 @@ TOOL = Tool(
         Option("update-delay", ("-Y", "--update-delay"), "accepted: each update says how long it waits"),
         Option("query", ("-Q", "--query"), "print the value"),
         Option("delete", ("-D", "--delete"), "remove the attribute"),
-        Option("refresh", ("-R", "--refresh"), "accepted: every attribute is in the CIB already"),
+        Option("refresh", ("-R", "--refresh"), "accepted: what belongs into the CIB is there already"),
         Option("delay", ("-d", "--delay"), "let it count when no node has changed it for so long", REQUIRED, "TIME"),
         Option("set", ("-s", "--set"), "the set to write to", REQUIRED, "ID"),
         Option("node", ("-N", "--node"), "the node (default: this one)", REQUIRED, "NODE"),
         Option("all", ("-A", "--all"), "print the value of every node"),
         Option("lifetime", ("-l", "--lifetime"), "reboot or forever", REQUIRED, "WHEN"),
-        Option("private", ("-p", "--private"), "accepted: kept in the status as all others"),
+        Option(
+            "private", ("-p", "--private"), "keep a new attribute out of the CIB: it moves nothing, and counts at once"
+        ),
         Option("wait", ("-W", "--wait"), "accepted: an update is in force when the tool ends", REQUIRED, "WHERE"),
         Option("utilization", ("-z", "--utilization"), ""),
         Option("quiet", ("-q", "--quiet"), "print no answer besides a value"),
@@ -58,11 +61,11 @@ def _answer(call: Call) -> int:
         raise UsageError(f"Invalid value '{given.get('wait')}' for --wait, expected {', '.join(WAITS)}")
     if given.get("lifetime", "reboot") not in ("reboot", "forever"):
         raise UsageError(f"Invalid value '{given.get('lifetime')}' for --lifetime, expected reboot or forever")
-    if given.has("refresh") or given.has("update-delay"):
+    changes = given.has("delete") or given.has("update") or given.has("update-both")
+    if (given.has("refresh") or given.has("update-delay")) and not changes and not given.has("query"):
         return 0
     if not given.get("name") and not given.get("pattern"):
         raise UsageError("Command requires --name or --pattern argument")
-    changes = given.has("delete") or given.has("update") or given.has("update-both")
     if given.has("pattern") and (given.has("query") or not changes):
         raise UsageError("--pattern works with -U, -B and -D; a query needs --name")
     with Client.connect(user=acting_user()) as client:
@@ -70,11 +73,18 @@ def _answer(call: Call) -> int:
             return _query(call, client)
         value = None if given.has("delete") else given.get("update-both") or given.get("update")
         names = [given.get("name")] if given.has("name") else _matching(call, client)
-        lifetime: Lifetime = "forever" if given.get("lifetime") == "forever" else "reboot"
+        private = given.has("private")
+        lifetime: Lifetime = "forever" if given.get("lifetime") == "forever" and not private else "reboot"
         dampen_ms = _delay_ms(given.get("delay"))
         for name in names:
             client.update_attribute(
-                name, value, node=given.get("node"), lifetime=lifetime, set_name=given.get("set"), dampen_ms=dampen_ms
+                name,
+                value,
+                node=given.get("node"),
+                lifetime=lifetime,
+                set_name=given.get("set"),
+                dampen_ms=dampen_ms,
+                private=private,
             )
     return 0
 
@@ -87,9 +97,13 @@ def _delay_ms(text: str) -> int:
 
 
 def _this(call: Call, client: Client) -> str:
-    """The condition that finds the node that is meant, by its name or its id."""
-    node = literal(call.given.get("node") or client.state().node)
-    return f"[@uname={node} or @id={node}]"
+    """The name or the id of the node that is meant."""
+    return call.given.get("node") or client.state().node
+
+
+def _states(node: str) -> str:
+    """The XPath of a node's state; without a node, of all."""
+    return "/cib/status/node_state" + (f"[@uname={literal(node)} or @id={literal(node)}]" if node else "")
 
 
 def _matching(call: Call, client: Client) -> list[str]:
@@ -98,9 +112,10 @@ def _matching(call: Call, client: Client) -> list[str]:
         pattern = re.compile(call.given.get("pattern"))
     except re.error as error:
         raise UsageError(f"--pattern '{call.given.get('pattern')}' is no regular expression: {error}") from None
-    where = f"/cib/status/node_state{_this(call, client)}"
-    pairs = elements_at(client, f"{where}/transient_attributes/instance_attributes/nvpair", "nvpair")
-    names = [pair.get("name", "") for pair in pairs]
+    node = _this(call, client)
+    names = [name for _, name, _ in client.private_attributes(node)]
+    pairs = elements_at(client, f"{_states(node)}/transient_attributes/instance_attributes/nvpair", "nvpair")
+    names += [pair.get("name", "") for pair in pairs]
     found = [name for name in dict.fromkeys(names) if pattern.search(name)]
     if not found:
         raise Failure(NO_SUCH, f"no attribute matches '{call.given.get('pattern')}'")
@@ -109,21 +124,28 @@ def _matching(call: Call, client: Client) -> list[str]:
 
 def _query(call: Call, client: Client) -> int:
     name = call.given.get("name")
-    where = "" if call.given.has("all") else _this(call, client)
-    pair = f"transient_attributes/instance_attributes/nvpair[@name={literal(name)}]"
-    told = False
-    for state in elements_at(client, f"/cib/status/node_state{where}[{pair}]", "node_state"):
-        host = state.get("uname", "")
-        for found in descendants(state):
-            if found.tag != "nvpair" or found.get("name") != name:
-                continue
-            told, value = True, found.get("value", "")
-            if call.as_xml:
-                call.root.add("attribute", name=name, value=value, host=host)
-            call.say(f"{value}\n" if call.given.has("quiet") else f'name="{name}" host="{host}" value="{value}"\n')
-    if not told:
+    node = "" if call.given.has("all") else _this(call, client)
+    values = {host: value for host, _, value in client.private_attributes(node, name)}
+    if not node or not values:
+        values = _in_status(client, node, name) | values
+    if not values:
         raise Failure(NO_SUCH, f"Could not query value of {name}: attribute does not exist")
+    for host, value in values.items():
+        if call.as_xml:
+            call.root.add("attribute", name=name, value=value, host=host)
+        call.say(f"{value}\n" if call.given.has("quiet") else f'name="{name}" host="{host}" value="{value}"\n')
     return 0
+
+
+def _in_status(client: Client, node: str, name: str) -> dict[str, str]:
+    """The values of an attribute that the CIB has, by node."""
+    pair = f"transient_attributes/instance_attributes/nvpair[@name={literal(name)}]"
+    return {
+        state.get("uname", ""): found.get("value", "")
+        for state in elements_at(client, f"{_states(node)}[{pair}]", "node_state")
+        for found in descendants(state)
+        if found.tag == "nvpair" and found.get("name") == name
+    }
 
 
 if __name__ == "__main__":

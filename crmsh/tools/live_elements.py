@@ -20,12 +20,3 @@ def elements_at(client: Client, xpath: str, tag: str, *, no_children: bool = Fal
             raise
         return []
     return [element for element in descendants(found) if element.tag == tag]
-
-
-def literal(value: str) -> str:
-    """A text as XPath has it, which knows no way to write a quote inside quotes of its kind."""
-    if "'" not in value:
-        return f"'{value}'"
-    if '"' not in value:
-        return f'"{value}"'
-    return "concat('" + "', \"'\", '".join(value.split("'")) + "')"

@@ -7,28 +7,56 @@ from contextlib import AbstractContextManager
 from msgspec.structs import replace
 
 from crmd.controller import Controller
+from crmd.dc.private_changes import PrivateChanges
 from crmd.member.member_side import MemberSide
-from crmd.peer_messages import NO_TERM, FilesAnswer, FilesOrder, JoinRequest, OfFencer, PeerMessage, Term
+from crmd.peer_messages import (
+    NO_TERM,
+    FilesAnswer,
+    FilesOrder,
+    JoinAck,
+    JoinRequest,
+    OfFencer,
+    PeerMessage,
+    PrivateChanged,
+    PrivateSet,
+    Term,
+)
 from lab.simulator.replacing import replaced
 from lrmd.messages import ResourceTable
 from stonith.messages import ResetYourself
 
-_SINCE = (FilesOrder, FilesAnswer, ResetYourself)
+_SINCE = (FilesOrder, FilesAnswer, ResetYourself, PrivateChanged)
 
 
 def earlier_members(*names: str) -> AbstractContextManager[None]:
     """Let these nodes be such members while the context lasts. A message that they could not read is an error."""
     request, heard = MemberSide.request, Controller._peer_message  # noqa: SLF001  (the door of all peers)
+    gather, recorded = PrivateChanges.gather, PrivateChanges.recorded
 
     def ask_as_before(side: MemberSide, term: Term, table: ResourceTable | None, stopping: bool) -> JoinRequest:
         asked = request(side, term, table, stopping)
-        return replace(asked, knows=(), fencing=None, served=NO_TERM) if side._me in names else asked  # noqa: SLF001
+        before = replace(asked, knows=(), fencing=None, served=NO_TERM, private=(), recorded=())
+        return before if side._me in names else asked  # noqa: SLF001
 
     def hear_as_before(controller: Controller, sender: str, message: PeerMessage) -> None:
         said = message.message if isinstance(message, OfFencer) else message
         me = controller._me  # noqa: SLF001
         if me in names and sender not in names and isinstance(said, _SINCE):
             raise AssertionError(f"{me} of release 0.1 can't read the {type(said).__name__} of {sender}")
+        if isinstance(message, JoinAck) and (me in names or sender in names):
+            message = JoinAck(message.term)
         heard(controller, sender, message)
 
-    return replaced((MemberSide, "request", ask_as_before), (Controller, "_peer_message", hear_as_before))
+    def gather_as_before(changes: PrivateChanges) -> tuple[PrivateSet, ...]:
+        return () if changes._term.dc in names else gather(changes)  # noqa: SLF001
+
+    def record_as_before(changes: PrivateChanges) -> None:
+        if changes._term.dc not in names:  # noqa: SLF001
+            recorded(changes)
+
+    return replaced(
+        (MemberSide, "request", ask_as_before),
+        (Controller, "_peer_message", hear_as_before),
+        (PrivateChanges, "gather", gather_as_before),
+        (PrivateChanges, "recorded", record_as_before),
+    )

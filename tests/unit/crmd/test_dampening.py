@@ -1,5 +1,7 @@
 """Values of an attribute that all nodes change one after the other count together."""
 
+import pytest
+
 from cib.configuration import node_id
 from cib.typed.status_view import transient_attributes
 from crmd.messages import Done, UpdateAttribute
@@ -48,3 +50,13 @@ def test_a_change_that_waits_is_answered_at_once_and_outlives_its_dc() -> None:
     cluster.settle()
     document = cluster.controller(asker).document
     assert transient_attributes(document, node_id(document, asker)) == {"pingd": "100"}
+
+
+@pytest.mark.parametrize("value", ["0", None])
+def test_a_change_that_does_not_wait_is_not_undone_by_one_that_did(value: str | None) -> None:
+    cluster = three()
+    says(cluster, "n2", "100")
+    cluster.ask("n2", UpdateAttribute(2, "", "pingd", value, "reboot"))
+    cluster.run(6000)
+    assert values(cluster)["n2"] == value
+    assert [reply for _, _, reply in cluster.answers] == [Done(1), Done(2)]

@@ -1,0 +1,40 @@
+"""Who may read and change private attributes: whoever might if they stood in the status, as transient ones do."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from cib.access.lists import Access, Subject, are_in_force
+from cib.access.marks import NOTHING, Rights
+from cib.document import Document
+from cib.tree.xml import Element, add_element
+from cib.values.attribute_names import attribute_id
+
+
+def rights_to(document: Document, subject: Subject, attributes: Sequence[tuple[str, str, str]]) -> list[Rights]:
+    """Return a user's rights to each attribute, given by the id of its node, its name and its value.
+
+    Raises `CostlyExpression` where a permission is one.
+    """
+    if not attributes or not are_in_force(document, subject):
+        return [Rights(read=True, write=True)] * len(attributes)
+    supposed = document.copy()
+    pairs = [_entered(supposed, *attribute) for attribute in attributes]
+    access = Access(supposed, subject)
+    return [NOTHING if pair is None else access.rights_of(pair) for pair in pairs]
+
+
+def _entered(document: Document, node_id: str, name: str, value: str) -> Element | None:
+    """None where it could not stand there."""
+    status = document.section("status")
+    if status is None:
+        return None
+    state = next((each for each in status.iterchildren("node_state") if each.get("id") == node_id), None)
+    if state is None:
+        state = add_element(status, "node_state", id=node_id)
+    set_id = f"status-{node_id}"
+    content = add_element(add_element(state, "transient_attributes", id=node_id), "instance_attributes", id=set_id)
+    try:
+        return add_element(content, "nvpair", id=attribute_id(set_id, name), name=name, value=value)
+    except ValueError:
+        return None  # characters that XML has not

@@ -1,0 +1,180 @@
+"""What tools ask about private attributes: read here, changed by the DC (`crmd.dc.private_changes`).
+
+Every change until the next start comes by, since an attribute that a node has keeps its kind, whatever the tool says:
+agents delete without `--private` what they have set with it. What is not private goes on to `crmd.serving.requests`,
+and so does everything under a DC that can't keep private attributes.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+
+from cib.access.lists import Subject
+from cib.access.private_attributes import rights_to
+from cib.errors import CibError
+from crmd.events import Answer, ClientAsked
+from crmd.member.member_side import MemberSide
+from crmd.member.membership import Membership
+from crmd.member.private_attributes import excess
+from crmd.messages import ClientReply, Failed, PrivateValues, QueryPrivate, UpdateAttribute
+from crmd.outbox import Outbox, TellDc
+from crmd.peer_messages import NO_TERM, Forward, ForwardAnswer, Term
+from crmd.recorded.cib_view import CibView
+from crmd.serving.requests import Clients, WriteForTool
+from crmd.timers import Timer, Whose
+from ipc import exit_codes
+from ipc.units import Milliseconds
+
+PRIVATE_TIMER = Timer(Whose.TOOLS, "private")
+CHANGE_MS = 30_000
+"""How long a change waits for a DC, as one of the CIB does."""
+QUERY_MS = 10_000
+"""How long a question waits for a controller that has just started to be given what the others know."""
+
+
+@dataclass(slots=True)
+class _Open:
+    event: ClientAsked
+    request: UpdateAttribute | QueryPrivate
+    sent_in: Term = NO_TERM
+
+
+class PrivateRequests:
+    """Owns the requests that wait for this node's join, or for the DC's answer."""
+
+    def __init__(
+        self,
+        outbox: Outbox[WriteForTool],
+        me: str,
+        cib: CibView,
+        membership: Membership,
+        member: MemberSide,
+        clients: Clients,
+    ) -> None:
+        self._outbox = outbox
+        self._me = me
+        self._cib = cib
+        self._membership = membership
+        self._member = member
+        self._kept = member.private
+        self._clients = clients
+        self._open: dict[int, _Open] = {}
+        self._moving = 0
+        """The number of the write that puts this node's attributes into the CIB; 0: there is none."""
+
+    def asked(self, event: ClientAsked, request: UpdateAttribute | QueryPrivate, now: Milliseconds) -> None:
+        """A tool asks."""
+        is_query = isinstance(request, QueryPrivate)
+        number = self._clients.next_number()
+        self._open[number] = _Open(event, request)
+        self._try(number, now)
+        if number in self._open:
+            self._outbox.timer(PRIVATE_TIMER.of(number), now + (QUERY_MS if is_query else CHANGE_MS))
+
+    def go_on(self, now: Milliseconds) -> None:
+        """Do what waited for a DC; what another one has not answered goes to the present one."""
+        member = self._member
+        if self._kept.nodes and not member.dc_keeps_private and member.is_recorded and not self._moving:
+            # Each member brings its own.
+            self._moving = self._clients.next_number()
+            requests = self._cib.set_private(self._me, self._kept.of(self._me))
+            self._outbox.put(WriteForTool(self._moving, tuple(requests), "", "crmd", False))
+        for number in list(self._open):
+            self._try(number, now)
+            if number not in self._open:
+                self._outbox.cancel(PRIVATE_TIMER.of(number))
+
+    def written(self, number: int) -> None:
+        """A write of the CIB for a tool ended, or that of this node's attributes."""
+        if number != self._moving:
+            return
+        self._moving = 0
+        if self._member.serving and not self._member.dc_keeps_private:
+            for node in self._kept.nodes:
+                self._kept.put(node, {}, self._member.term)
+
+    def answered(self, sender: str, answer: ForwardAnswer) -> None:
+        """Somebody answered. What a DC of the past has done may be unknown to the present one."""
+        entry = self._open.get(answer.number)
+        if entry is not None and entry.sent_in == self._member.term and sender == entry.sent_in.dc:
+            self._outbox.cancel(PRIVATE_TIMER.of(answer.number))
+            self._close(answer.number, answer.reply)
+
+    def expired(self, number: int) -> None:
+        """PRIVATE_TIMER fired."""
+        entry = self._open.get(number)
+        if entry is None:
+            return
+        if isinstance(entry.request, QueryPrivate):
+            self._close(number, self._read(entry.request, entry.event.user))
+            return
+        text = f"no DC answered within {CHANGE_MS // 1000} s; whether the change is or will be in force is not known"
+        self._close(number, Failed(0, exit_codes.TIMEOUT, text))
+
+    def _try(self, number: int, now: Milliseconds) -> None:
+        entry, member = self._open[number], self._member
+        if not member.joined_once and self._membership.view is not None:
+            return  # the others may know of attributes that were lost with the controller before this one
+        if isinstance(entry.request, QueryPrivate):
+            self._close(number, self._read(entry.request, entry.event.user))
+            return
+        request = replace(entry.request, node=self._cib.name_of(entry.request.node or self._me))
+        if entry.sent_in == NO_TERM and not self._is_private(request):
+            self._pass_on(number, replace(request, private=False), now)
+        elif not member.serving or entry.sent_in == member.term:
+            return
+        elif failed := self._refusal(request, entry.event.user):
+            self._close(number, failed)
+        elif member.dc_keeps_private:
+            entry.sent_in = member.term
+            self._outbox.put(TellDc(Forward(number, replace(request, private=True), entry.event.user)))
+        elif not self._kept.nodes:
+            self._pass_on(number, replace(request, private=True, dampen_ms=0), now)
+
+    def _values(self, node: str) -> dict[str, str]:
+        """While they are moved both places have them, and else only one."""
+        return self._kept.of(node) | self._cib.private(node)
+
+    def _is_private(self, request: UpdateAttribute) -> bool:
+        if request.name in self._values(request.node):
+            return True
+        return request.private and request.name not in self._cib.transient(request.node)
+
+    def _refusal(self, request: UpdateAttribute, user: str) -> Failed | None:
+        node, name = request.node, request.name
+        if node not in (*self._membership.names, *self._cib.node_names()):
+            return Failed(0, exit_codes.NO_SUCH, f"node '{node}' is not known")
+        attribute = (self._cib.id_of(node), name, request.value or "")
+        try:
+            (rights,) = rights_to(self._cib.document, Subject.of(user), (attribute,))
+        except CibError as error:
+            return Failed(0, error.rc, error.text, error.details)
+        if not rights.write:
+            text = f"the access lists do not let you change the attribute {name} of {node}"
+            return Failed(0, exit_codes.INSUFFICIENT_PRIVILEGES, text)
+        why = excess(node, self._values(node), name, request.value)
+        return Failed(0, exit_codes.DATA_ERROR, why) if why else None
+
+    def _read(self, request: QueryPrivate, user: str) -> PrivateValues | Failed:
+        everyone = dict.fromkeys((*self._cib.node_rows(), *self._kept.nodes))
+        found = [
+            (node, name, value)
+            for node in ((self._cib.name_of(request.node),) if request.node else everyone)
+            for name, value in self._values(node).items()
+            if request.name in ("", name)
+        ]
+        attributes = [(self._cib.id_of(node), name, value) for node, name, value in found]
+        try:
+            rights = rights_to(self._cib.document, Subject.of(user), attributes)
+        except CibError as error:
+            return Failed(0, error.rc, error.text, error.details)
+        return PrivateValues(0, tuple(each for each, right in zip(found, rights, strict=True) if right.read))
+
+    def _pass_on(self, number: int, request: UpdateAttribute, now: Milliseconds) -> None:
+        self._clients.asked(replace(self._open.pop(number).event, request=request), now)
+
+    def _close(self, number: int, reply: ClientReply) -> None:
+        entry = self._open.pop(number)
+        self._outbox.put(Answer(entry.event.client, replace(reply, id=entry.request.id)))

@@ -1,0 +1,294 @@
+"""Private attributes: on every member and in no CIB, for as long as their node is a member."""
+
+import itertools
+
+import pytest
+
+from cib.document import Document
+from cib.requests import Request
+from cib.typed.transient import may_decide
+from crmd.events import ClientAsked
+from crmd.member.private_attributes import ATTRIBUTES_MAX, BYTES_MAX, excess
+from crmd.messages import ApplyCib, Done, Failed, PrivateValues, QueryPrivate, UpdateAttribute
+from ipc import exit_codes
+from lab.simulator.earlier_members import earlier_members
+from lab.simulator.stage import Stage
+from tests.unit.crmd.stack import STACK, attributes_of, cib, dummy, option, running_cluster, three
+
+NUMBERS = itertools.count(1)
+
+
+def answer(cluster: Stage, node: str, request, user: str = ""):
+    cluster.give(node, ClientAsked(1, request, user))
+    cluster.run_until(lambda: any(reply.id == request.id for _, _, reply in cluster.answers))
+    return next(reply for _, _, reply in cluster.answers if reply.id == request.id)
+
+
+def change(value: str | None, name: str = "lsn", of: str = "", *, private: bool = True, **more) -> UpdateAttribute:
+    return UpdateAttribute(next(NUMBERS), of, name, value, "reboot", private=private, **more)
+
+
+def put(cluster: Stage, node: str, *what, **more) -> None:
+    assert isinstance(reply := answer(cluster, node, change(*what, **more)), Done), reply
+
+
+def seen(cluster: Stage, node: str, name: str = "lsn", user: str = "") -> dict[str, str]:
+    reply = answer(cluster, node, QueryPrivate(next(NUMBERS), "", name), user)
+    assert isinstance(reply, PrivateValues)
+    return {of: value for of, _, value in reply.values}
+
+
+def everywhere(cluster: Stage) -> dict[str, str]:
+    cluster.run(100)
+    cluster.settle()
+    first, *others = (seen(cluster, each.name) for each in cluster.live())
+    assert all(other == first for other in others), (first, others)
+    return first
+
+
+def in_cibs(cluster: Stage) -> list[bool]:
+    return [b'"lsn"' in cluster.controller(each.name).document.to_bytes() for each in cluster.live()]
+
+
+def comes(cluster: Stage, node: str) -> None:
+    cluster.boot(node)
+    cluster.run(20)
+    cluster.install(*(each.name for each in cluster.live()))
+
+
+def test_every_member_reads_it_no_cib_has_it_and_nothing_is_decided() -> None:
+    cluster = three()
+    graphs, version = len(cluster.graphs), cluster.state("n1").cib_version
+    put(cluster, "n2", "5")
+    assert seen(cluster, "n2") == {"n2": "5"}, "who wrote it reads it at once"
+    put(cluster, "n1", "6", dampen_ms=5000)
+    put(cluster, "n1", "7", of="n3")
+    assert everywhere(cluster) == {"n1": "6", "n2": "5", "n3": "7"}
+    assert (len(cluster.graphs), cluster.state("n1").cib_version) == (graphs, version)
+
+
+def test_an_attribute_keeps_its_kind_until_it_is_deleted() -> None:
+    """The agent of MariaDB deletes without --private."""
+    cluster = three()
+    put(cluster, "n2", "5")
+    put(cluster, "n2", "6", private=False)
+    assert (everywhere(cluster), attributes_of(cluster, "n2")) == ({"n2": "6"}, {})
+    put(cluster, "n3", None, of="n2", private=False)
+    assert everywhere(cluster) == {}
+    put(cluster, "n2", "7", private=False)
+    put(cluster, "n2", "8")
+    assert (everywhere(cluster), attributes_of(cluster, "n2")) == ({}, {"lsn": "8"})
+
+
+def test_a_new_dc_takes_the_newest_that_any_member_has() -> None:
+    cluster = three()
+    put(cluster, "n3", "old")
+    put(cluster, "n3", "x", "deleted")
+    put(cluster, "n1", "of the DC")
+    cluster.run(50)
+    cluster.cut_messages = lambda _sender, to: to == "n2"
+    put(cluster, "n3", "new")
+    put(cluster, "n3", None, "deleted")
+    cluster.crash_and_view("n1", detect_ms=10)
+    cluster.cut_messages = lambda _sender, _to: False
+    assert everywhere(cluster) == {"n3": "new"}
+    assert (cluster.acting_dc(), seen(cluster, "n2", "deleted")) == ("n2", {})
+
+
+@pytest.mark.parametrize("node", ["n1", "n2"])
+def test_a_controller_that_starts_again_tells_nothing_before_it_has_them_back(node: str) -> None:
+    cluster = three()
+    put(cluster, node, "5")
+    cluster.run(50)
+    cluster.kill_controller(node)
+    cluster.run_until(lambda: cluster.machines[node].controller is not None and cluster.state(node).view > 0)
+    assert seen(cluster, node) == {node: "5"}
+
+
+@pytest.mark.parametrize("noticed", [True, False])
+def test_they_end_with_the_membership_and_who_joins_gets_the_others(noticed: bool) -> None:
+    cluster = three()
+    put(cluster, "n2", "2")
+    put(cluster, "n3", "3")
+    cluster.power_cut("n3")
+    if noticed:
+        cluster.install("n1", "n2", lost=("n3",))
+        assert everywhere(cluster) == {"n2": "2"}
+    comes(cluster, "n3")
+    assert everywhere(cluster) == {"n2": "2"}
+
+
+def test_when_partitions_meet_each_node_brings_its_own() -> None:
+    cluster = running_cluster("n1", "n2", "n3", cib=cib())
+    put(cluster, "n3", "before")
+    cluster.install("n1", "n2", lost=("n3",))
+    cluster.install("n3", lost=("n1", "n2"))
+    cluster.run(2000)
+    put(cluster, "n3", "apart")
+    put(cluster, "n1", "together")
+    cluster.run(50)
+    assert (seen(cluster, "n2"), seen(cluster, "n3")) == ({"n1": "together"}, {"n3": "apart"})
+    cluster.install("n1", "n2", "n3")
+    assert everywhere(cluster) == {"n1": "together", "n3": "apart"}
+
+
+def test_what_is_noted_of_a_node_that_is_off_ends_when_it_comes() -> None:
+    cluster = three()
+    cluster.crash_and_view("n3", detect_ms=10)
+    cluster.run(100)
+    put(cluster, "n2", "evacuate", of="n3")
+    assert everywhere(cluster) == {"n3": "evacuate"}
+    comes(cluster, "n3")
+    assert everywhere(cluster) == {}
+    assert answer(cluster, "n2", change("1", of="n9")).rc == exit_codes.NO_SUCH
+
+
+def test_an_addition_whose_answer_was_lost_with_its_dc_is_made_once() -> None:
+    cluster = three()
+    put(cluster, "n3", "value+=2")
+    cluster.cut_messages = lambda _sender, to: to == "n3"
+    cluster.ask("n3", request := change("value++"))
+    cluster.run(50)
+    cluster.crash_and_view("n1", detect_ms=10)
+    cluster.cut_messages = lambda _sender, _to: False
+    assert everywhere(cluster) == {"n3": "3"}
+    assert [type(reply) for _, _, reply in cluster.answers if reply.id == request.id] == [Done]
+
+
+def test_a_member_without_a_controller_neither_holds_a_change_up_nor_brings_it_into_the_cib() -> None:
+    cluster = three()
+    cluster.kill_controller("n3", restart_ms=None)
+    cluster.run(100)
+    before = cluster.now
+    put(cluster, "n2", "5")
+    assert cluster.now - before < 100
+    cluster.install("n1", "n2", "n3")
+    cluster.run(100_000)
+    put(cluster, "n2", "6")
+    assert (seen(cluster, "n1"), attributes_of(cluster, "n2")) == ({"n2": "6"}, {})
+
+
+def test_without_a_dc_a_change_fails_after_a_while_and_a_question_is_answered() -> None:
+    cluster = Stage("n1", "n2", cib=cib())
+    cluster.boot("n1")
+    cluster.run(100)
+    assert seen(cluster, "n1") == {}
+    assert answer(cluster, "n1", change("5")).rc == exit_codes.TIMEOUT
+
+
+def test_what_is_too_much_is_refused_and_changes_nothing() -> None:
+    cluster = three()
+    put(cluster, "n2", "x" * (BYTES_MAX - 3))
+    refused = answer(cluster, "n2", change("1", "more"))
+    assert (refused.rc, str(BYTES_MAX) in refused.text) == (exit_codes.DATA_ERROR, True)
+    assert seen(cluster, "n1", "more") == {}
+    full = {str(number): "" for number in range(ATTRIBUTES_MAX)}
+    assert [bool(excess("n2", full, *each)) for each in (("a", "1"), ("0", "1"), ("a", None))] == [True, False, False]
+
+
+def test_access_lists_hold_as_if_they_stood_in_the_status() -> None:
+    lists = """<acls><acl_role id="r"><acl_permission id="p1" kind="read" xpath="/cib"/>
+    <acl_permission id="p2" kind="deny" xpath="//nvpair[@name='hidden']"/>
+    <acl_permission id="p3" kind="write" xpath="//node_state[@uname='n2']/transient_attributes"/></acl_role>
+    <acl_target id="alice"><role id="r"/></acl_target></acls></configuration>"""
+    cluster = running_cluster(
+        "n1", "n2", cib=cib(options=option("enable-acl", "true")).replace("</configuration>", lists)
+    )
+    put(cluster, "n1", "1")
+    put(cluster, "n1", "1", "hidden")
+    assert (seen(cluster, "n1", "lsn", "alice"), seen(cluster, "n1", "hidden", "alice")) == ({"n1": "1"}, {})
+    assert seen(cluster, "n1", "lsn", "bob") == {}
+    tried = ((change("2", of="n2"), "alice"), (change("2"), "alice"), (change(None, private=False), "bob"))
+    assert [type(answer(cluster, "n1", *each)) for each in tried] == [Done, Failed, Failed]
+    assert everywhere(cluster) == {"n1": "1", "n2": "2"}
+
+
+# with members that can't keep them
+
+
+def test_they_go_into_the_cib_when_an_earlier_member_comes_and_leave_it_with_the_last() -> None:
+    with earlier_members("n3"):
+        cluster = Stage("n1", "n2", "n3", cib=cib(*STACK))
+        cluster.boot("n1")
+        comes(cluster, "n2")
+        put(cluster, "n1", "1")
+        put(cluster, "n2", "2")
+        assert not any(in_cibs(cluster))
+
+        comes(cluster, "n3")
+        assert everywhere(cluster) == {"n1": "1", "n2": "2"}
+        assert attributes_of(cluster, "n2") == {"lsn": "2"}
+        graphs = len(cluster.graphs)
+        put(cluster, "n2", "value++")
+        put(cluster, "n1", None)
+        put(cluster, "n3", "as its tools write it", private=False)
+        put(cluster, "n3", None, private=False)
+        assert (everywhere(cluster), len(cluster.graphs)) == ({"n2": "3"}, graphs)
+        put(cluster, "n3", "on", "standby", private=False)
+        cluster.settle()
+        assert len(cluster.graphs) > graphs
+
+        cluster.stop_node("n3")
+        cluster.run_until(lambda: cluster.state("n1").members == ("n1", "n2"))
+        assert everywhere(cluster) == {"n2": "3"}
+        assert not any(in_cibs(cluster))
+
+
+def test_under_an_earlier_dc_each_member_enters_its_own() -> None:
+    with earlier_members("n1"):
+        cluster = Stage("n1", "n2", "n3", cib=cib())
+        cluster.boot("n2")
+        comes(cluster, "n3")
+        put(cluster, "n3", "3")
+        cluster.run(50)
+        cluster.power_cut("n2")
+        comes(cluster, "n1")
+        assert everywhere(cluster) == {"n3": "3"}
+        assert (cluster.acting_dc(), attributes_of(cluster, "n3")) == ("n1", {"lsn": "3"})
+        put(cluster, "n3", None)
+        assert everywhere(cluster) == {}
+        put(cluster, "n3", "4", dampen_ms=5000)
+        assert attributes_of(cluster, "n3") == {"lsn": "4"}
+
+        comes(cluster, "n2")
+        everywhere(cluster)
+        cluster.crash_and_view("n1", detect_ms=10)
+        assert everywhere(cluster) == {"n3": "4"}
+        assert not any(in_cibs(cluster))
+
+
+@pytest.mark.parametrize("earlier", [(), ("n3",)])
+def test_a_value_that_moves_all_the_time_ends_no_transition(earlier: tuple[str, ...]) -> None:
+    with earlier_members(*earlier):
+        cluster = three()
+        for node in cluster.names:
+            cluster.results[node, "slow", "start"] = (-1, 400)
+        group = f'<group id="more">{dummy("slow")}{dummy("next")}</group>'
+        cluster.ask("n1", ApplyCib(0, (Request("create", section="resources", xml=group.encode()),)))
+        cluster.run_until(lambda: bool(cluster.where("slow")))
+        aborted = cluster.told("transition.aborted")
+        for value in range(1000):
+            put(cluster, "n2", str(value))
+            if cluster.where("next"):
+                break
+        assert cluster.where("next")
+        assert cluster.told("transition.aborted") == aborted
+
+
+@pytest.mark.parametrize(
+    ("constraint", "name", "decides"),
+    [
+        ("", "lsn", False),
+        ("", "standby", True),
+        ("", "master-db", True),
+        ("", ".health-disk", True),
+        ('<rsc_location><rule><expression attribute="a:b"/></rule></rsc_location>', "a.b", True),
+        ('<rsc_location><rule score-attribute="speed"/></rsc_location>', "speed", True),
+        ('<rsc_location><rule score-attribute="speed"/></rsc_location>', "lsn", False),
+        ('<rsc_location><rule score-attribute="of-%1"/></rsc_location>', "of-db", True),
+        ('<rsc_colocation node-attribute="rack"/>', "rack", True),
+    ],
+)
+def test_which_attributes_a_decision_may_depend_on(constraint: str, name: str, decides: bool) -> None:
+    xml = f"<cib><configuration><constraints>{constraint}</constraints></configuration></cib>"
+    assert may_decide(Document.from_bytes(xml.encode()), name) is decides
