@@ -43,6 +43,7 @@ class Register:
         self._execution = execution
         self._resets = resets
         self._gate = Gate(outbox, term, resets, answer_bound_ms)
+        self._first_record = True
 
     # what members know
 
@@ -173,6 +174,10 @@ class Register:
                 names.append(name)
             elif entry.phase is Phase.GONE and name not in over and not self._was_fenced(entry.member):
                 requests += self._cib.controller_gone(name)
+                if self._is_new_life(entry.member, rows.get(name)):
+                    # From now on it is recorded as a member, and nothing would tell that they are of another life.
+                    requests += self._begin_life(name, None)
+        self._first_record = False
         present = {entry.member.name for entry in self._join.members}
         for name, row in rows.items():
             if name not in present:
@@ -215,34 +220,43 @@ class Register:
             requests += self._cib.replace_history(name, request.table)
         if request.table is not None and request.attributes is not None:
             requests += self._cib.replace_transient(name, _of_this_life(request.attributes))
-        elif request.table is not None and self._is_new_life(row):
-            # Another cluster manager may have known it until now.
-            kept = self._cib.under_other_manager().get(name) or self._scores_kept(name, request.table)
-            requests += self._cib.replace_transient(name, kept)
+        elif request.table is not None and self._is_new_life(entry.member, row):
+            requests += self._begin_life(name, request.table)
         elif SHUTDOWN in self._cib.transient(name):
             requests += self._cib.delete_transient(name, (SHUTDOWN,))
         if request.stopping:
             requests += self._cib.ask_to_leave(name)
         return requests
 
-    def _scores_kept(self, name: str, table: ResourceTable) -> dict[str, str]:
-        """The promotion scores of what the node left running, and what its executor still knows of.
+    def _begin_life(self, name: str, table: ResourceTable | None) -> list[CibRequest]:
+        # Another cluster manager may have known it until now.
+        kept = self._cib.under_other_manager().get(name) or self._scores_kept(name, table)
+        return self._cib.replace_transient(name, kept)
+
+    def _scores_kept(self, name: str, table: ResourceTable | None) -> dict[str, str]:
+        """The promotion scores of what the node left running, unless its executor has told that it knows it no more.
 
         Other attributes end with a node's membership. Without these a promoted instance that went on would be demoted
         before its next monitor could say how good it is.
         """
-        known = {state.resource for state in table.resources}
+        known = None if table is None else {state.resource for state in table.resources}
         return {
             promotion_score_name(left.id): left.score
             for mark in self._cib.left_running()
             for left in mark.resources
-            if mark.node == name and left.score and left.id in known
+            if mark.node == name and left.score and (known is None or left.id in known)
         }
 
-    @staticmethod
-    def _is_new_life(row: NodeRow | None) -> bool:
-        """Whether the node's attributes are of an earlier life: they end with it."""
-        return row is None or not row.in_ccm
+    def _is_new_life(self, member: Member, row: NodeRow | None) -> bool:
+        """Whether the node's attributes are of an earlier life: they end with it.
+
+        One that is back before it was recorded as gone is told by its generation.
+        """
+        if row is None or not row.in_ccm:
+            return True
+        requests = (entry.request for entry in self._join.members if entry.request is not None)
+        lives = [each.generation for request in requests for each in request.recorded if each.name == member.name]
+        return self._first_record and bool(lives) and member.generation not in lives
 
     def _absent_requests(self, name: str, row: NodeRow, *, clean: bool) -> list[CibRequest]:
         if row.in_ccm or row.online or (clean and row.expected_member):

@@ -1,0 +1,81 @@
+"""Attributes until the next start end there, whoever wrote them under whatever ids, and however the node comes back."""
+
+import pytest
+
+from cib.configuration import node_id
+from cib.requests import Request
+from crmd.messages import ApplyCib, UpdateAttribute
+from lab.simulator.stage import Stage
+from tests.unit.crmd.stack import cib, running_cluster
+
+FOREIGN = (
+    '<transient_attributes id="t"><instance_attributes id="i"><nvpair id="p" {}/></instance_attributes></transient_attributes>',  # noqa: E501
+    '<transient_attributes><instance_attributes><nvpair {}/></instance_attributes></transient_attributes>',
+    '<transient_attributes id="NODE"><instance_attributes id="status-NODE"><nvpair id="p" {}/></instance_attributes></transient_attributes>',  # noqa: E501
+)  # fmt: skip
+
+
+def written(node: str, form: str = FOREIGN[0], pair: str = 'name="standby" value="on"') -> Stage:
+    cluster = running_cluster("n1", "n2", cib=cib())
+    identity = node_id(cluster.controller("n1").document, node)
+    xml = f'<node_state id="{identity}">{form.replace("NODE", identity).format(pair)}</node_state>'
+    cluster.ask("n1", ApplyCib(1, (Request("modify", section="status", xml=xml.encode()),)))
+    assert len(values(cluster)) == 1
+    return cluster
+
+
+def values(cluster: Stage) -> list[str]:
+    cluster.run(100)
+    cluster.settle()
+    return cluster.controller("n1").document.root.xpath("//transient_attributes//nvpair/@value")
+
+
+@pytest.mark.parametrize("form", FOREIGN)
+@pytest.mark.parametrize("name", ["standby", "it's"])
+@pytest.mark.parametrize(("value", "after"), [(None, []), ("7", ["7"]), ("value++", ["4"])])
+def test_a_change_finds_what_another_program_wrote(form: str, name: str, value: str | None, after: list[str]) -> None:
+    cluster = written("n2", form, f'name="{name}" value="3"')
+    cluster.ask("n1", UpdateAttribute(2, "n2", name, value, "reboot"))
+    assert values(cluster) == after
+
+
+@pytest.mark.parametrize("form", FOREIGN)
+def test_it_ends_when_the_node_starts_again(form: str) -> None:
+    cluster = written("n2", form)
+    cluster.stop_node("n2")
+    cluster.run_until(lambda: cluster.state("n1").members == ("n1",))
+    cluster.settle()
+    cluster.boot("n2")
+    cluster.run(20)
+    cluster.install("n1", "n2")
+    assert values(cluster) == []
+
+
+@pytest.mark.parametrize("node", ["n1", "n2"])
+def test_it_ends_too_where_the_node_is_back_before_it_was_missed(node: str) -> None:
+    cluster = written(node)
+    cluster.power_cut(node)
+    cluster.boot(node)
+    cluster.run(20)
+    cluster.install("n1", "n2", lost=(node,))
+    assert values(cluster) == []
+
+
+def test_it_ends_too_where_the_controller_comes_long_after_its_node() -> None:
+    cluster = written("n2")
+    cluster.crash_and_view("n2", detect_ms=10)
+    values(cluster)
+    cluster.boot("n2")
+    cluster.run(20)
+    cluster.kill_controller("n2", restart_ms=100_000)
+    cluster.install("n1", "n2")
+    cluster.run(101_000)
+    assert values(cluster) == []
+
+
+@pytest.mark.parametrize("node", ["n1", "n2"])
+def test_it_stays_where_only_the_controller_starts_again(node: str) -> None:
+    cluster = written(node)
+    cluster.kill_controller(node)
+    cluster.run(3000)
+    assert values(cluster) == ["on"]
