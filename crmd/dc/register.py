@@ -17,6 +17,7 @@ from crmd.dc.join import Join, JoinMember, Phase
 from crmd.dc.outbox import DcOutbox, JoinRecorded, NodesEntered, Upkeep
 from crmd.dc.resets import Resets
 from crmd.peer_messages import NODE_NUMBERS, FencingHere, JoinRequest, Term
+from crmd.recorded import shutdown_locks
 from crmd.recorded.cib_view import CibView, NodeRow
 from heartbeat.messages import Member, Quorum
 from ipc.units import Milliseconds
@@ -218,6 +219,7 @@ class Register:
             requests = self._cib.member_joined(name)
         if request.table is not None:
             requests += self._cib.replace_history(name, request.table)
+            requests += shutdown_locks.kept(self._cib, name)
         if request.table is not None and request.attributes is not None:
             requests += self._cib.replace_transient(name, _of_this_life(request.attributes))
         elif request.table is not None and self._is_new_life(entry.member, row):

@@ -24,6 +24,7 @@ from crmd.messages import (
     WaitIdle,
 )
 from crmd.peer_messages import ForgetOrder, Forward, ForwardAnswer, OrderDone, Term
+from crmd.recorded import shutdown_locks
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.clearing import forget_resource, is_configured
 from ipc.units import Milliseconds
@@ -174,7 +175,7 @@ class DcClients:
     def _resources_on(self, node: str, request: CleanupResource, configured: set[str]) -> list[str]:
         wanted = self._names(request.resource)
         entries, attributes = self._cib.history(node), self._cib.transient(node)
-        names = dict.fromkeys(entry.resource for entry in entries)
+        names = dict.fromkeys((*(entry.resource for entry in entries), *shutdown_locks.locked(self._cib, node)))
         counted = failures_of(attributes, "", request.operation, request.interval_ms)
         failed = {parsed.resource for parsed in map(FailureName.parse, counted) if parsed is not None}
         if wanted is not None and not wanted & configured:
@@ -217,6 +218,8 @@ class DcClients:
         request = cleanup.request
         requests = self._cib.clear_failures(cleanup.node, cleanup.resource, request.operation, request.interval_ms)
         requests += forget_resource(self._cib, cleanup.node, cleanup.resource)
+        if not (request.refresh and request.node):
+            requests += shutdown_locks.kept(self._cib, cleanup.node, cleanup.resource)
         self._outbox.write(CleanedUp(cleanup.origin, cleanup.number, key), requests)
 
     def cleaned_up(self, purpose: CleanedUp, ok: bool, now: Milliseconds) -> None:
