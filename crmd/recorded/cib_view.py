@@ -33,7 +33,7 @@ from cib.values.other_manager_mark import OTHER_MANAGER
 from cib.values.parameter_digests import operation_digest, restart_digest, secure_digest
 from cib.values.scalars import is_true
 from cib.values.version import ConfigurationVersion
-from crmd.recorded import other_manager
+from crmd.recorded import journeys, other_manager
 from crmd.recorded.left_running import LeftResource, Mark, marks, to_text
 from crmd.recorded.node_numbers import NodeNumbers
 from crmd.recorded.result_places import kept
@@ -190,7 +190,7 @@ class CibView:
             known = newest <= result.call_id and self.history(name, resource)
             return self.delete_resource_history(name, resource) if known else []
         record = _record(name, result)
-        requests = self._enter(name, result, record)
+        requests = [*journeys.ended_by(self, name, result), *self._enter(name, result, record)]
         if result.operation.interval_ms and status.failed(record):
             # It stands in the place of the last failure, and in its own still that it is under way.
             requests += self.delete_under_way(name, resource, result.operation.transition_key)
@@ -265,7 +265,9 @@ class CibView:
 
     def delete_resource_history(self, name: str, resource: str) -> list[Request]:
         """Forget a resource on a node."""
-        return [status.delete_history(self.id_of(name), resource)] if resource else []
+        if not resource:
+            return []
+        return [*journeys.lost_with(self, name, resource), status.delete_history(self.id_of(name), resource)]
 
     def delete_operation(self, name: str, resource: str, operation: str, interval_ms: int) -> list[Request]:
         """Forget a recurring operation that was cancelled, its last failure too."""
@@ -480,6 +482,7 @@ class CibView:
         node_id = self.id_of(name)
         return [
             self._update(name, in_ccm=0, crmd=0, join="down", expected="down"),
+            *journeys.lost_with(self, name),
             status.delete_history(node_id),
             status.delete_transient_attributes(node_id),
         ]
