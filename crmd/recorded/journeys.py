@@ -22,7 +22,6 @@ from lrmd.messages import Finished, OcfExit, OperationStatus
 from pengine.graph import ANNOUNCED
 
 _DEPARTURE, _ARRIVAL = "migrate_to", "migrate_from"
-_CHANGES = ("start", "stop", _DEPARTURE, _ARRIVAL)
 
 
 class Histories(Protocol):
@@ -82,7 +81,7 @@ def _answered(cib: Histories, target: str, resource: str) -> list[Request]:
             if entry.operation == _DEPARTURE
             and entry.migrate_target.lower() == target.lower()
             and entry.status != OperationStatus.PENDING
-            and any(each.operation in _CHANGES and each.call_id > entry.call_id for each in there)
+            and any(not each.interval_ms and each.call_id > entry.call_id for each in there)
         ]
     return requests
 

@@ -57,7 +57,7 @@ class _Journey:
         departure = self.departure
         if any(_is_step(each, "migrate_from", target, self.source.name_lower) for each in self.since):
             return True  # it has come back from there
-        words = [each for each in self.there if each.task in _CHANGES or _found_nothing(each)]
+        words = [each for each in self.there if _tells_state(each)]
         # A decision that did more on the source after the departure was made when that had ended.
         later = [each for each in self.since if compare_decisions(each, departure) != 0]
         for word in words:
@@ -112,6 +112,7 @@ def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: His
     if target is None or not target.online or journey.answered:
         if not journey.since:
             _fail_stuck(resource)
+            _note_lost_target(cluster, resource, journey)
     elif arrival is not None and arrival.status != _PENDING:
         _add_target(cluster, resource, target, failed=True)
     elif journey.target_is_known:
@@ -129,6 +130,8 @@ def read_failed_migrate_to(cluster: Cluster, resource: Resource, node: Node, ent
         return
     resource.found.orig_role = STARTED
     journey = _Journey(cluster, resource, node, entry)
+    if not journey.since:
+        _note_lost_target(cluster, resource, journey)
     if journey.since and journey.answered is None:
         _note_unproven(cluster, resource, journey)
     elif journey.target_is_known and not journey.answered:
@@ -203,8 +206,14 @@ def _note_unproven(cluster: Cluster, resource: Resource, journey: _Journey) -> N
         cluster.possible_arrivals.append((resource, journey.source.name_lower, target))
 
 
+def _note_lost_target(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
+    if journey.target is not None and journey.target.unclean and journey.target_is_known and not journey.answered:
+        cluster.possible_arrivals.append((resource, journey.source.name_lower, journey.target))
+
+
 def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: Node) -> None:
-    """A node has left while it expected a resource. Where that was sent, nobody else can stop it."""
+    """A target is gone. Where the resource was sent there only its fencing stops it, and even a restart on the source
+    has to wait for that."""
     here, there = _entries(cluster, resource, source), _entries(cluster, resource, target.name_lower)
     sent = any(
         _is_step(each, "migrate_to", source, target.name_lower)
@@ -213,6 +222,7 @@ def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: No
     )
     if sent and resource.managed and cluster.options.fencing_enabled and not target.maintenance:
         fence_node(cluster, target, f"{resource.id} may have migrated there")
+        resource.found.dangling_sources.append(target)
 
 
 def _forget(resource: Resource, node: Node) -> None:
@@ -271,8 +281,13 @@ def _last_word(entries: Entries) -> HistoryEntry:
 
 
 def _changes_after(entries: Entries, reference: HistoryEntry) -> list[HistoryEntry]:
-    """Return the starts, stops and migrations on a node that are newer than one of its entries."""
-    return [each for each in entries if each.task in _CHANGES and compare_entries(each, reference) > 0]
+    """Return what is newer on a node than one of its entries, and tells another state."""
+    return [each for each in entries if _tells_state(each) and compare_entries(each, reference) > 0]
+
+
+def _tells_state(entry: HistoryEntry) -> bool:
+    """A probe is written in the place of a stop, and then stands for it."""
+    return entry.task in _CHANGES or _found_nothing(entry)
 
 
 def _is_step(entry: HistoryEntry, task: str, source: str, target: str) -> bool:
