@@ -6,7 +6,6 @@ import re
 import sys
 
 from cib.values.scalars import parse_interval_ms
-from cib.values.xpath_literal import literal
 from crmd.client import Client
 from crmsh.actions.nodes import Lifetime
 from crmsh.caller.frame import Call, Tool, run, stray_words
@@ -14,7 +13,7 @@ from crmsh.caller.opening import acting_user
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, UsageError
 from crmsh.language.xml import descendants
-from crmsh.tools.live_elements import elements_at
+from crmsh.tools.live_elements import elements_at, literal
 
 TOOL = Tool(
     "attrd_updater",

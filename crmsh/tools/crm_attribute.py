@@ -8,7 +8,6 @@ from __future__ import annotations
 import sys
 
 from cib.requests import Request
-from cib.values.xpath_literal import literal
 from crmd.client import Client
 from crmsh.caller.frame import Call, Tool
 from crmsh.caller.frame import run as run_tool
@@ -29,7 +28,7 @@ from crmsh.tools.attribute_request import (
     tell_value,
 )
 from crmsh.tools.attribute_tool import failcount, run
-from crmsh.tools.live_elements import elements_at
+from crmsh.tools.live_elements import elements_at, literal
 
 NO_SUCH = 105
 
