@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import sys
+import time
 
+from cib.document import Document
 from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.parameters import (
     SET_TAGS,
@@ -22,6 +24,14 @@ from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.options import UsageError
 from crmsh.language.xml import Element, children, descendants, parent_of
 from ipc import exit_codes
+from pengine.bounds import BeyondBoundsError
+from pengine.local_zone import zone_here
+from pengine.run.resources import evaluate_for, parameters_on
+from pengine.status.cluster import read_cluster
+from pengine.unpack import unpack
+from pengine.vocabulary import CLONE
+
+_IMPLIED = ("resource-stickiness", "globally-unique")
 
 
 def _tag(call: Call) -> str:
@@ -34,12 +44,7 @@ def get_value(call: Call, backend: Backend) -> int:
     """Print a value. Raises ActionError where there is none."""
     given, copy = call.given, read_copy(backend)
     name, element = given.get("get-parameter"), found_resource(copy, given.get("resource"))
-    if given.has("element"):
-        value = element.get(name)
-    else:
-        value = get_parameter(element, _tag(call), name, given.get("set-name"), given.get("nvpair"))
-        if value is None and (source := copy.find(element.get("template", ""))) is not None:
-            value = get_parameter(source, _tag(call), name, given.get("set-name"), given.get("nvpair"))
+    value = element.get(name) if given.has("element") else _value(call, copy, element, name)
     if value is None:
         text = f"Attribute '{name}' not found for '{element.get('id')}'"
         if not given.has("element"):
@@ -54,6 +59,40 @@ def get_value(call: Call, backend: Backend) -> int:
         holder.raw = f"{value}\n"
     call.say(f"{value}\n")
     return exit_codes.OK
+
+
+def _value(call: Call, copy: WorkingCopy, element: Element, name: str) -> str | None:
+    """The value that counts, which may be that of a clone, a group or the defaults; with ids, the one that is there."""
+    tag, set_id, pair_id = _tag(call), call.given.get("set-name"), call.given.get("nvpair")
+    own = get_parameter(element, tag, name, set_id, pair_id)
+    if own is None and (source := copy.find(element.get("template", ""))) is not None:
+        own = get_parameter(source, tag, name, set_id, pair_id)
+    if set_id or pair_id or tag == "utilization" or (tag == "instance_attributes" and own is not None):
+        return own
+    values = _as_decided(copy, (call.given.get("resource"), element.get("id", ""), f"{element.get('id')}:0"), tag)
+    return own if values is None else values.get(name)
+
+
+def _as_decided(copy: WorkingCopy, names: tuple[str, ...], tag: str) -> dict[str, str] | None:
+    """What the policy engine makes of the first resource that it has by one of the names; a template is none."""
+    document = Document(copy.cib)
+    if (status := document.section("status")) is not None:
+        status.clear()  # agents ask in each monitor, and it is most of the document
+    try:
+        cluster = read_cluster(unpack(document, zone_here()), int(time.time()))
+    except BeyondBoundsError:
+        return None
+    resource = next((cluster.by_id[each] for each in names if each in cluster.by_id), None)
+    if resource is None:
+        return None
+    if tag != "meta_attributes":
+        return parameters_on(cluster, resource, None)
+    if resource.kind != CLONE:
+        return resource.meta
+    # What a clone implies is told of its instances alone.
+    blocks = (cluster.state.resource_defaults, resource.definition.meta)
+    said = {name for block in blocks for name in evaluate_for(cluster, block, resource)}
+    return {name: value for name, value in resource.meta.items() if name in said or name not in _IMPLIED}
 
 
 def set_value(call: Call, backend: Backend) -> int:
