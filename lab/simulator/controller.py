@@ -45,6 +45,7 @@ from ipc.timers import CancelTimer, SetTimer
 from lab.simulator.clients import MARK
 from lab.simulator.policy import PolicyProcess
 from lab.simulator.process import Connection, Process
+from lab.simulator.promises.private import AGENT
 from lab.simulator.world import BOOT_OFFSET_MS
 from lrmd.messages import Cancel, Execute, Forget
 from pengine.scheduler import schedule
@@ -54,6 +55,7 @@ from stonith.messages import WATCHDOG
 
 if TYPE_CHECKING:
     from crmd.messages import ClientRequest, ClusterState
+    from crmd.peer_messages import Term
     from lab.simulator.machine import Machine
 
 SLOW_FSYNC_MS = (200, 3000)
@@ -108,6 +110,19 @@ class ControllerProcess(Process):
     def has_seen(self, node: str) -> bool:
         """Whether a node was in a view of this controller."""
         return self.core._membership.last_seen(node) > 0  # noqa: SLF001
+
+    def lives(self) -> dict[str, int]:
+        """The members of its view, each with its generation."""
+        view = self.core._membership.view  # noqa: SLF001
+        return {member.name: member.generation for member in view.members} if view is not None else {}
+
+    def term(self) -> Term:
+        """That of the DC which it has accepted."""
+        return self.core._member.term  # noqa: SLF001
+
+    def private(self, node: str) -> dict[str, str]:
+        """The private attributes of a node, as it has them."""
+        return self.core._member.private.of(node)  # noqa: SLF001
 
     def is_dc(self) -> bool:
         """Whether it acts as DC."""
@@ -185,6 +200,8 @@ class ControllerProcess(Process):
                 if isinstance(effect.message, Execute | Cancel | Forget):
                     serves = self.state.dc if self.state is not None else ""
                     self.machine.cluster.invariants.orders.forwarded(self.machine.name, effect.message, serves)
+                if isinstance(effect.message, Execute):
+                    self.machine.cluster.invariants.private.forwarded(self, effect.message)
                 if self._executor is not None:
                     self._executor.send(self, effect.message)
             case ToStore():
@@ -199,6 +216,8 @@ class ControllerProcess(Process):
                 self._document_changed(effect.version, replaced=True)
             case Schedule():
                 self._schedule(effect)
+            case Answer(client, reply) if client == AGENT:
+                self.machine.cluster.invariants.private.answered(self, reply)
             case Answer():
                 self.machine.cluster.answered(self.machine.name, effect.client, effect.reply)
             case StateChanged():
@@ -209,6 +228,7 @@ class ControllerProcess(Process):
                 self.cancel_timer(effect.name)
             case Note():
                 self.machine.note(self, effect)
+                self.machine.cluster.invariants.private.noted(self, effect)
             case FencingRecorded(record):
                 if record.executed_by == WATCHDOG and record.state == "success":
                     self.machine.cluster.trusts_reset(record.target, record.life)

@@ -10,6 +10,7 @@ from lab.simulator.promises.fencing import FencingWatch
 from lab.simulator.promises.membership import MembershipWatch
 from lab.simulator.promises.orders import OrderWatch
 from lab.simulator.promises.pair import PairWatch
+from lab.simulator.promises.private import PrivateWatch
 from lab.simulator.promises.resources import ResourceWatch
 from lab.simulator.promises.rest import RestWatch
 from lab.simulator.scenario import configuration
@@ -31,4 +32,5 @@ class Invariants:
         self.rest = RestWatch(world, scenario)
         self.fencing = FencingWatch(world, scenario)
         self.pair = PairWatch(world, scenario)
+        self.private = PrivateWatch(world, scenario)
         self.beside = BesideWatch(world, scenario, content or configuration(scenario))

@@ -1,0 +1,35 @@
+"""What agents do that note their position in a private attribute: it moves on all the time, on every node."""
+
+from __future__ import annotations
+
+import random
+from functools import partial
+from typing import TYPE_CHECKING
+
+from crmd.events import ClientAsked
+from crmd.messages import UpdateAttribute
+from lab.simulator.promises.private import AGENT, POSITION
+
+if TYPE_CHECKING:
+    from lab.simulator.cluster import Cluster
+    from lab.simulator.machine import Machine
+
+LASTS_MS = (5_000, 25_000)
+PAUSE_MS = (50, 1_500)
+
+
+def private_notes(cluster: Cluster, rng: random.Random) -> str:
+    """For a while an agent on each node notes the time, which only grows."""
+    lasts = rng.randint(*LASTS_MS)
+    for machine in cluster.machines.values():
+        at = 0
+        while (at := at + rng.randint(*PAUSE_MS)) < lasts:
+            cluster.world.after(at, partial(_note, machine))
+    return f"for {lasts} ms"
+
+
+def _note(machine: Machine) -> None:
+    if machine.controller is not None:
+        now = machine.world.now
+        request = UpdateAttribute(now, "", POSITION, str(now), "reboot", private=True)
+        machine.controller.post(ClientAsked(AGENT, request), 1)

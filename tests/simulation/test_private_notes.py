@@ -1,0 +1,51 @@
+"""The promise about private attributes would notice each way to lose one, or to keep one for too long."""
+
+import pytest
+
+from crmd.dc.private_changes import PrivateChanges
+from crmd.member.private_attributes import PrivateAttributes
+from crmd.messages import CleanupResource
+from lab.simulator.private_notes import private_notes
+from lab.simulator.promises.broken import InvariantBroken
+from lab.simulator.promises.private import PROMISE
+from tests.unit.crmd.stack import three
+
+pytestmark = pytest.mark.simulation
+
+
+def nobody_ever_leaves(kept: PrivateAttributes, members) -> None:
+    kept._lives |= {member.name: member.generation for member in members}  # noqa: SLF001
+
+
+def lose_a_node_and_a_controller() -> int:
+    """How many orders had to find something."""
+    cluster = three()
+    private_notes(cluster, cluster.chance)
+    cluster.run(26_000)
+    cluster.ask("n1", CleanupResource(1, refresh=True))
+    cluster.run(2000)
+    cluster.kill_controller("n3")
+    cluster.run(2000)
+    cluster.crash_and_view("n1")
+    cluster.run(5000)
+    cluster.crash_and_view("n2")
+    cluster.run(5000)
+    return cluster.world.reached["orders that found private attributes"]
+
+
+def test_the_real_cores_keep_it() -> None:
+    assert lose_a_node_and_a_controller() > 0
+
+
+@pytest.mark.parametrize(
+    ("part", "method", "defect", "told"),
+    [
+        (PrivateChanges, "_tell", lambda *_: None, "before that was ordered"),
+        (PrivateChanges, "gather", lambda _: (), "before that was ordered"),
+        (PrivateAttributes, "view", nobody_ever_leaves, "is over"),
+    ],
+)
+def test_a_defect_breaks_it(monkeypatch: pytest.MonkeyPatch, part: type, method: str, defect, told: str) -> None:
+    monkeypatch.setattr(part, method, defect)
+    with pytest.raises(InvariantBroken, match=rf"promise {PROMISE} .*{told}"):
+        lose_a_node_and_a_controller()
