@@ -5,7 +5,9 @@ import pytest
 from cib.settings import set_property
 from crmd.messages import ApplyCib
 from lab.simulator.stage import Stage
-from tests.unit.crmd.stack import STACK, cib, everything_runs_once, option, running_cluster, three
+from tests.unit.crmd.stack import cib, dummy, everything_runs_once, running_cluster, three
+
+STICKY = '<meta_attributes id="m"><nvpair id="s" name="resource-stickiness" value="100"/></meta_attributes>'
 
 
 def set_maintenance(cluster, value):
@@ -42,7 +44,7 @@ def without(cluster: Stage, resource):
 @pytest.mark.parametrize("names", [("n1", "n2"), ("n1", "n2", "n3")])
 @pytest.mark.parametrize("all_are_stopped", [False, True])
 def test_what_was_started_by_hand_while_the_software_was_stopped_is_found(names, all_are_stopped):
-    cluster = running_cluster(*names, cib=cib(*STACK, stonith=True, options=option("no-quorum-policy", "ignore")))
+    cluster = running_cluster(*names, cib=cib(dummy("a", meta=STICKY), stonith=True))
     other = without(cluster, "a")
     stopped = names if all_are_stopped else (other,)
     stop(cluster, *stopped)
