@@ -6,18 +6,50 @@ import shutil
 import subprocess
 import sys
 import sysconfig
+import tempfile
+import venv
 from collections.abc import Callable
+from functools import cache
 from pathlib import Path
 
+import pytest
+
+from tests.lab import released
 from tests.run import CODE, ROOT
 
+RELEASED = "42f2854590005a9fc2f9ae8e6bc7e2f031c832cd"
+"""The newest commit that is released."""
 KEPT = ROOT / "build/packages"
-KEPT_MAX = 4
+KEPT_MAX = 3
 
 
+@cache
 def current() -> Path:
     """The package of today's code."""
     return kept(_digest(), lambda directory: build(Path(sys.executable), ROOT, directory))
+
+
+def of_release() -> Path:
+    """The package of the newest released commit, made as its own sources make it. Skips without the history."""
+    try:
+        return kept(RELEASED, _build_release)
+    except released.NotInHistory as error:
+        pytest.skip(f"the released version is not in this checkout's history: {error}")
+
+
+def _build_release(directory: Path) -> None:
+    with tempfile.TemporaryDirectory() as name:
+        source, environment = Path(name, "source"), Path(name, "environment")
+        released.take_out(RELEASED, source)
+        venv.create(environment, symlinks=True)
+        (packages,) = environment.glob("lib/*/site-packages")
+        for each in Path(sysconfig.get_path("purelib")).iterdir():
+            if not ((source / each.name).exists() or each.name.startswith("pacekeeper-")):
+                (packages / each.name).symlink_to(each)
+        python = environment / "bin/python"
+        install = ["install", "--quiet", "--no-index", "--no-deps", "--no-build-isolation", "--no-compile", source]
+        subprocess.run([python, "-I", "-m", "pip", *install], check=True)
+        build(python, source, directory)
 
 
 def build(python: Path, source: Path, directory: Path) -> None:
@@ -39,7 +71,7 @@ def kept(name: str, make: Callable[[Path], None]) -> Path:
             begun.rename(KEPT / name)
         (KEPT / name).touch()
         by_use = sorted((each for each in KEPT.iterdir() if each.is_dir()), key=lambda each: each.stat().st_mtime)
-        for unused in by_use[:-KEPT_MAX]:
+        for unused in [each for each in by_use if each.name != RELEASED][:-KEPT_MAX]:
             shutil.rmtree(unused)
         return next((KEPT / name).glob("*.deb"))
 
