@@ -9,6 +9,7 @@ import msgspec
 
 from cib.document import Document
 from cib.tree.xml import Element, elements
+from cib.typed.transient import transient_values
 from cib.values.scalars import is_true, leading_integer
 
 
@@ -70,15 +71,7 @@ def node_states(document: Document) -> tuple[NodeState, ...]:
 
 def transient_attributes(document: Document, node_id: str) -> dict[str, str]:
     """Name and value of each transient attribute of a node."""
-    block = document.find(f"/cib/status/node_state[@id='{node_id}']/transient_attributes[@id='{node_id}']")
-    if block is None:
-        return {}
-    return {
-        pair.get("name", ""): pair.get("value", "")
-        for block_set in elements(block)
-        for pair in elements(block_set)
-        if pair.tag == "nvpair"
-    }
+    return transient_values(document, node_id)
 
 
 def resource_history(document: Document, node_id: str, resource: str) -> tuple[HistoryEntryView, ...]:
