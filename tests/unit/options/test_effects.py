@@ -1,0 +1,54 @@
+"""Each setting of the catalogue does something, or is named as ignored wherever people look it up."""
+
+import pytest
+
+from cib.catalogue.cluster_options import CLUSTER_OPTIONS
+from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
+from cib.catalogue.resource_meta import CLONE_META, DEVICE_META, GROUP_META, RESOURCE_META
+from crmsh.configuration.cluster_options import options_text
+from crmsh.levels.option_pages import option_page
+from docs.make_options import PAGE
+from tests.unit.options.carried_out import CARRIED_OUT
+from tests.unit.options.decided import DECIDED
+
+PLACES = {
+    "cluster": CLUSTER_OPTIONS,
+    "resource": RESOURCE_META,
+    "clone": CLONE_META,
+    "group": GROUP_META,
+    "device": DEVICE_META,
+    "operation": OPERATION_ATTRIBUTES,
+}
+CATALOGUE = {(place, each.name): each for place, settings in PLACES.items() for each in settings}
+EFFECTS = (*DECIDED, *CARRIED_OUT)
+IGNORED = [key for key, each in CATALOGUE.items() if each.ignored]
+
+
+@pytest.mark.parametrize("effect", EFFECTS, ids=lambda effect: f"{effect.place}-{effect.name}")
+def test_runs_that_differ_in_one_setting_differ(effect):
+    assert len({repr(seen) for seen in effect.seen.values()}) > 1, "the row shows no difference"
+    assert {value: effect.play(f"{effect.name}={value}" if value else "") for value in effect.seen} == effect.seen
+    value = list(effect.seen)[-1]
+    for name in CATALOGUE[effect.place, effect.name].older:
+        assert effect.play(f"{name}={value}") == effect.seen[value], f"by its former name {name}"
+
+
+def test_each_setting_has_an_effect_or_is_ignored_and_not_both():
+    shown = {(effect.place, effect.name) for effect in EFFECTS}
+    written_by_programs = {key for key, each in CATALOGUE.items() if each.generated or each.private}
+    assert CATALOGUE.keys() - shown - written_by_programs == set(IGNORED), "add a row, or use `without_effect`"
+    assert shown <= CATALOGUE.keys() - set(IGNORED)
+
+
+def test_each_word_of_a_choice_is_tried():
+    tried = {(effect.place, effect.name, value) for effect in EFFECTS for value in effect.seen}
+    assert {(*key, word) for key, each in CATALOGUE.items() for word in each.words} - tried == set()
+
+
+@pytest.mark.parametrize(("place", "name"), IGNORED)
+def test_what_is_ignored_says_so_where_it_is_looked_up(place, name):
+    said = f"without effect here: {CATALOGUE[place, name].ignored}"
+    assert any(line.startswith(f"| `{name}` ") and said in line for line in PAGE.read_text().splitlines())
+    assert said in option_page(name)
+    if place == "cluster":
+        assert said in options_text(everything=True).split(f"* {name}: ")[1].split("\n\n")[0]
