@@ -8,13 +8,14 @@ from msgspec import Struct
 
 from cib.configuration import LAST_NODE_ID, node_number
 from cib.requests import Request
+from cib.status import delete_foreign_attribute, set_transient_attribute
 from crmd.client import ClientError
 from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.backend import Backend, BackendError
 from crmsh.configuration.sections import section_for
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import did_you_mean
-from crmsh.language.xml import Element, add, children, descendants, make, parent_of, to_line
+from crmsh.language.xml import Element, add, children, descendants, make, to_line
 from ipc import exit_codes
 
 Lifetime = Literal["forever", "reboot"]
@@ -50,15 +51,11 @@ def find_attribute(
     copy: WorkingCopy, node: Element, name: str, lifetime: Lifetime, tag: str = "instance_attributes"
 ) -> AttributePlace | None:
     """An attribute of a node in its configuration or in its status; None where it has none."""
-    holder: Element | None = node
+    holders = [node]
     if lifetime == "reboot":
         state = _status_element(copy.cib, node)
-        holder = (
-            next((e for e in children(state) if e.tag == "transient_attributes"), None) if state is not None else None
-        )
-    if holder is None:
-        return None
-    for content in children(holder):
+        holders = [] if state is None else [e for e in children(state) if e.tag == "transient_attributes"]
+    for content in (content for holder in holders for content in children(holder)):
         if content.tag == tag:
             for pair in children(content):
                 if pair.get("name") == name:
@@ -125,21 +122,17 @@ def _change_status_attribute(backend: Backend, node: str, name: str, value: str 
     copy = read_copy(backend)
     element = node_element(copy, node)
     identifier, uname = element.get("id", ""), element.get("uname", "")
-    path = f"/cib/status/node_state[@id='{identifier}']/transient_attributes[@id='{identifier}']/instance_attributes"
-    if value is None:
-        backend.apply([Request(op="delete", xpath=f"{path}/nvpair[@name='{name}']", multiple=True)])
+    there = find_attribute(copy, element, name, "reboot")
+    if value is not None and there is not None and there.pair_id:
+        pair = to_line(make("nvpair", {"id": there.pair_id, "value": value})).encode()
+        backend.apply([Request(op="modify", xpath=f"/cib/status/node_state[@id='{identifier}']", xml=pair)])
         return
-    set_id = f"status-{identifier}"
-    pair_id = f"{set_id}-{name}".replace("#", ".")
-    there = _status_element(copy.cib, element)
-    for pair in descendants(there) if there is not None else ():
-        if pair.tag == "nvpair" and pair.get("name") == name and (holder := parent_of(pair)) is not None:
-            set_id, pair_id = holder.get("id", ""), pair.get("id", "")
-    state = make("node_state", {"id": identifier, "uname": uname})
-    transient = add(state, "transient_attributes", {"id": identifier})
-    content = add(transient, "instance_attributes", {"id": set_id})
-    add(content, "nvpair", {"id": pair_id, "name": name, "value": value})
-    backend.apply([Request(op="modify", section="status", xml=to_line(state).encode(), allow_create=True)])
+    requests = [delete_foreign_attribute(identifier, name)]
+    if value is not None:
+        state = to_line(make("node_state", {"id": identifier, "uname": uname})).encode()
+        requests.append(Request(op="modify", section="status", xml=state, allow_create=True))
+        requests.append(set_transient_attribute(identifier, name, value))
+    backend.apply(requests)
 
 
 def add_node(copy: WorkingCopy, name: str) -> None:
