@@ -61,6 +61,7 @@ class Deed(Enum):
     ORDER = "be the controller, order something of resources"
     SEE_CLUSTER = "see the DC, agents' meta-data"
     READ = "read the configuration and the status"
+    READ_PRIVATE = "read private attributes of nodes"
     WRITE = "change the configuration"
     SETTLE = "clean up failures, fence, confirm a fencing"
     CHANGE_FILES = "change ha.cf and authkeys on all nodes"
@@ -84,6 +85,7 @@ _ROWS: tuple[tuple[Door, Deed, tuple[Right, ...]], ...] = (
     (Door.EXECUTOR, Deed.ORDER, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
     (Door.CONTROLLER, Deed.SEE_CLUSTER, (_YES, _YES, _YES, _YES, _YES, _YES, _NO, _YES)),
     (Door.CONTROLLER, Deed.READ, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
+    (Door.CONTROLLER, Deed.READ_PRIVATE, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
     (Door.CONTROLLER, Deed.WRITE, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
     (Door.CONTROLLER, Deed.SETTLE, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
     (Door.CONTROLLER, Deed.CHANGE_FILES, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),

@@ -67,6 +67,7 @@ DEEDS: dict[Deed, tuple[str, ...]] = {
     Deed.ORDER: (says("lrmd_socket", 'Hello("crmd")'),),
     Deed.SEE_CLUSTER: ("crmadmin -D", f"{sys.executable} -c '{METADATA}'"),
     Deed.READ: ("cibadmin -Q -o constraints", "cibadmin -Q -A \"//nvpair[@name='hidden']\""),
+    Deed.READ_PRIVATE: ("attrd_updater -N node1 -n note -Q", "attrd_updater -N node1 -n hidden -Q"),
     Deed.WRITE: (
         MODIFY.format(section="constraints", xml=RULE),
         MODIFY.format(section="crm_config", xml=OPTION),
@@ -113,6 +114,7 @@ def prepare(lab: Lab) -> None:
     add_people(node, ["hacluster", "member", "listed", "unlisted"], ["plain"])
     lines = (
         "crm_attribute --type crm_config --name hidden --update 1",
+        "attrd_updater --private -n note -U 1 && attrd_updater --private -n hidden -U 1",
         "crm resource secret one set password hidden-value",
         "crm_shadow --create roots --batch",
         "crm cluster remote enable && echo secret | crm cluster remote password alice",
