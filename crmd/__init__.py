@@ -9,6 +9,7 @@ puts what it asks for into an outbox (`outbox`), and the controller gives that t
     the DC's orders, their results  member.node_side, then dc.results
     something is to be done         dc.execution, dc.fencing_orders
     a tool asks                     serving.requests; for what only the DC can do, dc.tool_requests
+    a private attribute changes     serving.private_requests, dc.private_changes, member.private_attributes
     the CIB changed                 cib_side
     this node is to stop            leaving, member.shutdown
     the DC's term begins or ends    office

@@ -14,6 +14,7 @@ It is a second shell over the very cores that the daemons run: `heartbeat.node.H
 - `third_party`: what decides between two nodes
 - `power`: the switch behind every fence device
 - `clients`: the people and programs that use the cluster
+- `private_notes`: agents that keep a position in a private attribute
 - `scenario`: what a seed means: cluster, configuration, workload, faults; `faults`: what each kind does
 - `invariants`: the promises together; `promises`: each kind of them
 - `runner`: runs seeds and says what was reached

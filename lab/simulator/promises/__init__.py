@@ -11,5 +11,5 @@ The numbers are those of docs/design/testing.md, "The promises".
 - `fencing`: 9
 - `beside`: 10
 - `pair`: 11
-- `private`: 13
+- `private`: 12
 """

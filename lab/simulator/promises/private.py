@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from lab.simulator.world import World
     from lrmd.messages import Execute
 
-PROMISE = 13
+PROMISE = 12
 AGENT = -1
 """The number of the agents' connection to a controller. That of a request is its value."""
 POSITION = "position"
