@@ -20,6 +20,7 @@ def installed_commands() -> list[Path]:
 def provide_commands(directory: Path, commands: list[Path]) -> Path:
     """Make `directory` hold a link to each command, and no other; returns it."""
     directory.mkdir(parents=True, exist_ok=True)
+    directory.chmod(0o755)  # alerts do not run as root
     wanted = {command.name: command for command in commands}
     for entry in sorted(directory.iterdir()):
         if entry.is_symlink() and (entry.name not in wanted or entry.readlink() != wanted[entry.name]):
