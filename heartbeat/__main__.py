@@ -5,14 +5,13 @@ People use the command `heartbeat`, which starts this in the background. Exit co
 """
 
 import asyncio
-import contextlib
 import os
-import socket
 import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
 
+from heartbeat.by_systemd import notify
 from heartbeat.checks import check_files
 from heartbeat.daemon import Daemon, Place
 from heartbeat.lock_file import take_lock
@@ -74,22 +73,12 @@ def _when_ready(log: Log) -> Callable[[], None]:
     """From then on nobody reads our standard output: what may come there (a traceback) goes to the log."""
 
     def ready() -> None:
-        _tell_systemd()
+        notify(os.environ.pop("NOTIFY_SOCKET", ""), "READY=1")
         if not os.isatty(2):
             os.environ[OUTPUT_VARIABLE] = str(log.children)
             reopen_output()
 
     return ready
-
-
-def _tell_systemd() -> None:
-    """READY=1 for a unit of Type=notify. Source: sd_notify(3)."""
-    address = os.environ.pop("NOTIFY_SOCKET", "")
-    if not address:
-        return
-    with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sock:
-        sock.connect("\0" + address[1:] if address.startswith("@") else address)
-        sock.send(b"READY=1")
 
 
 def _fail(text: str) -> int:

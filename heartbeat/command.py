@@ -27,7 +27,7 @@ from ipc.refusal import NotPermitted
 
 Answer = TypeVar("Answer", Status, Stopped, FilesTaken)
 
-OK, FAILED, NOT_RUNNING, NO_PERMISSION, NOT_CONFIGURED = 0, 1, 3, 4, 6
+OK, FAILED, INVALID_ARGUMENT, NOT_RUNNING, NO_PERMISSION, NOT_CONFIGURED = 0, 1, 2, 3, 4, 6
 NOTHING_TO_RELOAD = 7
 """What LSB calls "program is not running" for everything but `status`."""
 INTERRUPTED = 130
@@ -36,6 +36,8 @@ RELOAD_S_MAX = 120.0
 """For names in ha.cf that are looked up."""
 STOP_S_MAX = 45 * 60.0
 """The supervisor's own bounds end before."""
+SHARE_OF_NODE = 27 / 28
+"""Of the time that systemd grants at a shutdown; in the rest, the processes end."""
 
 TELL_EVERY_S = 5.0
 CONFIGURATION = ("ha.cf", "authkeys", "haresources")
@@ -71,6 +73,8 @@ def main(arguments: list[str] | None = None) -> int:
         "arbiter": _arbiter,
     }
     try:
+        if options.action not in ("check", "arbiter") and _names_another_node(options, directories):
+            return INVALID_ARGUMENT
         return actions[options.action](options, directories)
     except _NotPermitted as refused:
         _complain(f"heartbeat: permission denied: {refused}")
@@ -78,6 +82,18 @@ def main(arguments: list[str] | None = None) -> int:
     except KeyboardInterrupt:
         _complain("heartbeat: interrupted; what the node was asked to do goes on, and `heartbeat status` shows it")
         return INTERRUPTED
+
+
+def _names_another_node(options: argparse.Namespace, directories: NodeDirectories) -> bool:
+    """Whether `--node` is not the one that runs here; that is told."""
+    running = _ask(directories) if options.node else None
+    if running is None or running.node.lower() == options.node.lower():
+        return False
+    _complain(
+        f"heartbeat: --node {options.node}: the node that runs here is {running.node}, and nothing was done; "
+        "`crm cluster start|stop|restart NODE` reaches others"
+    )
+    return True
 
 
 class _Parser(argparse.ArgumentParser):
@@ -197,7 +213,7 @@ def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
 
 
 def _start_by_systemd(directories: NodeDirectories) -> int:
-    if reason := by_systemd.start():
+    if reason := by_systemd.order("start", by_systemd.UNIT):
         _complain(f"heartbeat: {reason}")
         return FAILED
     running = _ask(directories)
@@ -275,7 +291,7 @@ def _start_in_background(command: list[str], environment: dict[str, str], direct
 # stop
 
 
-def _stop(options: argparse.Namespace, directories: NodeDirectories) -> int:
+def _stop(options: argparse.Namespace, directories: NodeDirectories, *, restarts_unit: bool = False) -> int:
     try:
         connection = BlockingConnection(directories.heartbeat_socket, timeout_s=None)
     except DaemonUnreachable:
@@ -286,25 +302,45 @@ def _stop(options: argparse.Namespace, directories: NodeDirectories) -> int:
         return OK
     with connection:
         running = _ask(directories)
+        unit = _unit_of(running)
+        is_for_systemd = unit is not None and unit.control_pid == os.getpid()
+        # Only with the connection made: it must not be the next node that is told to stop.
+        if restarts_unit and (reason := by_systemd.order("--no-block", "restart", by_systemd.UNIT)):
+            _complain(f"heartbeat: {reason}\nheartbeat: nothing was stopped")
+            return FAILED
         _tell(connection, StopNode("heartbeat stop"))
-        stopped = _wait_for_end(connection, directories)
+        stopped = _wait_for_end(connection, directories, unit.stop_s_max if unit and is_for_systemd else 0)
         if stopped is None:
             _complain(f"heartbeat: the node did not stop within {STOP_S_MAX / 60:g} minutes")
             return FAILED
     if running is not None and not _wait_for_exit(running.pid):
         _complain(f"heartbeat: process {running.pid} does not end")
         return FAILED
+    if unit is not None and not is_for_systemd:
+        # A start that came before systemd has noticed the end would be taken for done.
+        by_systemd.wait_while(lambda now: now.main_pid == unit.main_pid or now.is_stopping, seconds=START_S_MAX)
     _say(f"heartbeat is stopped on {running.node if running is not None else 'this node'}")
     if stopped.left_running:
         _say(f"left running, because they are not managed now: {', '.join(stopped.left_running)}")
     return OK
 
 
-def _wait_for_end(connection: BlockingConnection, directories: NodeDirectories) -> Stopped | None:
-    """The daemon closes the connection when it ends; what it waits for is told now and then. None: it did not end."""
+def _unit_of(running: Status | None) -> by_systemd.Unit | None:
+    """None: it is not systemd that runs this node."""
+    unit = by_systemd.look()
+    return unit if running is not None and unit.main_pid == running.pid else None
+
+
+def _wait_for_end(connection: BlockingConnection, directories: NodeDirectories, granted_s: float) -> Stopped | None:
+    """The daemon closes the connection when it ends; what it waits for is told now and then. None: it did not end.
+
+    `granted_s`: how long systemd waits for this command; 0: it does not count.
+    """
     begun = time.monotonic()
-    last = Stopped(())
-    while time.monotonic() - begun < STOP_S_MAX:
+    last, is_bound = Stopped(()), False
+    while is_bound or time.monotonic() - begun < max(STOP_S_MAX, granted_s):
+        if granted_s and not is_bound:
+            is_bound = _ends_with_machine(directories, granted_s)
         ready, _, _ = select.select([connection], [], [], TELL_EVERY_S)
         if not ready:
             status = _ask(directories)
@@ -316,6 +352,20 @@ def _wait_for_end(connection: BlockingConnection, directories: NodeDirectories) 
         except DaemonUnreachable:
             return last
     return None
+
+
+def _ends_with_machine(directories: NodeDirectories, granted_s: float) -> bool:
+    """Let systemd's time begin anew. Where the machine goes down, that is the last time, and the node is told so."""
+    by_systemd.ask_for_time(granted_s)
+    if not by_systemd.machine_goes_down():
+        return False
+    within_ms = round(granted_s * 1000 * SHARE_OF_NODE)
+    with (
+        contextlib.suppress(DaemonUnreachable, TimeoutError),
+        BlockingConnection(directories.heartbeat_socket, timeout_s=5.0) as connection,
+    ):
+        _tell(connection, StopNode("the machine goes down", within_ms))
+    return True
 
 
 def _wait_for_exit(pid: int) -> bool:
@@ -336,7 +386,20 @@ def _restart(options: argparse.Namespace, directories: NodeDirectories) -> int:
     if result != OK:
         _complain("heartbeat: nothing was stopped")
         return result
+    if by_systemd.runs(directories, otherwise=bool(options.node or options.bind)) and _unit_of(_ask(directories)):
+        # One job of systemd's: it goes on where this command ends, as with a login over an address that moves away.
+        return _stop(options, directories, restarts_unit=True) or _wait_for_start(directories)
     return _stop(options, directories) or _start(options, directories)
+
+
+def _wait_for_start(directories: NodeDirectories) -> int:
+    by_systemd.wait_while(lambda unit: bool(unit.job))
+    running = _ask(directories)
+    if running is None:
+        _complain(f"heartbeat: it was not started again: 'systemctl status {by_systemd.UNIT}' says why")
+        return FAILED
+    _say(f"heartbeat is started on {running.node} (pid {running.pid})")
+    return OK
 
 
 def _try_restart(options: argparse.Namespace, directories: NodeDirectories) -> int:

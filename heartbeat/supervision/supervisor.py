@@ -67,6 +67,8 @@ _BOUND_TIMER = "supervisor.bound"
 _PHASE_TIMER = "supervisor.phase"
 _SILENCE_TIMER = "supervisor.silence"
 _SURRENDER_TIMER = "supervisor.surrender"
+_LAST_CALL_TIMER = "supervisor.last_call"
+_MACHINE_TIMER = "supervisor.machine"
 
 
 class Phase(Enum):
@@ -131,6 +133,7 @@ class Supervisor:
         self._executor_settled = False
         self._was_ready = False
         self._stop_reason = ""
+        self._machine_goes_down = False
         self.left_running: tuple[str, ...] = ()
         """What lrmd is to leave alone when the node stops."""
         self._waits = ""
@@ -194,8 +197,9 @@ class Supervisor:
                 self._detached(self._child(process), pid, now, effects)
             case ExecutorReported(state):
                 self._executor_empty, self._executor_settled = state.empty, state.settled
-            case StopNodeAsked(reason):
+            case StopNodeAsked(reason, within_ms):
                 self._stop_asked(reason, now, effects)
+                self._end_within(within_ms, now, effects)
             case ControllerTold(StopReady(leave)):
                 self.left_running = leave
                 self._controller_ready(now, effects)
@@ -388,6 +392,13 @@ class Supervisor:
         if self._crmd.state is ChildState.ATTACHED:
             effects.append(ToController(StopRequested(reason)))
 
+    def _end_within(self, within_ms: int, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
+        """A machine that goes down waits for no bound of the cluster's: the last fifth of its time is lrmd's."""
+        if within_ms and not self._machine_goes_down:
+            self._machine_goes_down = True
+            effects.append(SetTimer(_LAST_CALL_TIMER, Milliseconds(now + within_ms * 4 // 5)))
+            effects.append(SetTimer(_MACHINE_TIMER, Milliseconds(now + within_ms)))
+
     def _controller_ready(self, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
         if self._phase is Phase.RUNNING:
             self._stop_reason = "the controller asks for it"
@@ -463,6 +474,12 @@ class Supervisor:
             self._empty(now, effects)
         elif name == _PHASE_TIMER and self._phase is Phase.EMPTYING:
             self._leave_without_goodbye("lrmd did not stop all resources in time", effects)
+        elif name == _LAST_CALL_TIMER and self._phase is Phase.MOVING:
+            text = "The machine goes down before the resources have moved away; lrmd stops them"
+            effects.append(Note("error", "node.moving_timeout", text))
+            self._empty(now, effects)
+        elif name == _MACHINE_TIMER and self._phase is not Phase.OVER:
+            self._leave_without_goodbye("the machine goes down, and not all resources are stopped", effects)
 
 
 def _describe(child: _Child) -> str:

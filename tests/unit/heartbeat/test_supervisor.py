@@ -309,6 +309,18 @@ def test_a_crmd_that_is_there_decides_itself_how_long_it_takes() -> None:
     assert node.attach("lrmd") == [ToExecutor(StopEverything("stop", ("db",)))]
 
 
+def test_a_machine_that_goes_down_waits_for_no_crmd() -> None:
+    node = running()
+    node.give(ExecutorReported(BUSY))
+    node.give(StopNodeAsked("stop"))
+    node.wait(MOVING_MS_MAX)
+    node.give(StopNodeAsked("the machine goes down", within_ms=25 * 60_000))
+    assert node.wait(20 * 60_000 - 1) == []
+    node.give(StopNodeAsked("said again, it gives no more time", within_ms=25 * 60_000))
+    assert node.wait(1) == [ToExecutor(StopEverything("stop"))]
+    assert node.wait(5 * 60_000) == [Exit(1, "the machine goes down, and not all resources are stopped")]
+
+
 def test_no_goodbye_is_said_when_lrmd_ended_without_being_empty() -> None:
     node = running()
     node.give(StopNodeAsked("stop"))

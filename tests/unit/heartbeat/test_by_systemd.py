@@ -1,0 +1,32 @@
+"""What systemd says of the node's unit, and the times that it grants."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+import heartbeat
+from heartbeat.by_systemd import UNIT, Unit, read_unit
+
+FORCED_AFTER_S = 30 * 60
+"""JobTimeoutSec of poweroff.target, reboot.target and soft-reboot.target."""
+
+
+def test_a_unit_is_read_with_its_job():
+    shown = "TimeoutStopUSec=28min\nMainPID=41\nControlPID=97\nActiveState=deactivating\nSubState=stop\n"
+    unit = read_unit("112 heartbeat.service restart running\n", shown)
+    assert unit == Unit("deactivating", "stop", "restart", False, 41, 97, 1680)
+    assert unit.is_stopping
+    assert read_unit("7 heartbeat.service start waiting\n", "").job_waits
+    assert read_unit("", "") == Unit()
+
+
+@pytest.mark.parametrize(("text", "seconds"), [("1h 30min", 5400), ("1min 1.500000s", 61.5), ("infinity", 0)])
+def test_times_are_read_as_systemd_shows_them(text, seconds):
+    assert read_unit("", f"TimeoutStopUSec={text}\n").stop_s_max == seconds
+
+
+def test_the_unit_ends_before_a_machine_that_goes_down_is_forced_to():
+    text = Path(heartbeat.__file__).with_name(UNIT).read_text()
+    (granted,) = re.findall(r"^TimeoutStopSec=(.*)", text, re.MULTILINE)
+    assert 0 < read_unit("", f"TimeoutStopUSec={granted}").stop_s_max < FORCED_AFTER_S - 90
