@@ -23,7 +23,7 @@ from pathlib import Path
 from crmsh.commands import CARRIED_OUT, COMMANDS
 from crmsh.placing import grammars, machine, pages
 from crmsh.placing.installation import OWN_GRAMMARS, SHARED
-from crmsh.placing.system_files import settings, units
+from crmsh.placing.system_files import mode_of, settings, units
 
 NAME = "pacekeeper"
 HOME = Path("/usr/lib/pacekeeper")
@@ -143,7 +143,7 @@ def _add_interpreter(files: Path, place: Path) -> None:
 def _add_system_files(root: Path, version: str, changed_at: int) -> None:
     programs = HOME / "current/bin"
     for path, text in (settings(programs) | units(Path("/lib/systemd/system"), programs)).items():
-        _write(root, path, text)
+        _write(root, path, text, mode_of(text))
     (root / "usr/lib/pacekeeper/bin").symlink_to("current/bin")
     for directory, mode in machine.DIRECTORIES.items():
         place = _below(root, directory)

@@ -47,6 +47,11 @@ def own_program() -> Path:
     return directory_of_programs() / OWN_NAME.name
 
 
+def interpreter() -> Path:
+    """The Python that has our modules."""
+    return _lasting(Path(sys.executable))
+
+
 def directory_of_programs() -> Path:
     """Where our commands lie."""
     return _lasting(Path(sysconfig.get_path("scripts")))

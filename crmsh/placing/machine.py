@@ -14,11 +14,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-from crmsh.placing import grammars, names, node_unit, pages, stand_ins
+from crmsh.placing import grammars, names, node_unit, package_scripts, pages, stand_ins
 from crmsh.placing.errors import PlacingError
 from crmsh.placing.installation import OWN_GRAMMARS, SHARED, directory_of_programs, package_home
 from crmsh.placing.system_files import CONSOLE, settings, units, write
 from crmsh.placing.versions import remove_unused
+from heartbeat import by_systemd
 from heartbeat.by_systemd import SYSTEMD
 from ipc.modes import make_directory
 
@@ -49,7 +50,8 @@ def install() -> list[str]:
             make_directory(directory, mode)
         names.offer()
         node_unit.offer()
-        told += _place_new_names()
+        told += _place_anew()
+        _keep_packages_off()
         if home is not None:
             remove_unused(home)
     except OSError as error:
@@ -63,6 +65,7 @@ def install() -> list[str]:
 def uninstall() -> None:
     """Undo it, except for the accounts, the configuration, the state and the logs. Raises PlacingError."""
     _give_units_back()
+    package_scripts.take_back()
     names.withdraw()
     node_unit.withdraw()
     if package_home() is None:
@@ -99,6 +102,7 @@ def release_unit() -> None:
 def release() -> list[Path]:
     """It is none any more. Returns the places that are others' again. Raises PlacingError."""
     _give_units_back()
+    package_scripts.take_back()
     restored = names.take_back()
     release_unit()
     return restored
@@ -132,31 +136,41 @@ def _give_units_back() -> None:
     """While the names are ours, since Pacemaker's unit must not start beside the node."""
     if stand_ins.are_placed():
         _change_unit(stand_ins.take_back)
-        if SYSTEMD.is_dir():
-            _run("systemctl", "stop", *stand_ins.NAMES)  # as ours they were active; what they are now does not run
+        # As ours they may be active; what they are now does not run, if it is there at all.
+        if active := [name for name in stand_ins.NAMES if by_systemd.look(name).active == "active"]:
+            _run("systemctl", "stop", *active)
 
 
 def _follow_node() -> None:
-    """Units that came beside a node that runs are active as it is."""
-    looked = ["systemctl", "is-active", "--quiet", "heartbeat"]
-    if SYSTEMD.is_dir() and subprocess.run(looked, check=False).returncode == 0:
-        _run("systemctl", "start", *stand_ins.NAMES)
+    """Units that came beside a node that runs are active as it is. The node does not need them: they may fail."""
+    node = by_systemd.look()
+    if node.active == "active" and not node.job:
+        by_systemd.order("--job-mode=fail", "start", *stand_ins.NAMES)
+
+
+def _keep_packages_off() -> None:
+    """Only where it is needed: the programs that make way for it are those of all packages."""
+    if stand_ins.are_placed() or node_unit.is_mistaken():
+        package_scripts.place()
+    else:
+        package_scripts.take_back()
 
 
 def _change_unit(change: Callable[[], object]) -> None:
     try:
         change()
+        _keep_packages_off()
     except OSError as error:
         raise PlacingError(f"{error.filename}: {error.strerror}") from None
     _tell_systemd()
 
 
-def _place_new_names() -> list[str]:
-    """A newer version may have more of them. That one can't be ours is no reason to fail an upgrade."""
+def _place_anew() -> list[str]:
+    """A newer version may have other units, and more names. That a name can't be ours fails no upgrade."""
     if names.is_placed():
+        stand_ins.place()
         try:
             names.place(beside_others=True)
-            stand_ins.place()
         except PlacingError as error:
             return [f"not all names stand for Pacekeeper's tools: {error}"]
     return []
@@ -168,8 +182,8 @@ def _files() -> dict[Path, str]:
 
 
 def _has_use(path: Path) -> bool:
-    """Whether the program that reads it is installed; systemd's directory may be made, those of others not."""
-    return path.is_relative_to(_UNITS) or path.parent.is_dir()
+    """Whether the program that reads it is installed; systemd's directories may be made, those of others not."""
+    return path.is_relative_to(_UNITS.parent) or path.parent.is_dir()
 
 
 def _make_accounts() -> None:

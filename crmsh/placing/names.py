@@ -37,7 +37,7 @@ def place(root: Path = MACHINE, *, beside_others: bool = False) -> list[Path]:
     """
     if not beside_others and (running := other_stack.running()):
         raise PlacingError(f"{', '.join(running)} still run{'s' if len(running) == 1 else ''} here: stop that first")
-    with _locked(root):
+    with locked(root):
         diversions, wanted = Diversions(root), programs()
         listed = diversions.listed()
         _refuse_strangers(root, wanted, diversions, listed)
@@ -58,16 +58,16 @@ def take_back(root: Path = MACHINE) -> list[Path]:
 
     A name that nobody else has goes on standing for our tool where we are installed (`offer`). Raises PlacingError.
     """
-    with _locked(root):
+    with locked(root):
         restored, diversions = [], Diversions(root)
         for path, diversion in diversions.listed().items():
             if diversion.package == PACKAGE:
-                if _restore(below(root, path), below(root, diversion.aside)):
+                if restore(below(root, path), below(root, diversion.aside)):
                     restored.append(path)
                 diversions.remove(path)
         is_offered = _is_ours(below(root, OWN_NAME), own_program())  # else there were no names of ours before
         for path, ours in (programs() | grammars()).items():
-            _new(below(root, path)).unlink(missing_ok=True)
+            begun(below(root, path)).unlink(missing_ok=True)
             if not is_offered:
                 _unlink(below(root, path), ours)
         below(root, MARK).unlink(missing_ok=True)
@@ -77,13 +77,13 @@ def take_back(root: Path = MACHINE) -> list[Path]:
 
 def offer(root: Path = MACHINE) -> None:
     """Let those names stand for our tools that no other package has. Raises PlacingError."""
-    with _locked(root):
+    with locked(root):
         _fill(root, {OWN_NAME: own_program()} | programs() | grammars())
 
 
 def withdraw(root: Path = MACHINE) -> None:
     """Take all names away from our tools, before these are removed. Raises PlacingError."""
-    with _locked(root):
+    with locked(root):
         _unlink(below(root, OWN_NAME), own_program())
     take_back(root)
 
@@ -115,7 +115,7 @@ def _put_aside(path: Path, ours: Path) -> None:
         os.link(path, aside, follow_symlinks=False)
 
 
-def _restore(path: Path, aside: Path) -> bool:
+def restore(path: Path, aside: Path) -> bool:
     """Put another's file back into its place; returns whether there is one."""
     if not os.path.lexists(aside):
         return os.path.lexists(path) and not _is_link_of_ours(path)
@@ -137,7 +137,7 @@ def _link(path: Path, ours: Path) -> None:
     if _is_ours(path, ours):
         return
     path.parent.mkdir(parents=True, exist_ok=True)
-    new = _new(path)
+    new = begun(path)
     new.unlink(missing_ok=True)
     new.symlink_to(ours)
     os.replace(new, path)
@@ -161,7 +161,8 @@ def _is_free(path: Path, ours: Path) -> bool:
     return _is_ours(path, ours) or not path.exists()
 
 
-def _new(path: Path) -> Path:
+def begun(path: Path) -> Path:
+    """Where a file is made that is to take this place at once."""
     return path.with_name(f".{path.name}.{PACKAGE}")
 
 
@@ -177,7 +178,7 @@ def below(root: Path, path: Path) -> Path:
 
 
 @contextmanager
-def _locked(root: Path) -> Iterator[None]:
+def locked(root: Path) -> Iterator[None]:
     """One at a time; what the system refuses is told as a PlacingError."""
     try:
         directory = os.open(below(root, PROGRAMS), os.O_RDONLY | os.O_DIRECTORY)

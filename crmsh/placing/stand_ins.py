@@ -1,8 +1,8 @@
 """Pacemaker's and Corosync's units, which stand for our node while this machine is one.
 
 `pcs`, crmsh, Ansible and people stop and start a cluster by these names, and would believe that it is stopped while our
-node runs on. `pacemaker` follows the unit `heartbeat`, and passes on what is asked of it; `corosync` only is there, as
-`pacemaker` needs it.
+node runs on. `pacemaker` follows the unit `heartbeat`, and passes on what is asked of it (`following`); `corosync` only
+is there, as `pacemaker` needs it.
 """
 
 from __future__ import annotations
@@ -12,25 +12,23 @@ import subprocess
 from contextlib import suppress
 from pathlib import Path
 
+from crmsh.placing.following import COROSYNC, PACEMAKER, SCRIPT_OF_PACKAGE
+from crmsh.placing.installation import interpreter
 from crmsh.placing.names import below
 from ipc.modes import make_directory
 
 UNITS = Path("/etc/systemd/system")
 """A file here counts before one of the same name that a package has brought."""
-NAMES = ("pacemaker.service", "corosync.service")
+NAMES = (PACEMAKER, COROSYNC)
 ENABLED = Path("/var/lib/pacekeeper/units-of-others")
 """The names of those that started with the machine before."""
 _OURS = "# Written by 'pacekeeper place'; 'pacekeeper take-back' removes it.\n"
 _ASIDE = ".distrib"
-_BY_PACKAGE = "pgrep -f '[/]dpkg/info/(pacemaker|corosync)[.]|[/]rpm-tmp[.]' >/dev/null"
-"""The scripts of packages restart and stop these units as well: whoever updates or removes what the node does not need
-must not lose its services."""
-_STOPS_ANYWAY = "systemctl list-jobs heartbeat.service | grep -q restart"
-_STOP = "systemctl --job-mode=ignore-dependencies stop heartbeat.service"
+_BY_PACKAGE = f"pgrep -f '{SCRIPT_OF_PACKAGE}' >/dev/null"
+_IS_TO_STOP = "systemctl list-jobs --no-legend heartbeat.service | grep -qw stop"
 _PACEMAKER = f"""\
 {_OURS}[Unit]
 Description=The cluster node (heartbeat.service), by the name of Pacemaker
-PartOf=heartbeat.service
 Requires=corosync.service
 After=corosync.service
 
@@ -38,11 +36,12 @@ After=corosync.service
 Type=oneshot
 RemainAfterExit=yes
 ExecCondition=/bin/sh -c "systemctl is-active --quiet heartbeat.service || ! {_BY_PACKAGE}"
-ExecStart=/bin/sh -c "exec systemctl start heartbeat.service"
-# By itself: what follows from its stop would call off a restart that is under way here.
-ExecStop=/bin/sh -c "{_BY_PACKAGE} || {_STOPS_ANYWAY} || exec {_STOP}"
+ExecStart=/bin/sh -c "! {_IS_TO_STOP} && exec systemctl start heartbeat.service"
+# Stops the node unless that is under way, and ends when it has: what is ordered before this unit stays until then.
+ExecStopPost={{following}} {PACEMAKER}
+NotifyAccess=exec
 TimeoutStartSec=infinity
-TimeoutStopSec=46min
+TimeoutStopSec=28min
 
 [Install]
 WantedBy=multi-user.target
@@ -66,12 +65,12 @@ Wants={" ".join(NAMES)}
 Upholds={" ".join(NAMES)}
 
 [Service]
-ExecStopPost=-/bin/sh -c "systemctl --no-block --job-mode=fail stop {" ".join(NAMES)}"
+ExecStopPost=-{{following}} heartbeat.service
 """
 _FOLLOWING = "heartbeat.service.d/pacemaker.conf"
 _FILES = {
-    "pacemaker.service": _PACEMAKER,
-    "corosync.service": _COROSYNC,
+    PACEMAKER: _PACEMAKER,
+    COROSYNC: _COROSYNC,
     _FOLLOWING: _FOLLOWED,
 }
 
@@ -92,7 +91,7 @@ def place(root: Path = Path("/")) -> None:
         if path.exists() and not _is_ours(path):
             path.replace(f"{path}{_ASIDE}")
         make_directory(path.parent, 0o755)
-        path.write_text(text, encoding="utf-8")
+        path.write_text(text.format(following=f"{interpreter()} -I -m crmsh.placing.following"), encoding="utf-8")
         path.chmod(0o644)
 
 
@@ -112,7 +111,8 @@ def take_back(root: Path = Path("/")) -> None:
             aside.replace(path)
     with suppress(OSError):  # others have files there
         below(root, UNITS / _FOLLOWING).parent.rmdir()
-    _systemctl(root, "enable", *noted.read_text(encoding="utf-8").split())
+    for name in noted.read_text(encoding="utf-8").split():  # one by one: a package may be gone
+        _systemctl(root, "enable", name)
     noted.unlink()
 
 

@@ -83,6 +83,12 @@ SystemCallArchitectures=native
 [Install]
 WantedBy=multi-user.target
 """
+_DEPENDENCIES = """\
+#!/bin/sh
+# Written by Pacekeeper. What agents need is said in drop-ins for this target, which count only where it has a file.
+# One that a package or an administrator has goes before this one. Source: systemd.generator(7).
+printf '[Unit]\\nDescription=What resource agents need\\n' >"$3/resource-agents-deps.target"
+"""
 _RESTARTS = """\
 # Restarting the cluster moves all services of this node away: that is for people to decide.
 $nrconf{override_rc}{qr(^heartbeat)} = 0;
@@ -99,7 +105,7 @@ def settings(programs: Path) -> dict[Path, str]:
 
 
 def units(directory: Path, programs: Path) -> dict[Path, str]:
-    """Those of an arbiter and of the web console, and what keeps Pacemaker from starting beside a node.
+    """Those of an arbiter, of the web console and for what agents need, and what keeps Pacemaker from starting.
 
     `node_unit` has a node's own.
     """
@@ -107,6 +113,7 @@ def units(directory: Path, programs: Path) -> dict[Path, str]:
         directory / "pacemaker.service.d/pacekeeper.conf": _PACEMAKER,
         directory / "heartbeat-arbiter.service": unit("heartbeat-arbiter.service", programs),
         directory / CONSOLE: _CONSOLE.format(programs=programs, options=CONSOLE_OPTIONS),
+        directory.with_name("system-generators") / "pacekeeper": _DEPENDENCIES,
     }
 
 
@@ -124,5 +131,10 @@ def write(path: Path, text: str) -> bool:
         path.replace(f"{path}~")
     make_directory(path.parent, 0o755)
     path.write_text(text, encoding="utf-8")
-    path.chmod(0o644)
+    path.chmod(mode_of(text))
     return True
+
+
+def mode_of(text: str) -> int:
+    """That of a file with this text."""
+    return 0o755 if text.startswith("#!") else 0o644

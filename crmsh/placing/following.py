@@ -1,0 +1,93 @@
+"""How the end of the unit `pacemaker` and that of our node's follow each other; the two units run this as they end.
+
+Dependencies between units can't say it: `systemctl start pacemaker` has to wait for the node to be up and `stop` for it
+to be down, and an order between two units gives only one of these. So each looks at what systemd is doing with the
+other, and orders only what nobody has ordered yet. A job that is there is never hurried, and called off only by a
+later order of somebody's.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+
+from heartbeat import by_systemd
+from heartbeat.by_systemd import UNIT, Unit
+
+PACEMAKER, COROSYNC = "pacemaker.service", "corosync.service"
+SCRIPT_OF_PACKAGE = "[/]dpkg/info/(pacemaker|corosync)[.]|[/]rpm-tmp[.]"
+"""For `pgrep -f`: some call `systemctl` by themselves, where `package_scripts` does not see it."""
+_SBD = "sbd.service"
+_FOLLOWS_S_MAX = 20.0
+_MORE_TIME_S = 60.0
+
+
+def order_for_node(asked: str, node: Unit) -> str:
+    """What the job of `pacemaker` means for the node: `stop`, `restart`, or nothing.
+
+    A start of the node turns a stop job of `pacemaker` into a start. So where the node has a start job beside that stop
+    job, the stop is the later order.
+    """
+    if asked == "restart":
+        return asked if node.active == "active" and not node.job else ""
+    is_down = node.active in ("inactive", "failed") and not node.job
+    return asked if asked == "stop" and not (is_down or node.job == "stop" or _has_ended(node)) else ""
+
+
+def unit_to_stop(node: Unit, *, ended_well: bool, sbd_runs: bool) -> str:
+    """Which stand-in follows a node that has ended; `corosync` takes `pacemaker` along. Empty: it comes back at once.
+
+    sbd is a part of `corosync`. Where the node has died, it has to be there for the message that resets this machine.
+    """
+    if node.job == "restart" or (node.job == "start" and node.job_waits):
+        return ""
+    return PACEMAKER if sbd_runs and not ended_well else COROSYNC
+
+
+def _has_ended(node: Unit) -> bool:
+    """Whether nothing is left of it but `_node_ends`, which may be waiting for `pacemaker`."""
+    return node.sub == "stop-post"
+
+
+def _pacemaker_ends() -> None:
+    node = by_systemd.look()  # first: if it has been started again, the next look shows that as well
+    asked = by_systemd.look(PACEMAKER).job
+    if asked not in ("stop", "restart") or (asked == "stop" and _has_ended(node)):
+        return
+    if (order := order_for_node(asked, node)) and not _is_by_package():
+        _order(order, UNIT)
+    by_systemd.wait_while(_is_still_stopping)
+
+
+def _is_still_stopping(node: Unit) -> bool:
+    if node.active == "deactivating":  # its own bounds hold
+        by_systemd.ask_for_time(_MORE_TIME_S)
+    return node.is_stopping or not node.active
+
+
+def _node_ends() -> None:
+    """Waits for `pacemaker`: no new node can be there yet when that looks whether there is one to stop."""
+    ended_well = os.environ.get("SERVICE_RESULT") == "success"
+    sbd_runs = by_systemd.look(_SBD).active == "active"
+    has_job = bool(by_systemd.look(PACEMAKER).job)  # then it is the one that waits
+    if unit := unit_to_stop(by_systemd.look(), ended_well=ended_well, sbd_runs=sbd_runs):
+        _order("--job-mode=fail", "stop", unit)
+        if not has_job:
+            by_systemd.wait_while(lambda pacemaker: pacemaker.job == "stop", PACEMAKER, seconds=_FOLLOWS_S_MAX)
+
+
+def _order(*words: str) -> None:
+    if refusal := by_systemd.order("--no-block", *words):
+        sys.stderr.write(f"{refusal}\n")
+
+
+def _is_by_package() -> bool:
+    try:
+        return subprocess.run(["pgrep", "-f", SCRIPT_OF_PACKAGE], capture_output=True, check=False).returncode == 0
+    except FileNotFoundError:
+        return False
+
+
+if __name__ == "__main__":
+    {PACEMAKER: _pacemaker_ends, UNIT: _node_ends}[sys.argv[1]]()
