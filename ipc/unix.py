@@ -4,14 +4,18 @@ import asyncio
 import contextlib
 import os
 import socket
+import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
+from typing import Self
 
 from ipc.credentials import group_id, peer_credentials, who_is
 from ipc.doors import Door, Who, may_enter
 from ipc.frames import MAX_FRAME_BYTES, READ_BYTES, FrameReader, FrameTooLarge, encode_frame
 from ipc.limits import MIB
 from ipc.modes import make_directory
+
+BACKLOG = 128
 
 
 def read_in_pieces(transport: asyncio.BaseTransport) -> None:
@@ -86,9 +90,45 @@ class Connection:
 
 
 Handler = Callable[[Connection], Awaitable[None]]
+StreamHandler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
 
-async def serve(path: Path, handler: Handler) -> asyncio.Server:
+class Listener:
+    """Lets clients in at a Unix socket, and ends alike in every version of Python.
+
+    From 3.12 on the end of asyncio's server waits for its clients, so that any tool could hold a daemon up. From 3.13
+    on it removes the socket's name, which is for the owner to do: it may have given up the right to that.
+    """
+
+    def __init__(self, server: asyncio.Server, bound: socket.socket) -> None:
+        self._server = server
+        self._bound = bound
+
+    @classmethod
+    async def at(cls, bound: socket.socket, handler: StreamHandler) -> Self:
+        """Listen at a socket that has its name and its mode."""
+        if sys.version_info >= (3, 13):
+            server = await asyncio.start_unix_server(handler, sock=bound, backlog=BACKLOG, cleanup_socket=False)
+        else:
+            server = await asyncio.start_unix_server(handler, sock=bound, backlog=BACKLOG)
+        return cls(server, bound)
+
+    def let_wait(self, count: int) -> None:
+        """So many may come at once; they are still let in a few at a time."""
+        self._bound.listen(count)
+
+    def close(self) -> None:
+        """Let nobody in any more. Who is in stays, and so does the socket's name."""
+        self._server.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+
+async def serve(path: Path, handler: Handler) -> Listener:
     """Listen on `path` (a stale socket is replaced); `handler` runs for each connection that is permitted.
 
     The socket's name says which door it is.
@@ -114,7 +154,7 @@ async def serve(path: Path, handler: Handler) -> asyncio.Server:
         listener.bind(str(path))
         # Before anybody can connect, whatever the umask is.
         group = _set_mode(path, door)
-        server = await asyncio.start_unix_server(accepted, sock=listener, backlog=128)
+        server = await Listener.at(listener, accepted)
         unless_served.pop_all()
     return server
 

@@ -15,6 +15,7 @@ import msgspec
 
 from ipc.credentials import peer_credentials
 from ipc.modes import make_directory
+from ipc.unix import Listener
 
 
 class Console(msgspec.Struct, frozen=True):
@@ -28,7 +29,7 @@ class Console(msgspec.Struct, frozen=True):
     """What lets a browser in once, behind /enter/."""
 
 
-async def tell(listener: socket.socket, console: Callable[[], Console], new_word: Callable[[], str]) -> asyncio.Server:
+async def tell(listener: socket.socket, console: Callable[[], Console], new_word: Callable[[], str]) -> Listener:
     """Answer at the socket of `listen`."""
 
     async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -45,7 +46,7 @@ async def tell(listener: socket.socket, console: Callable[[], Console], new_word
         finally:
             writer.close()
 
-    return await asyncio.start_unix_server(answer, sock=listener)
+    return await Listener.at(listener, answer)
 
 
 def listen(path: Path) -> socket.socket:

@@ -133,11 +133,10 @@ class ClientApi:
         self._apart_turns = FairTurns(AT_ONCE, of_one=1, kept=1)
         self._state: ClusterState | None = None
 
-    async def listen(self, path: Path) -> asyncio.Server:
+    async def listen(self, path: Path) -> unix.Listener:
         """Take connections on `path` from now on, until the server is closed."""
         server = await unix.serve(path, self._connected)
-        with server.sockets[0].dup() as listener:
-            listener.listen(self._connections_max)  # as many may come at once
+        server.let_wait(self._connections_max)
         return server
 
     def answer(self, client: int, reply: ClientReply) -> None:

@@ -81,16 +81,14 @@ class Controller:
 
     async def start(self, directory: Path) -> None:
         """Let tools in."""
-        (directory / "crmd.socket").unlink(missing_ok=True)
-        self._server = await asyncio.start_unix_server(self._serve, directory / "crmd.socket")
+        self._server = await unix.serve(directory / "crmd.socket", self._serve)
 
     def stop(self) -> None:
         """Let nobody in any more; who is in stays."""
         self._server.close()
 
-    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _serve(self, connection: unix.Connection) -> None:
         """One connection."""
-        connection = unix.Connection(reader, writer)
         self._connections.append(connection)
         while (payload := await connection.receive()) is not None:
             match request := decode_request(payload):

@@ -116,3 +116,23 @@ def test_the_page_has_no_word_of_a_door_that_is_gone() -> None:
     named = set(re.findall(r"`([\w-]+\.socket)`", PAGE.read_text(encoding="utf-8")))
     of_the_console = {"console.socket"}  # it lets in to pages, not to a daemon
     assert named - of_the_console <= {door.value for door in Door}
+
+
+def test_a_door_that_is_closed_waits_for_nobody_and_keeps_its_name(tmp_path):
+    async def body():
+        inside = asyncio.Event()
+
+        async def stays(connection):
+            inside.set()
+            connection.send(await connection.receive())
+
+        async with await unix.serve(tmp_path / "lrmd.socket", stays):
+            client = await unix.connect(tmp_path / "lrmd.socket")
+            await inside.wait()
+        with pytest.raises(ConnectionRefusedError):
+            await unix.connect(tmp_path / "lrmd.socket")
+        client.send(b"still here")
+        assert await client.receive() == b"still here"
+        client.close()
+
+    asyncio.run(body())

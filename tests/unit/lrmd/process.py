@@ -75,7 +75,7 @@ class ExecutorProcess:
         self._extra = environ or {}
         self.heard: list[ChildToSupervisor] = []
         self._supervisor: unix.Connection | None = None
-        self._server: asyncio.Server | None = None
+        self._server: unix.Listener | None = None
         self._process: subprocess.Popen[bytes] | None = None
         self._client: ExecutorClient | None = None
         self._events: AsyncIterator[ExecutorToController] | None = None
