@@ -1,11 +1,14 @@
 """For all tests: no result depends on how fast this machine is, and what the processes inherit that tests start."""
 
+import os
 import signal
 from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
 
+from tests import turns
+from tests.run import HANGS, TEST_HANGS_S
 from tests.seeds import FULL
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
@@ -35,7 +38,27 @@ SLOW = (
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark what is slow by its place, or for its browser."""
+    """Mark what is slow by its place, or for its browser; and what `./run test` leaves to other runs."""
     for item in items:
         if item.path.relative_to(HERE).as_posix().startswith(SLOW) or "browser" in getattr(item, "fixturenames", ()):
             item.add_marker(pytest.mark.slow)
+    long = {item: marker.kwargs for item in items if (marker := item.get_closest_marker("long"))}
+    for item, said in long.items():
+        item.add_marker(pytest.mark.slow)
+        item.add_marker(pytest.mark.timeout(max(TEST_HANGS_S, HANGS * said["seconds"])))
+    if os.environ.get("PACEKEEPER_TEST_TURNS"):
+        _leave_to_other_runs(items, long)
+
+
+def _leave_to_other_runs(items, long):
+    tests = [
+        turns.Long(item.nodeid, said["seconds"], (item.nodeid.partition("::")[0], *said.get("watches", ())))
+        for item, said in long.items()
+        if not item.get_closest_marker("emulated")
+    ]
+    chosen = turns.choose(tests, turns.changed_paths(HERE.parent), turns.turn(HERE.parent)) if tests else set()
+    for item in items:
+        if item.get_closest_marker("emulated"):
+            item.add_marker(pytest.mark.skip(reason="emulated machines are for --full"))
+        elif item in long and item.nodeid not in chosen:
+            item.add_marker(pytest.mark.skip(reason="takes long, and it is not its turn; --full has it"))

@@ -81,7 +81,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="./run test", description=__doc__.splitlines()[0] if __doc__ else "")
     group = parser.add_mutually_exclusive_group()
     group.add_argument("--quick", action="store_true", help="lint and fast tests only, about two minutes")
-    group.add_argument("--full", action="store_true", help="the large counts: thousands of seeds and inputs")
+    group.add_argument("--full", action="store_true", help="all long tests, and thousands of seeds and inputs")
     names = [stage.name for stage in stages(full=False)]
     parser.add_argument("--only", metavar="STAGE", choices=names, help=f"run this stage only: {', '.join(names)}")
     parser.add_argument(
@@ -95,6 +95,7 @@ def main() -> int:
         environment = {
             **os.environ,
             "PACEKEEPER_TEST_FULL": "1" if options.full else "",
+            "PACEKEEPER_TEST_TURNS": "" if options.full else "1",
             "PACEKEEPER_KEPT_INPUTS": inputs,
             "PYTEST_ADDOPTS": f"{os.environ.get('PYTEST_ADDOPTS', '')} --timeout={hangs_s}",
             "PYTHONDONTWRITEBYTECODE": "",  # hundreds of processes would each compile what they import
