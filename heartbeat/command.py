@@ -73,7 +73,8 @@ def main(arguments: list[str] | None = None) -> int:
         "arbiter": _arbiter,
     }
     try:
-        if options.action not in ("check", "arbiter") and _names_another_node(options, directories):
+        asks_here = options.node and options.action not in ("stop", "check", "arbiter")
+        if asks_here and _names_another_node(options, _ask(directories)):
             return INVALID_ARGUMENT
         return actions[options.action](options, directories)
     except _NotPermitted as refused:
@@ -84,10 +85,9 @@ def main(arguments: list[str] | None = None) -> int:
         return INTERRUPTED
 
 
-def _names_another_node(options: argparse.Namespace, directories: NodeDirectories) -> bool:
+def _names_another_node(options: argparse.Namespace, running: Status | None) -> bool:
     """Whether `--node` is not the one that runs here; that is told."""
-    running = _ask(directories) if options.node else None
-    if running is None or running.node.lower() == options.node.lower():
+    if running is None or not options.node or running.node.lower() == options.node.lower():
         return False
     _complain(
         f"heartbeat: --node {options.node}: the node that runs here is {running.node}, and nothing was done; "
@@ -302,6 +302,8 @@ def _stop(options: argparse.Namespace, directories: NodeDirectories, *, restarts
         return OK
     with connection:
         running = _ask(directories)
+        if _names_another_node(options, running):
+            return INVALID_ARGUMENT
         unit = _unit_of(running)
         is_for_systemd = unit is not None and unit.control_pid == os.getpid()
         # Only with the connection made: it must not be the next node that is told to stop.
