@@ -26,6 +26,22 @@ _OURS = "# Written by 'pacekeeper place'; 'pacekeeper take-back' removes it.\n"
 _ASIDE = ".distrib"
 _BY_PACKAGE = f"pgrep -f '{SCRIPT_OF_PACKAGE}' >/dev/null"
 _IS_TO_STOP = "systemctl list-jobs --no-legend heartbeat.service | grep -qw stop"
+_NO_DAEMON = """\
+Type=oneshot
+RemainAfterExit=yes
+Restart=no
+# What Pacemaker's agents had started before this machine came over is still in here.
+KillMode=process
+"""
+_OF_PACEMAKER = f"""\
+{_NO_DAEMON}\
+ExecCondition=/bin/sh -c "systemctl is-active --quiet heartbeat.service || ! {_BY_PACKAGE}"
+ExecStart=/bin/sh -c "! {_IS_TO_STOP} && exec systemctl start heartbeat.service"
+# Stops the node unless that is under way, and ends when it has: what is ordered before this unit stays until then.
+ExecStopPost={{following}} {PACEMAKER}
+NotifyAccess=exec
+"""
+_OF_COROSYNC = f"{_NO_DAEMON}ExecStart=/bin/true\n"
 _PACEMAKER = f"""\
 {_OURS}[Unit]
 Description=The cluster node (heartbeat.service), by the name of Pacemaker
@@ -33,13 +49,7 @@ Requires=corosync.service
 After=corosync.service
 
 [Service]
-Type=oneshot
-RemainAfterExit=yes
-ExecCondition=/bin/sh -c "systemctl is-active --quiet heartbeat.service || ! {_BY_PACKAGE}"
-ExecStart=/bin/sh -c "! {_IS_TO_STOP} && exec systemctl start heartbeat.service"
-# Stops the node unless that is under way, and ends when it has: what is ordered before this unit stays until then.
-ExecStopPost={{following}} {PACEMAKER}
-NotifyAccess=exec
+{_OF_PACEMAKER}\
 TimeoutStartSec=infinity
 TimeoutStopSec=28min
 
@@ -52,12 +62,19 @@ _COROSYNC = f"""\
 Description=Part of the cluster node (heartbeat.service), by the name of Corosync
 
 [Service]
-Type=oneshot
-RemainAfterExit=yes
-ExecStart=/bin/true
-
+{_OF_COROSYNC}
 [Install]
 WantedBy=multi-user.target
+"""
+_LAST_WORD = f"""\
+{_OURS}# Commands in other drop-ins were meant for the real program.
+[Service]
+ExecCondition=
+ExecStartPre=
+ExecStart=
+ExecStartPost=
+ExecStop=
+ExecStopPost=
 """
 _FOLLOWED = f"""\
 {_OURS}[Unit]
@@ -67,11 +84,12 @@ Upholds={" ".join(NAMES)}
 [Service]
 ExecStopPost=-{{following}} heartbeat.service
 """
-_FOLLOWING = "heartbeat.service.d/pacemaker.conf"
 _FILES = {
     PACEMAKER: _PACEMAKER,
     COROSYNC: _COROSYNC,
-    _FOLLOWING: _FOLLOWED,
+    f"{PACEMAKER}.d/zz-pacekeeper.conf": _LAST_WORD + _OF_PACEMAKER,
+    f"{COROSYNC}.d/zz-pacekeeper.conf": _LAST_WORD + _OF_COROSYNC,
+    "heartbeat.service.d/pacemaker.conf": _FOLLOWED,
 }
 
 
@@ -109,8 +127,9 @@ def take_back(root: Path = Path("/")) -> None:
             path.unlink(missing_ok=True)  # systemctl may have
         if aside.exists():
             aside.replace(path)
-    with suppress(OSError):  # others have files there
-        below(root, UNITS / _FOLLOWING).parent.rmdir()
+        if name not in NAMES:
+            with suppress(OSError):  # others have files there
+                path.parent.rmdir()
     for name in noted.read_text(encoding="utf-8").split():  # one by one: a package may be gone
         _systemctl(root, "enable", name)
     noted.unlink()
