@@ -65,8 +65,8 @@ class PrivateWatch(Watch):
     def forwarded(self, member: ControllerProcess, order: Execute) -> None:
         """A member gives an order to its executor."""
         stamp, key = order.stamp, TransitionKey.parse(order.operation.transition_key)
-        if key is None or not self._last:
-            return
+        if key is None or not stamp.view or not self._last:
+            return  # a node that is in no view stops things by itself, and can't know who is a member
         here, lives = member.machine.name, member.lives()
         owed = self._owed.pop((stamp.dc, stamp.view, stamp.round, key.transition, key.action), {})
         for node in self.scenario.nodes:
