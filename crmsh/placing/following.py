@@ -8,9 +8,7 @@ later order of somebody's.
 
 from __future__ import annotations
 
-import os
 import subprocess
-import sys
 
 from heartbeat import by_systemd
 from heartbeat.by_systemd import UNIT, Unit
@@ -45,19 +43,37 @@ def unit_to_stop(node: Unit, *, ended_well: bool, sbd_runs: bool) -> str:
     return PACEMAKER if sbd_runs and not ended_well else COROSYNC
 
 
-def _has_ended(node: Unit) -> bool:
-    """Whether nothing is left of it but `_node_ends`, which may be waiting for `pacemaker`."""
-    return node.sub == "stop-post"
-
-
-def _pacemaker_ends() -> None:
+def pacemaker_ends() -> str:
+    """Pass a stop or restart on to the node, and wait until that has stopped. Returns what systemd has refused."""
     node = by_systemd.look()  # first: if it has been started again, the next look shows that as well
     asked = by_systemd.look(PACEMAKER).job
     if asked not in ("stop", "restart") or (asked == "stop" and _has_ended(node)):
-        return
-    if (order := order_for_node(asked, node)) and not _is_by_package():
-        _order(order, UNIT)
+        return ""
+    order = order_for_node(asked, node)
+    refusal = by_systemd.order("--no-block", order, UNIT) if order and not _is_by_package() else ""
     by_systemd.wait_while(_is_still_stopping)
+    return refusal
+
+
+def node_ends(*, ended_well: bool) -> str:
+    """Let the stand-ins follow. Returns what systemd has refused.
+
+    Waits for `pacemaker`: so no new node can be there yet when that looks whether there is one to stop.
+    """
+    sbd_runs = by_systemd.look(_SBD).active == "active"
+    has_job = bool(by_systemd.look(PACEMAKER).job)  # then it is the one that waits
+    unit = unit_to_stop(by_systemd.look(), ended_well=ended_well, sbd_runs=sbd_runs)
+    if not unit:
+        return ""
+    refusal = by_systemd.order("--no-block", "--job-mode=fail", "stop", unit)
+    if not has_job:
+        by_systemd.wait_while(lambda pacemaker: pacemaker.job == "stop", PACEMAKER, seconds=_FOLLOWS_S_MAX)
+    return refusal
+
+
+def _has_ended(node: Unit) -> bool:
+    """Whether nothing is left of it but `node_ends`, which may be waiting for `pacemaker`."""
+    return node.sub == "stop-post"
 
 
 def _is_still_stopping(node: Unit) -> bool:
@@ -66,28 +82,8 @@ def _is_still_stopping(node: Unit) -> bool:
     return node.is_stopping or not node.active
 
 
-def _node_ends() -> None:
-    """Waits for `pacemaker`: no new node can be there yet when that looks whether there is one to stop."""
-    ended_well = os.environ.get("SERVICE_RESULT") == "success"
-    sbd_runs = by_systemd.look(_SBD).active == "active"
-    has_job = bool(by_systemd.look(PACEMAKER).job)  # then it is the one that waits
-    if unit := unit_to_stop(by_systemd.look(), ended_well=ended_well, sbd_runs=sbd_runs):
-        _order("--job-mode=fail", "stop", unit)
-        if not has_job:
-            by_systemd.wait_while(lambda pacemaker: pacemaker.job == "stop", PACEMAKER, seconds=_FOLLOWS_S_MAX)
-
-
-def _order(*words: str) -> None:
-    if refusal := by_systemd.order("--no-block", *words):
-        sys.stderr.write(f"{refusal}\n")
-
-
 def _is_by_package() -> bool:
     try:
         return subprocess.run(["pgrep", "-f", SCRIPT_OF_PACKAGE], capture_output=True, check=False).returncode == 0
     except FileNotFoundError:
         return False
-
-
-if __name__ == "__main__":
-    {PACEMAKER: _pacemaker_ends, UNIT: _node_ends}[sys.argv[1]]()

@@ -109,7 +109,7 @@ def place(root: Path = Path("/")) -> None:
         if path.exists() and not _is_ours(path):
             path.replace(f"{path}{_ASIDE}")
         make_directory(path.parent, 0o755)
-        path.write_text(text.format(following=f"{interpreter()} -I -m crmsh.placing.following"), encoding="utf-8")
+        path.write_text(text.format(following=f"{interpreter()} -I -m crmsh.tools.unit_end"), encoding="utf-8")
         path.chmod(0o644)
 
 

@@ -1,0 +1,20 @@
+"""What the units `pacemaker` and `heartbeat` run as they end: `python -m crmsh.tools.unit_end UNIT`."""
+
+import os
+import sys
+
+from crmsh.placing import following
+
+
+def main(unit: str) -> None:
+    """Let the other one follow. What systemd refuses goes into the journal, and is no failure of this unit."""
+    if unit == following.PACEMAKER:
+        refusal = following.pacemaker_ends()
+    else:
+        refusal = following.node_ends(ended_well=os.environ.get("SERVICE_RESULT") == "success")
+    if refusal:
+        sys.stderr.write(f"{refusal}\n")
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])
