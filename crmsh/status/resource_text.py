@@ -23,6 +23,8 @@ def resource_line(
     listed = many and len(resource.nodes) > 1
     if node is not None and not listed:
         text += f" {node.name}"
+    elif node is None and resource.lock_node:
+        text += f" {resource.lock_node}"
     if resource.role == "Stopped" and resource.probe_failures:
         where = node.name if node is not None else next(iter(resource.probe_failures))
         if where in resource.probe_failures:
@@ -41,7 +43,7 @@ def _flags(resource: ResourceView, node: NodeView | None) -> list[str]:
     flags = []
     if node is not None and not node.online and node.unclean:
         flags.append("UNCLEAN")
-    if node is not None and node.name == resource.lock_node:
+    if resource.lock_node and (node is None or node.name == resource.lock_node):
         flags.append("LOCKED")
     if resource.pending_task == "monitor":
         flags.append("Monitoring")

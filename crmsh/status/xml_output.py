@@ -177,6 +177,7 @@ def _primitive(parent: Tag, resource: ResourceView, options: ShowOptions) -> Non
         failure_ignored=resource.failure_ignored,
         nodes_running_on=len(resource.nodes),
         pending=resource.pending or None,
+        locked_to=resource.lock_node or None,
         description=resource.description if options.description and resource.description else None,
     )
     for node in resource.nodes:

@@ -5,6 +5,9 @@ import pytest
 from cib.configuration import node_id
 from cib.typed.status_view import shutdown_locks
 from crmd.messages import CleanupResource, ConfirmFenced
+from crmsh.status.options import ShowOptions
+from crmsh.status.reader import status_of
+from crmsh.status.text import render_text
 from lab.simulator.stage import DEVICE, Stage
 from tests.transcripts.pengine.test_transcripts import play
 from tests.unit.crmd.stack import cib, dummy, group, option, running_cluster
@@ -77,6 +80,13 @@ def test_locks_outlast_a_change_of_dc_while_the_node_that_is_back_is_probed() ->
     cluster.kill_controller(cluster.acting_dc())
     rest(cluster, 10_000)
     assert [line.split()[1] for line in cluster.trace if " agent start a " in line] == ["n1", "n1"]
+
+
+def test_the_status_says_for_whom_a_resource_is_kept() -> None:
+    cluster = started()
+    shut_down(cluster)
+    status = status_of(cluster.controller("n2").document, cluster.machines["n2"].wall_seconds(cluster.now))
+    assert render_text(status, ShowOptions(inactive=True)).count("Stopped n3 (LOCKED)") == len(KEPT)
 
 
 def test_locks_outlast_the_dc() -> None:
