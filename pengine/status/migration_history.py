@@ -101,12 +101,12 @@ def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: His
         return
     journey = _Journey(cluster, resource, node, entry)
     arrival, target = journey.arrival, journey.target
+    if arrival is not None and _is_done(arrival) and all(_is_being_stopped(each) for each in journey.since):
+        _dangle(resource, node)
+        return
     if journey.since and (arrival is not None or journey.answered is not False):
         if arrival is None:
             _note_unproven(cluster, resource, journey)
-        return
-    if arrival is not None and _is_done(arrival):
-        _dangle(resource, node)
         return
     resource.found.orig_role = STARTED
     if target is None or not target.online or journey.answered:
@@ -117,6 +117,7 @@ def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: His
         _add_target(cluster, resource, target, failed=True)
     elif journey.target_is_known:
         _add_target(cluster, resource, target, failed=False)
+        cluster.possible_arrivals.append((resource, node.name_lower, target))
         if node.online:
             resource.found.migration_target = target
             resource.found.migration_source = node
@@ -137,6 +138,7 @@ def read_failed_migrate_to(cluster: Cluster, resource: Resource, node: Node, ent
     elif journey.target_is_known and not journey.answered:
         if journey.target is not None and journey.target.online:
             _add_target(cluster, resource, journey.target, failed=False)
+            cluster.possible_arrivals.append((resource, node.name_lower, journey.target))
     elif not journey.since:
         resource.found.dangling_sources.append(node)
 
@@ -178,6 +180,10 @@ def settle_possible_arrivals(cluster: Cluster) -> None:
     """
     for resource, name, target in cluster.possible_arrivals:
         found, source = resource.found, cluster.node_by_name.get(name)
+        if target in found.running_on and found.orig_role <= STOPPED:
+            # Each node by itself says "stopped", which would let it be started without a stop.
+            found.orig_role = STARTED
+            _fail_stuck(resource)
         if target in found.running_on or target in found.dangling_sources:
             continue
         if not target.online:
@@ -301,6 +307,10 @@ def _is_announcement_of(entry: HistoryEntry, departure: HistoryEntry) -> bool:
 
 def _is_done(entry: HistoryEntry) -> bool:
     return entry.rc == 0 and entry.status == 0
+
+
+def _is_being_stopped(entry: HistoryEntry) -> bool:
+    return entry.task == "stop" and entry.status == _PENDING
 
 
 def _found_nothing(entry: HistoryEntry) -> bool:

@@ -28,6 +28,11 @@ MEANT = {
         "nothing but a clock could tell that the target's failed migrate_from and its stop belong to this journey and "
         "not to an earlier one: the guest is stopped on the target too before it is started",
     ),
+    "migrate-fail-7": (
+        ["summary", "graph"],
+        "migrate_to failed and only the source was stopped since: the record starts the guest without a stop on the "
+        "target, which may have it",
+    ),
 }
 """Cases with the parts in which they differ, and why."""
 

@@ -67,7 +67,7 @@ class Hosts:
     def run(self, action: Action, trouble: float) -> bool:
         host, meta = action.node_name or "", action.attributes or {}
         self.done.append(f"{action.task} {host}")
-        fails, code = self.chance.random() < trouble / 2, 0
+        fails, code = self.chance.random() < trouble, 0
         if action.task == "start":
             assert not self.have, f"started while {self.have} has it: {self.done}"
             self.have.add(host)
@@ -113,9 +113,9 @@ def test_a_guest_is_started_only_when_no_host_has_it_and_ends_in_one_place(numbe
     for seed in SEEDS:
         hosts = Hosts(seed, numbered=numbered)
         for _ in range(14):
-            if hosts.chance.random() < 0.6:
+            if hosts.chance.random() < 0.7:
                 hosts.change()
-            hosts.carry_out(trouble=hosts.chance.choice((0, 0.4)))
+            hosts.carry_out(trouble=hosts.chance.choice((0, 0.5, 0.5)))
         for _ in range(3):
             hosts.carry_out(trouble=0)
         assert hosts.have == {hosts.wanted}, (seed, hosts.done)

@@ -1,0 +1,220 @@
+"""A guest that has been there and back migrates again, and something happens meanwhile. Clocks differ by minutes."""
+
+from collections.abc import Callable
+
+import pytest
+
+from cib.configuration import node_id
+from cib.requests import Request
+from cib.settings import set_property
+from cib.typed.status_view import resource_history
+from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
+from crmsh.actions.waiting import plans_of
+from crmsh.status.reader import read_status
+from lab.simulator.agents import Fault
+from lab.simulator.hypervisor import ARRIVES, ON_BOTH, STAYS
+from pengine import worker
+from tests.unit.crmd.stack import cib, dummy, running_cluster
+
+LIVE = '<meta_attributes id="vm-meta"><nvpair id="vm-live" name="allow-migrate" value="true"/></meta_attributes>'
+SOURCE, TARGET, THIRD = "n1", "n2", "n3"
+MIGRATION_MS = 3000
+
+
+class Hosts:
+    """The simulator's watches see to it that the guest is started only when no host has it."""
+
+    def __init__(self, target_ahead_ms: int = -300_000) -> None:
+        self.cluster = running_cluster(SOURCE, TARGET, THIRD, cib=cib(dummy("vm", meta=LIVE), stonith=True))
+        self.cluster.set_clock(TARGET, ahead_ms=target_ahead_ms)
+        self.cluster.tempo.agents["migrate_to"] = (MIGRATION_MS, MIGRATION_MS)
+        for node in (SOURCE, TARGET, SOURCE):
+            self.locate("prefer", node, "100")
+            self.end()
+        assert self.cluster.where("vm") == [SOURCE]
+        self._since = len(self.cluster.trace)
+
+    def change(self, request: Request) -> None:
+        self.cluster.ask(THIRD, ApplyCib(1, (request,)))
+
+    def locate(self, name: str, node: str, score: str) -> None:
+        xml = f'<rsc_location id="{name}" rsc="vm" node="{node}" score="{score}"/>'
+        self.change(Request("modify", section="constraints", xml=xml.encode(), allow_create=True))
+
+    def done(self, *, probes: bool = False) -> list[str]:
+        lines = [line.split() for line in self.cluster.trace[self._since :] if " agent " in line and " vm " in line]
+        return [f"{words[3]} {words[1]}" for words in lines if probes or words[3] != "monitor"]
+
+    def until(self, operation: str) -> None:
+        self.cluster.run_until(lambda: operation in self.done(probes=True))
+
+    def depart(self) -> None:
+        self.locate("prefer", TARGET, "100")
+        self.until(f"migrate_to {SOURCE}")
+
+    def end(self) -> list[str]:
+        """Let everything come to rest; returns where the guest is then."""
+        self.cluster.run(1000)
+        self.cluster.settle()
+        return self.cluster.where("vm")
+
+    def recorded(self, node: str) -> list[tuple[str, str]]:
+        document = self.cluster.controller(self.cluster.acting_dc()).document
+        entries = resource_history(document, node_id(document, node), "vm")
+        return [(each.operation, each.migrate_target) for each in entries if not each.interval_ms]
+
+    def new_dc(self) -> None:
+        self.cluster.kill_controller(self.cluster.acting_dc())
+
+
+@pytest.fixture(params=["announced", "as a released DC orders it"])
+def hosts(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Hosts:
+    if request.param != "announced":
+        monkeypatch.setattr(worker, "with_announcements", lambda graph: graph)
+    return Hosts()
+
+
+WHOLE = [f"migrate_to {SOURCE}", f"migrate_from {TARGET}", f"stop {SOURCE}"]
+KEPT_AWAY: dict[str, Callable[[Hosts], None]] = {
+    "ban": lambda hosts: hosts.locate("ban", TARGET, "-INFINITY"),
+    "standby": lambda hosts: hosts.cluster.ask(THIRD, UpdateAttribute(1, TARGET, "standby", "on", "forever")),
+}
+
+
+@pytest.mark.parametrize("how", KEPT_AWAY)
+def test_a_guest_whose_target_is_ruled_out_is_stopped_on_both_and_started_on_one(hosts: Hosts, how: str) -> None:
+    hosts.depart()
+    KEPT_AWAY[how](hosts)
+
+    (node,) = hosts.end()
+    assert node != TARGET
+    assert sorted(hosts.done()[1:]) == [f"start {node}", f"stop {SOURCE}", f"stop {TARGET}"]
+
+
+@pytest.mark.parametrize("dc_changes", [False, True])
+def test_a_change_that_has_nothing_to_do_with_it_lets_it_go_on(hosts: Hosts, dc_changes: bool) -> None:
+    hosts.depart()
+    hosts.change(set_property("cluster-delay", "55s"))
+    if dc_changes:
+        hosts.new_dc()
+
+    assert hosts.end() == [TARGET]
+    assert hosts.done() == WHOLE
+
+
+@pytest.mark.parametrize("left", [STAYS, ARRIVES, ON_BOTH])
+def test_after_a_failed_departure_it_is_stopped_on_both_and_the_failure_stays_to_be_seen(
+    hosts: Hosts, left: str
+) -> None:
+    hosts.cluster.machines[SOURCE].resources.faults["vm", "migrate_to"] = Fault(left, 1)
+    hosts.depart()
+
+    (node,) = hosts.end()
+    assert sorted(hosts.done()[1:]) == [f"start {node}", f"stop {SOURCE}", f"stop {TARGET}"]
+    hosts.new_dc()
+    assert hosts.end() == [node]
+    assert len(hosts.done()) == 4
+    failures = read_status(hosts.cluster.controller(THIRD).document.to_compact_bytes()).failures
+    assert [each.task for each in failures] == ["migrate_to"]
+
+
+def test_after_a_failed_arrival_it_is_stopped_on_both(hosts: Hosts) -> None:
+    hosts.cluster.machines[TARGET].resources.faults["vm", "migrate_from"] = Fault("fail", 1)
+    hosts.depart()
+
+    (node,) = hosts.end()
+    assert sorted(hosts.done()[2:]) == [f"start {node}", f"stop {SOURCE}", f"stop {TARGET}"]
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_the_target_is_not_forgotten_when_only_the_source_was_stopped(hosts: Hosts, fails: bool) -> None:
+    """The stop does not reach the target, and then another DC decides."""
+    if fails:
+        hosts.cluster.machines[SOURCE].resources.faults["vm", "migrate_to"] = Fault(ARRIVES, 1)
+    hosts.depart()
+    KEPT_AWAY["standby"](hosts)
+    hosts.cluster.run_until(lambda: hosts.cluster.where("vm") == [TARGET])
+    hosts.cluster.cut_messages = lambda _sender, to: to == TARGET
+    hosts.until(f"stop {SOURCE}")
+    hosts.cluster.run(100)
+    assert hosts.cluster.where("vm") == [TARGET]
+    hosts.cluster.cut_messages = lambda _sender, _to: False
+    hosts.new_dc()
+
+    (node,) = hosts.end()
+    assert sorted(hosts.done()[1:]) == [f"start {node}", f"stop {SOURCE}", f"stop {TARGET}"]
+
+
+def test_the_target_is_not_forgotten_with_the_history_of_the_source(hosts: Hosts) -> None:
+    hosts.depart()
+    KEPT_AWAY["ban"](hosts)
+    hosts.cluster.ask(THIRD, CleanupResource(1, "vm", SOURCE, refresh=True))
+
+    assert hosts.end() in ([SOURCE], [THIRD])
+
+
+@pytest.mark.parametrize("after_ms", [10, 1500, MIGRATION_MS - 100])
+def test_a_source_that_is_cut_off_and_goes_on_sending_is_fenced_before_the_target_is_cleared(after_ms: int) -> None:
+    hosts = Hosts()
+    cluster = hosts.cluster
+    cluster.fence_ms = MIGRATION_MS + 1000
+    hosts.depart()
+    cluster.run(after_ms)
+    cluster.cut_messages = lambda sender, to: SOURCE in (sender, to)
+    cluster.install(TARGET, THIRD, lost=(SOURCE,))
+    KEPT_AWAY["ban"](hosts)
+
+    cluster.run_until(lambda: not cluster.machines[SOURCE].powered)
+    assert cluster.where("vm") == [TARGET]
+    assert hosts.end() == [THIRD]
+
+
+def test_a_target_that_loses_its_messaging_layer_stops_a_guest_that_has_arrived() -> None:
+    hosts = Hosts()
+    hosts.depart()
+    hosts.cluster.run_until(lambda: hosts.cluster.where("vm") == [TARGET])
+    hosts.cluster.heartbeat_dies(TARGET)
+
+    hosts.until(f"stop {TARGET}")
+    assert f"migrate_from {TARGET}" not in hosts.done()
+
+
+def test_a_journey_that_is_called_off_before_it_begins_costs_a_probe() -> None:
+    hosts = Hosts()
+    hosts.cluster.results[TARGET, "vm", "monitor"] = (-1, 2000)
+    hosts.locate("prefer", TARGET, "100")
+    hosts.until(f"monitor {TARGET}")
+    hosts.locate("prefer", SOURCE, "100")
+
+    assert hosts.end() == [SOURCE]
+    assert hosts.done(probes=True) == [f"monitor {TARGET}"] * 2
+    assert hosts.recorded(TARGET) == [("monitor", "")]
+
+
+def test_of_journeys_that_are_over_nothing_is_on_record_and_nothing_is_done_for_them(hosts: Hosts) -> None:
+    assert "migrate_to" not in dict(hosts.recorded(SOURCE))
+    assert hosts.recorded(TARGET) == [("stop", "")]
+    hosts.new_dc()
+
+    assert hosts.end() == [SOURCE]
+    assert hosts.done() == []
+
+
+@pytest.mark.parametrize("target_ahead_ms", [-300_000, 300_000])
+def test_people_are_told_of_one_migration_and_of_a_guest_that_runs(target_ahead_ms: int) -> None:
+    hosts = Hosts(target_ahead_ms)
+    cluster = hosts.cluster
+    cluster.tempo.agents |= {"migrate_from": (1500, 1500), "stop": (1500, 1500)}
+    hosts.depart()
+    told = set()
+    while not cluster.is_settled():
+        data = cluster.controller(THIRD).document.to_compact_bytes()
+        told.update(plans_of(data))
+        (guest,) = [each for each in read_status(data).resources if each.id == "vm"]
+        assert guest.nodes
+        assert not guest.failed
+        cluster.run(300)
+
+    assert told == {f"migrate vm from {SOURCE} to {TARGET}"}
+    assert hosts.done() == WHOLE
+    assert not [line for line in cluster.trace if " warning " in line and "vm" in line]
