@@ -10,6 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from lab.simulator.hypervisor import ON_BOTH, Transfer
 from lab.simulator.promises.resources import is_ordered
 from lrmd.events import AgentExited, AgentNotRun
 from lrmd.messages import OcfExit, Operation, OperationStatus
@@ -32,7 +33,7 @@ class Fault:
 
     kind: str
     """fail: the exit code below; hang: never ends by itself; slow: takes long; lie: says that it is not running; lost:
-    does nothing, and nobody hears how it ended."""
+    does nothing, and nobody hears how it ended; of `migrate_to` also one of the failures of `hypervisor`."""
     times: int
     code: int = OcfExit.GENERIC
     until_started: bool = False
@@ -53,6 +54,7 @@ class Execution:
     gone: Callable[[], None] | None = None
     """To a later lrmd that waits for it."""
     fault: Fault | None = None
+    transfer: Transfer | None = None
     over: bool = False
 
 
@@ -156,6 +158,8 @@ class Resources:
             else:
                 self._activate(operation)
         tempo = self._machine.cluster.tempo
+        if operation.action == "migrate_to":
+            execution.transfer = Transfer(self._machine, operation)
         duration = self._world.delay(*tempo.agents.get(operation.action, tempo.other_agents))
         if fault is not None and fault.kind == "hang":
             return
@@ -187,7 +191,11 @@ class Resources:
         if self._machine.paused:
             self._frozen.append(execution)
             return
-        self._exit(execution, self._perform(execution.operation, execution.fault))
+        fault = execution.fault
+        if execution.transfer is None or (fault is not None and fault.kind in ("fail", "lost")):
+            self._exit(execution, self._perform(execution.operation, fault))
+        else:
+            self._exit(execution, execution.transfer.end("" if fault is None or fault.kind == "slow" else fault.kind))
 
     def _perform(self, operation: Operation, fault: Fault | None) -> int:
         if fault is not None and fault.kind == "fail":
@@ -201,7 +209,7 @@ class Resources:
             if resource in self.active and resource in self.held and self._sees_what_holds(resource):
                 return self._fail(operation, OcfExit.GENERIC)
             self._deactivate(operation)
-        elif operation.action == "monitor":
+        elif operation.action in ("monitor", "migrate_from"):
             return self._monitor(operation, lie=fault is not None and fault.kind == "lie")
         return OcfExit.OK
 
@@ -242,6 +250,8 @@ class Resources:
             return
         if execution.operation.action in ("start", "stop"):
             self._spoil(execution.operation.resource)
+        elif execution.transfer is not None:
+            execution.transfer.end(ON_BOTH)
         self._exit(execution, 0, signal=15)
 
     def _exit(self, execution: Execution, code: int, *, signal: int = 0, output: str = "") -> None:

@@ -75,6 +75,21 @@ class Clients:
         request = Request(op="modify", section="constraints", xml=xml.encode(), allow_create=True)
         self._ask(lambda number: ApplyCib(number, (request,)))
 
+    def ban(self, resource: str, node: str) -> None:
+        """`crm resource ban`, in the place of an earlier one."""
+        xml = f'<rsc_location id="cli-ban-{resource}" rsc="{resource}" node="{node}" score="-INFINITY"/>'
+        request = Request(op="modify", section="constraints", xml=xml.encode(), allow_create=True)
+        self._ask(lambda number: ApplyCib(number, (request,)))
+
+    def end_ban(self, resource: str) -> None:
+        """`crm resource clear` of it."""
+        request = Request(op="delete", xpath=f"/cib/configuration/constraints/rsc_location[@id='cli-ban-{resource}']")
+        self._ask(lambda number: ApplyCib(number, (request,)))
+
+    def refresh(self, resource: str, node: str = "") -> None:
+        """`crm resource refresh`, on one node or on all."""
+        self._ask(lambda number: CleanupResource(number, resource, node, refresh=True))
+
     def set_standby(self, node: str, *, on: bool) -> None:
         """`crm node standby` and `online`."""
         self._ask(lambda number: UpdateAttribute(number, node, "standby", "on" if on else "off", "forever"))

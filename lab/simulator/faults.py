@@ -7,8 +7,10 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from lab.simulator.agents import Fault as AgentFault
+from lab.simulator.journeys import journey
 from lab.simulator.maintenance import start_by_hand, update_software
 from lab.simulator.network import Weather
+from lab.simulator.private_notes import private_notes
 from lab.simulator.scenario import MOVABLE, PRIMITIVES, Fault
 from lab.simulator.slow_device import slow_device
 from lab.simulator.third_party import ARBITER, ROUTER
@@ -386,6 +388,14 @@ class Injector:
     def start_by_hand(self, rng: random.Random) -> str:
         """A service is started by hand on a node whose software is stopped."""
         return start_by_hand(self._cluster, rng)
+
+    def journey(self, rng: random.Random) -> str:
+        """A guest is moved live, and something may happen meanwhile."""
+        return journey(self._cluster, rng)
+
+    def private_notes(self, rng: random.Random) -> str:
+        """Agents on all nodes note a position that moves on in a private attribute."""
+        return private_notes(self._cluster, rng)
 
     # -- administrators and the controller's surroundings ----------------------------------------------------------
 

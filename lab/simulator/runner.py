@@ -25,6 +25,7 @@ MUST_BE_REACHED = (
     "aborted transitions",
     "refused stale orders",
     "works apart",
+    "journeys with mishaps",
 )
 """A run of many seeds that reaches none of one of these has tested nothing of it."""
 

@@ -18,6 +18,8 @@ MARKS = 10
 PRIMITIVES = ("ip", "disk", "web", "db", "cache", "mail", "queue", "index", "report")
 MOVABLE = "share"
 """With habits: a resource at a place that administrators change, and that they delete while it runs."""
+GUESTS = ("guest", "desktop")
+"""With routines: virtual machines, which migrate live."""
 FENCE_DEVICE = "power"
 
 KINDS = (
@@ -80,6 +82,8 @@ SEEDS = 12 * FIRST_WITH_HABITS
 ROUTINES: tuple[tuple[str, int, int], ...] = (
     ("clocks_differ", 0, 2),
     ("start_by_hand", 0, 2),
+    ("journey", 6, 12),
+    ("private_notes", 1, 3),
 )
 """What is done to a cluster day by day: a method of `faults.Injector`, and how often at least and at most in a run.
 Each draws its times from a generator of its own: one more leaves the others where they are."""
@@ -167,7 +171,7 @@ class Scenario:
     @property
     def primitives(self) -> tuple[str, ...]:
         """The ids of all resources but the fence devices."""
-        return (*PRIMITIVES, MOVABLE) if self.habits else PRIMITIVES
+        return (*PRIMITIVES, *([MOVABLE] if self.habits else ()), *(GUESTS if self.routines else ()))
 
 
 def make(seed: int) -> Scenario:
@@ -257,6 +261,7 @@ def configuration(scenario: Scenario) -> bytes:
     devices = "".join(_device(name, scenario) for name in scenario.fence_devices)
     group = "".join(primitive(name) for name in PRIMITIVES[:3])
     others = "".join(primitive(name) for name in PRIMITIVES[3:]) + (movable("1") if scenario.habits else "")
+    others += "".join(_guest(name) for name in GUESTS if scenario.routines)
     last = scenario.nodes[-1]
     counts_on_them = '<nvpair id="opt-watchdog" name="stonith-watchdog-timeout" value="-1"/>'
     watchdog = counts_on_them if scenario.devices == WATCHDOGS else ""
@@ -317,12 +322,23 @@ def movable(place: str) -> str:
     )
 
 
-def primitive(name: str, attributes: str = "") -> str:
+def _guest(name: str) -> str:
+    return primitive(
+        name,
+        f'<meta_attributes id="{name}-meta"><nvpair id="{name}-live" name="allow-migrate" value="true"/>'
+        "</meta_attributes>",
+        "".join(
+            f'<op id="{name}-{op}" name="{op}" interval="0" timeout="5s"/>' for op in ("migrate_to", "migrate_from")
+        ),
+    )
+
+
+def primitive(name: str, attributes: str = "", operations: str = "") -> str:
     """One simulated resource with a recurring monitor."""
     return (
         f'<primitive id="{name}" class="ocf" provider="heartbeat" type="Dummy">{attributes}<operations>'
         f'<op id="{name}-monitor" name="monitor" interval="2s" timeout="3s"/>'
         f'<op id="{name}-start" name="start" interval="0" timeout="5s"/>'
         f'<op id="{name}-stop" name="stop" interval="0" timeout="5s"/>'
-        "</operations></primitive>"
+        f"{operations}</operations></primitive>"
     )

@@ -23,7 +23,7 @@ class Tempo:
     apart: Range = (1, 1500)
     """Work of the controller outside of its event loop."""
     agents: dict[str, Range] = field(
-        default_factory=lambda: {"monitor": (5, 60), "start": (20, 800), "stop": (20, 800)}
+        default_factory=lambda: {"monitor": (5, 60), "start": (20, 800), "stop": (20, 800), "migrate_to": (300, 2500)}
     )
     """By action."""
     other_agents: Range = (5, 50)

@@ -101,6 +101,20 @@ class ResourceWatch(Watch):
             text = f"{resource} is started on {node}, but that {_others(claims, node)} is down was not confirmed"
             self.fail(5, text)
 
+    def departs(self, node: str, guest: str) -> None:
+        """A live migration begins: no other host may have the guest, nor a part of it."""
+        self.world.reached["live migrations"] += 1
+        others = _others(self._holders.get(guest, []), node)
+        if others and self.scenario.is_exclusive:
+            self.fail(1, f"{guest} migrates from {node} while {others} has it")
+
+    def arrived(self, node: str, guest: str) -> None:
+        """A host has a guest, or a part of it, without having done anything."""
+        for table in (self._holders, self._claims):
+            if node not in table.setdefault(guest, []):
+                table[guest].append(node)
+        self._last_holder[guest] = node
+
     def started_again(self, node: str, operation: Operation) -> None:
         """A start begins where the resource runs already: a result did not arrive, and nobody looked."""
         if (node, operation.resource) not in self._lied:

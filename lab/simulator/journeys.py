@@ -1,0 +1,121 @@
+"""Administrators move guests to and fro, and things happen while one is on its way."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from lab.simulator.agents import Fault
+from lab.simulator.hypervisor import ARRIVES, ON_BOTH, STAYS
+from lab.simulator.scenario import GUESTS
+
+if TYPE_CHECKING:
+    from lab.simulator.cluster import Cluster
+    from lab.simulator.machine import Machine
+
+LOOK_MS = 10
+BEGINS_WITHIN_MS = 4_000
+MISHAP_WITHIN_MS = (50, 1_000, 3_300)
+
+
+def journey(cluster: Cluster, rng: random.Random) -> str:
+    """Move a guest to another node. Four in ten are left alone: they are the earlier journeys of those that follow."""
+    guest = rng.choice(GUESTS)
+    machines = list(cluster.machines.values())
+    source = next((each for each in machines if guest in each.resources.active), None)
+    if source is None:
+        return f"{guest} (runs nowhere)"
+    # Mostly between the same two, where its earlier journeys are on record.
+    others = [each for each in machines if each is not source]
+    target = others[0] if rng.random() < 0.6 else rng.choice(others)
+    trip = _Journey(cluster, guest, source, target, rng)
+    mishaps = rng.choices(trip.mishaps(), k=rng.choices((0, 1, 2, 3), (4, 3, 2, 1))[0])
+    fails = rng.choice(("migrate_to", "migrate_to", "migrate_from")) if mishaps and rng.random() < 0.3 else ""
+    if fails == "migrate_to":
+        source.resources.faults[(guest, fails)] = Fault(rng.choice((STAYS, ARRIVES, ON_BOTH, "hang")), 1)
+    elif fails:
+        target.resources.faults[(guest, fails)] = Fault("fail", 1)
+    cluster.clients.prefer(guest, target.name)
+    trip.when_it_begins([mishap for _, mishap in mishaps], cluster.world.now + BEGINS_WITHIN_MS)
+    names = [name for name, _ in mishaps] + [f"{fails} fails"] * bool(fails)
+    return f"{guest} {source.name} -> {target.name}: {', '.join(names) or 'left alone'}"
+
+
+class _Journey:
+    def __init__(self, cluster: Cluster, guest: str, source: Machine, target: Machine, rng: random.Random) -> None:
+        self._cluster = cluster
+        self._world = cluster.world
+        self._guest = guest
+        self._source = source
+        self._target = target
+        self._rng = rng
+
+    def mishaps(self) -> list[tuple[str, Callable[[], None]]]:
+        """What may happen, by name; what people do is there more than once."""
+        clients, guest = self._cluster.clients, self._guest
+        found: list[tuple[str, Callable[[], None]]] = [
+            ("a change", partial(clients.write_mark, self._rng.getrandbits(32))),
+            ("called back", partial(clients.prefer, guest, self._source.name)),
+            ("target banned", self._ban),
+            ("the DC dies", self._dc_dies),
+        ] * 3
+        found.append(("refreshed", partial(clients.refresh, guest)))
+        for role, machine in (("source", self._source), ("target", self._target)):
+            found += [
+                (f"{role} in standby", partial(self._standby, machine)),
+                (f"{role} refreshed", partial(clients.refresh, guest, machine.name)),
+                (f"{role} loses power", partial(self._power_cut, machine)),
+                (f"{role} is cut off", partial(self._isolate, machine)),
+                (f"{role} is stopped", partial(self._stop, machine)),
+                (f"{role}'s executor dies", partial(_kill, machine, "executor")),
+                (f"{role}'s messaging dies", partial(_kill, machine, "messaging")),
+            ]
+        return found
+
+    def when_it_begins(self, mishaps: list[Callable[[], None]], until: int) -> None:
+        """Let them happen from the first operation of the migration on: at once, amid it, or in what follows."""
+        running = (*self._source.resources.executions.values(), *self._target.resources.executions.values())
+        if any(each.operation.resource == self._guest and not each.operation.interval_ms for each in running):
+            for mishap in mishaps:
+                self._world.after(self._rng.randint(0, self._rng.choice(MISHAP_WITHIN_MS)), mishap)
+            self._world.reached["journeys with mishaps"] += bool(mishaps)
+        elif mishaps and self._world.now < until:
+            self._world.after(LOOK_MS, lambda: self.when_it_begins(mishaps, until))
+
+    def _later(self, what: Callable[[], None]) -> None:
+        self._world.after(self._rng.randint(2_000, 12_000), what)
+
+    def _ban(self) -> None:
+        self._cluster.clients.ban(self._guest, self._target.name)
+        self._later(partial(self._cluster.clients.end_ban, self._guest))
+
+    def _standby(self, machine: Machine) -> None:
+        self._cluster.clients.set_standby(machine.name, on=True)
+        self._later(partial(self._cluster.clients.set_standby, machine.name, on=False))
+
+    def _dc_dies(self) -> None:
+        _kill(self._cluster.dc() or self._source, "controller")
+
+    def _power_cut(self, machine: Machine) -> None:
+        machine.power_off("power cut")
+        self._cluster.boot_later(machine, self._rng.randint(1_500, 12_000))
+
+    def _isolate(self, machine: Machine) -> None:
+        network = self._cluster.network
+        for other in self._cluster.machines:
+            if other != machine.name:
+                network.cut(machine.name, other)
+                network.cut(other, machine.name)
+        self._later(network.heal)
+
+    def _stop(self, machine: Machine) -> None:
+        machine.stop_messaging()
+        self._later(machine.start_messaging)
+
+
+def _kill(machine: Machine, daemon: str) -> None:
+    process = getattr(machine, daemon)
+    if process is not None:
+        process.die("SIGKILL")
