@@ -22,7 +22,6 @@ def with_announcements(graph: Graph) -> Graph:
     if not any(action.task == "migrate_to" for action in actions):
         return graph
     arrivals = {_name(action): action for action in actions if action.task == "migrate_from"}
-    stops = {(_name(action), action.node_name): action.id for action in actions if action.task == "stop"}
     number = max(
         max((synapse.id, *synapse.inputs, *(each.id for each in synapse.actions))) for synapse in graph.synapses
     )
@@ -34,10 +33,7 @@ def with_announcements(graph: Graph) -> Graph:
             synapses.append(synapse)
             continue
         number += 1
-        # What an earlier journey left on the target is stopped first: a later stop would meet the resource itself.
-        left = stops.get((_name(action), arrival.node_name))
-        inputs = synapse.inputs if left is None or left in synapse.inputs else (*synapse.inputs, left)
-        synapses.append(Synapse(number, synapse.priority, (_announcement(number, arrival),), inputs))
+        synapses.append(Synapse(number, synapse.priority, (_announcement(number, arrival),), synapse.inputs))
         announced = replace(action, attributes={**(action.attributes or {}), ANNOUNCED: "true"})
         synapses.append(replace(synapse, actions=(announced,), inputs=(*synapse.inputs, number)))
     return replace(graph, synapses=tuple(synapses))

@@ -118,6 +118,18 @@ def test_after_a_failed_departure_it_is_stopped_on_both_and_the_failure_stays_to
     assert [each.task for each in failures] == ["migrate_to"]
 
 
+@pytest.mark.parametrize("node", [SOURCE, THIRD])
+def test_a_guest_that_is_sent_on_as_it_arrives_is_stopped_on_both_first(hosts: Hosts, node: str) -> None:
+    """The stop that its source is still owed must not meet it there again."""
+    hosts.cluster.tempo.agents["migrate_from"] = (300, 300)
+    hosts.depart()
+    hosts.until(f"migrate_from {TARGET}")
+    hosts.locate("prefer", node, "100")
+
+    assert hosts.end() == [node]
+    assert sorted(hosts.done()[2:]) == [f"start {node}", f"stop {SOURCE}", f"stop {TARGET}"]
+
+
 def test_after_a_failed_arrival_it_is_stopped_on_both(hosts: Hosts) -> None:
     hosts.cluster.machines[TARGET].resources.faults["vm", "migrate_from"] = Fault("fail", 1)
     hosts.depart()
