@@ -2,14 +2,14 @@
 
 import pytest
 
-from lab.simulator import biased, broken, overhasty, unprepared
+from lab.simulator import biased, broken, forgetful, overhasty, unprepared
 from lab.simulator.replacing import NothingToReplace, replaced
 from lab.simulator.runner import run_seed
-from lab.simulator.scenario import FIRST_OF_TWO, FIRST_WITH_HABITS, FIRST_WITH_WATCHDOGS
+from lab.simulator.scenario import FIRST_OF_TWO, FIRST_WITH_HABITS, FIRST_WITH_ROUTINES, FIRST_WITH_WATCHDOGS
 
 pytestmark = pytest.mark.simulation
 
-CORES = broken.CORES | unprepared.CORES | overhasty.CORES | biased.CORES
+CORES = broken.CORES | unprepared.CORES | overhasty.CORES | biased.CORES | forgetful.CORES
 
 CAUGHT_BY: dict[str, tuple[int, ...]] = {
     "no_quorum_check": (3, 4, 5),
@@ -35,6 +35,7 @@ CAUGHT_BY: dict[str, tuple[int, ...]] = {
     "a_watchdog_is_fed_by_who_is_alone": (FIRST_WITH_WATCHDOGS + 4,),
     "an_arbiter_agrees_with_everybody": (FIRST_OF_TWO + 2,),
     "a_silent_arbiter_is_taken_for_none": (FIRST_OF_TWO + 5,),
+    "a_guest_is_only_where_it_was_seen": (FIRST_WITH_ROUTINES + 1000, FIRST_WITH_ROUTINES + 1001),
 }
 """Seeds that were found to catch a defect. One is enough; the others stand by for when the generator changes."""
 
@@ -56,7 +57,12 @@ def test_a_defect_that_strikes_nowhere_is_no_defect() -> None:
 
 @pytest.mark.parametrize("name", CORES)
 def test_a_broken_core_is_caught_by_a_broken_promise(name: str) -> None:
-    rooms = ((unprepared, FIRST_WITH_HABITS), (overhasty, FIRST_WITH_WATCHDOGS), (biased, FIRST_OF_TWO))
+    rooms = (
+        (unprepared, FIRST_WITH_HABITS),
+        (overhasty, FIRST_WITH_WATCHDOGS),
+        (biased, FIRST_OF_TWO),
+        (forgetful, FIRST_WITH_ROUTINES),
+    )
     first = next((seed for room, seed in rooms if name in room.CORES), 0)
     for seed in (*CAUGHT_BY[name], *(first + one for one in FURTHER)):
         with CORES[name]():

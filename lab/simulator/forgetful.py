@@ -1,0 +1,29 @@
+"""A core that forgets where a guest was sent.
+
+Only seeds with guests can catch it (`scenario.FIRST_WITH_ROUTINES`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+
+from lab.simulator.replacing import replaced
+from pengine.run.working import Cluster, Node, Resource
+from pengine.status import migration_history, section
+
+
+def a_guest_is_only_where_it_was_seen() -> AbstractContextManager[None]:
+    """Neither a departure nor an announcement says anything of the target."""
+
+    def add_target(_cluster: Cluster, _resource: Resource, _target: Node, *, failed: bool) -> None:
+        del failed
+
+    return replaced(
+        (migration_history, "_add_target", add_target), (section, "settle_possible_arrivals", lambda _cluster: None)
+    )
+
+
+CORES: dict[str, Callable[[], AbstractContextManager[None]]] = {
+    a_guest_is_only_where_it_was_seen.__name__: a_guest_is_only_where_it_was_seen
+}
