@@ -14,6 +14,7 @@ from ipc.units import Milliseconds
 
 _SIOCGIFADDR = 0x8915
 _SIOCGIFBRDADDR = 0x8919
+_IP_PKTINFO = 8
 _RECEIVE_BYTES = 65_536
 _RECEIVE_AT_ONCE = 64
 """So many datagrams are taken before other things get their turn."""
@@ -76,10 +77,22 @@ class UdpLink:
         failed: OSError | None = None
         for target in targets:
             try:
-                self.socket.sendto(data, target)
+                self._send_to(data, target)
             except OSError as error:
                 failed = error
         return failed
+
+    def _send_to(self, data: bytes, target: tuple[str, int]) -> None:
+        """From this node's own address, where ha.cf names it: peers connect to where a datagram came from.
+
+        By itself the kernel takes the address of the narrowest route, which may be that of a service.
+        """
+        if self.directed and len(self.targets) < len(set(self.lines)):
+            with contextlib.suppress(OSError):  # the address is gone: any other is better than silence
+                source = struct.pack("@i4s4x", 0, socket.inet_aton(self.local))  # in_pktinfo of ip(7)
+                self.socket.sendmsg([data], [(socket.IPPROTO_IP, _IP_PKTINFO, source)], 0, target)
+                return
+        self.socket.sendto(data, target)
 
     def receive(self, give: Receive) -> None:
         """Take what is there, at most _RECEIVE_AT_ONCE datagrams."""

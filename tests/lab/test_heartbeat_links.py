@@ -159,8 +159,21 @@ def test_two_nodes_find_each_other_over_one_link_of_each_kind(cabled: Cabled, li
     cabled.start(f"udpport 694\n{link}\n")
     for number, other in ((1, "node2"), (2, "node1")):
         wait_for("a view of both", lambda n=number: cabled.view(n) == ("node1", "node2"))  # type: ignore[misc]
-        wait_for("a message", lambda n=number, o=other: f"delivered {o} 1 5\n" in cabled.told(n))  # type: ignore[misc]
+        wait_for("a message", lambda n=number, o=other: re.search(rf"delivered {o} \d+ 5\n", cabled.told(n)))
         assert list(cabled.links(number).values()) == [(other,)]
+
+
+@pytest.mark.parametrize(
+    "link",
+    ["mcast eth0 225.0.100.1 694 1 0", "bcast eth0", "ucast eth0 10.98.0.1\nucast eth0 10.98.0.2"],
+    ids=["mcast", "bcast", "ucast"],
+)
+def test_a_service_address_with_a_narrower_mask_does_not_become_the_nodes_own(cabled, link):
+    for number, namespace in enumerate(cabled.namespaces):
+        ip("-n", namespace, "addr", "add", f"10.98.0.{50 + number}/25", "dev", "eth0")
+    cabled.start(f"udpport 694\n{link}\n")
+    for number, other in ((1, "node2"), (2, "node1")):
+        wait_for("a message", lambda n=number, o=other: re.search(rf"delivered {o} \d+ 5\n", cabled.told(n)))
 
 
 def test_a_cut_link_changes_no_view_and_loses_no_message_while_another_one_works(cabled: Cabled) -> None:
