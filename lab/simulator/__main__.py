@@ -1,6 +1,6 @@
 """Run seeds from the command line.
 
-usage: python -m lab.simulator [--seeds N | --seed S] [--seconds T] [--verbose] [--jobs J]
+usage: python -m lab.simulator [--seeds N | --seed S] [--seconds T] [--verbose] [--jobs J] [--record FILE]
 """
 
 import argparse
@@ -11,6 +11,9 @@ import time
 from collections import Counter
 from collections.abc import Iterable
 from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wait
+from pathlib import Path
+
+import msgspec
 
 from lab.simulator.runner import MUST_BE_REACHED, Result, run_seed
 from lab.simulator.scenario import SEEDS
@@ -27,13 +30,15 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, help="stop after this time, whatever --seeds says")
     parser.add_argument("--jobs", type=int, default=2, help="processes (default 2)")
     parser.add_argument("--verbose", action="store_true", help="print the trace")
+    parser.add_argument("--record", type=Path, help="keep each result in this file; those that it has count as done")
     options = parser.parse_args()
     if options.seed is not None:
         result = run_seed(options.seed, verbose=options.verbose)
         sys.stdout.write("".join(f"{line}\n" for line in result.lines))
         sys.stdout.write(f"seed {result.seed}: {result.broken or 'all promises held'} (trace {result.digest})\n")
         return 1 if result.broken else 0
-    results = run_many(fresh(options.seeds), options.jobs, options.seconds)
+    results = recorded(options.record) if options.record else []
+    results += run_many(fresh(options.seeds - len(results)), options.jobs, options.seconds, options.record)
     sys.stdout.write(summary(results))
     return 0 if not failures(results) and not unreached(results) else 1
 
@@ -43,7 +48,13 @@ def fresh(count: int) -> list[int]:
     return [random.SystemRandom().randrange(SEEDS) for _ in range(count)]
 
 
-def run_many(seeds: Iterable[int], jobs: int, seconds: float | None) -> list[Result]:
+def recorded(record: Path) -> list[Result]:
+    """What earlier runs have kept, a line for each seed."""
+    rows = msgspec.json.Decoder().decode_lines(record.read_bytes()) if record.exists() else []
+    return [Result(**{**row, "reached": Counter(row["reached"])}) for row in rows]
+
+
+def run_many(seeds: Iterable[int], jobs: int, seconds: float | None, record: Path | None = None) -> list[Result]:
     """Run seeds in several processes; stops early when the time is over.
 
     Thousands of them take hours: a broken promise is told on standard error at once, and now and then how far it is.
@@ -65,6 +76,9 @@ def run_many(seeds: Iterable[int], jobs: int, seconds: float | None) -> list[Res
             done, running = wait(running, return_when=FIRST_COMPLETED)
             for result in (future.result() for future in done):
                 results.append(result)
+                if record is not None:
+                    with record.open("ab") as file:
+                        file.write(msgspec.json.encode(result) + b"\n")
                 if result.broken:
                     sys.stderr.write(told(result))
             if time.monotonic() > next_word:
