@@ -9,7 +9,7 @@ from cib.values.scalars import parse_interval_ms
 from crmd.client import Client
 from crmsh.actions.nodes import Lifetime
 from crmsh.caller.frame import Call, Tool, run, stray_words
-from crmsh.caller.opening import acting_user
+from crmsh.caller.opening import acting_user, is_live
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, UsageError
 from crmsh.language.xml import descendants
@@ -43,7 +43,7 @@ TOOL = Tool(
     words=True,
     refused={"utilization": "capacities are permanent: use 'crm_attribute --utilization'"},
 )
-NO_SUCH = 105
+NO_SUCH, UNSAFE = 105, 107
 WAITS = ("no", "local", "cluster")
 
 
@@ -67,6 +67,9 @@ def _answer(call: Call) -> int:
         raise UsageError("Command requires --name or --pattern argument")
     if given.has("pattern") and (given.has("query") or not changes):
         raise UsageError("--pattern works with -U, -B and -D; a query needs --name")
+    if changes and not given.has("query") and not is_live():
+        text = "this would change the running cluster, but CIB_file or CIB_shadow names a copy"
+        raise Failure(UNSAFE, f"{text}: 'crm_attribute -l reboot' changes that")
     with Client.connect(user=acting_user()) as client:
         if given.has("query") or not changes:
             return _query(call, client)

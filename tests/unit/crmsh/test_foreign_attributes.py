@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from cib.document import Document
-from crmsh.tools import crm_attribute
+from crmsh.tools import attrd_updater, crm_attribute
 
 CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config/>
 <nodes><node id="1" uname="n1"/></nodes><resources/><constraints/></configuration><status><node_state id="1" uname="n1">
@@ -23,3 +23,12 @@ def test_it_is_read_deleted_and_changed(
     monkeypatch.setenv("CIB_file", str(path))
     assert crm_attribute.main(["-N", "n1", "-l", "reboot", "-n", "standby", *words.split()]) == 0
     assert Document.from_bytes(path.read_bytes()).root.xpath("//nvpair[@name='standby']/@value") == left
+
+
+@pytest.mark.parametrize("variable", ["CIB_file", "CIB_shadow"])
+def test_attrd_updater_changes_no_cluster_while_a_copy_is_named(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, variable: str
+) -> None:
+    monkeypatch.setenv("PACEKEEPER_RUN_DIR", str(tmp_path))
+    monkeypatch.setenv(variable, "trial")
+    assert attrd_updater.main(["-n", "standby", "-U", "on"]) == 107
