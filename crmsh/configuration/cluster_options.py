@@ -14,6 +14,8 @@ from ipc.version import VERSION
 
 TITLE = "Cluster options"
 ABOUT = "They hold for the whole cluster and stand in the configuration section crm_config, in a cluster_property_set."
+_TYPES = {"time_of_day": "string"}
+"""Kinds of ours that the schema of Pacemaker's answers does not have (xml/api/options-*.rng)."""
 
 
 def _listed() -> Iterator[tuple[str, Setting]]:
@@ -39,7 +41,7 @@ def options_xml() -> Tag:
                 deprecated.add("replaced-with", name=option.name)
         parameter.add("longdesc", " ".join(_sentences(name, option)), lang="en")
         parameter.add("shortdesc", _short(name, option), lang="en")
-        content = parameter.add("content", type=option.kind, default=option.default or None)
+        content = parameter.add("content", type=_TYPES.get(option.kind, option.kind), default=option.default or None)
         for word in option.words:
             content.add("option", value=word)
     return agent

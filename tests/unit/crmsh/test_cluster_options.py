@@ -38,6 +38,9 @@ def test_programs_read_the_options_as_meta_data(capsys: Captured) -> None:
     assert "freeze" in [word.get("value") for word in children(policy)]
     old = [element.get("name") for element in descendants(by_name["stonith-enabled"]) if element.tag == "replaced-with"]
     assert old == ["fencing-enabled"]
+    of_pacemaker = "boolean duration epoch_time integer nonnegative_integer percentage port score select string timeout"
+    types = {element.get("type") for element in descendants(agent) if element.tag == "content"}
+    assert types <= {*of_pacemaker.split(), "version"}
 
 
 def test_people_see_first_what_they_need(capsys: Captured) -> None:
