@@ -25,6 +25,11 @@ LOGIN, LOGOUT = "/login", "/logout"
 LOOK = "/look"
 """Switches a session to looking only, and back."""
 METRICS = "/metrics"
+_WITHOUT_TLS = (
+    "The proxy says that this page was asked for by http://, over which a browser keeps no login and everybody on the "
+    "way reads passwords. Open it by https://; the proxy needs a certificate for that. An address of "
+    "'crm console open' is not used up."
+)
 
 
 class Login:
@@ -38,6 +43,8 @@ class Login:
     async def let_in(self, request: Request) -> Visitor | Response:
         """See `Entrance`."""
         path, token = path_of(request), cookie_of(request, COOKIE)
+        if (path.startswith(ENTER) or path == LOGIN) and _comes_without_tls(request):
+            return problem(path, 403, "Nobody can log in without HTTPS", _WITHOUT_TLS)
         if path.startswith(ENTER) and request.method == "GET":
             return _answered(await self._enter(request, path.removeprefix(ENTER), token), "/")
         if path == LOGIN:
@@ -111,6 +118,15 @@ class Login:
 def address_of(request: Request) -> str:
     """Where the browser is."""
     return request.client.host if request.client is not None else ""
+
+
+def _comes_without_tls(request: Request) -> bool:
+    """Whether the browser would drop the cookie, which is `Secure`.
+
+    Browsers send Sec-Fetch-Site just where they keep it: to localhost too, or to TLS that ends before the proxy.
+    """
+    headers = request.headers
+    return request.scope["scheme"] == "http" and "x-forwarded-proto" in headers and "sec-fetch-site" not in headers
 
 
 def is_phone(request: Request) -> bool:

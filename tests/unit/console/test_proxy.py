@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import re
 import socket
+import time
 from pathlib import Path
 
 import httpx2
 import pytest
 from starlette.testclient import TestClient
 from uvicorn import Server
+from uvicorn.middleware.proxy_headers import ProxyHeadersMiddleware
 
 from console.keeper.serving import path_of, proxy_of
 from console.web.below_path import BelowPath
@@ -61,6 +63,26 @@ def test_scripts_ask_below_the_path() -> None:
             outside = re.findall(r"""["'`]/(?!ha/)[^"'`]+""", told)
             assert outside == [], name
             assert len(told) == len(content.decode()) + 3 * told.count("/ha/")
+
+
+def test_behind_a_proxy_without_tls_the_page_says_why_nobody_gets_in_and_no_word_is_used_up(tmp_path: Path) -> None:
+    async def play() -> None:
+        async with house(tmp_path, WELL, user_line("alice", "a")) as here:
+            transport = httpx2.ASGITransport(ProxyHeadersMiddleware(here.guard, "127.0.0.1"))
+            async with httpx2.AsyncClient(transport=transport, base_url="https://n1") as proxy:
+                word, plain = here.people.new_word(int(time.time())), {"x-forwarded-proto": "http"}
+                form = {"user": "alice", "password": "a"}
+                for answer in (
+                    await proxy.get(f"/enter/{word}", headers=plain),
+                    await proxy.get("/", headers=plain, follow_redirects=True),
+                    await proxy.post("/login", data=form, headers=plain | {"origin": "http://n1"}),
+                ):
+                    assert (answer.status_code, "set-cookie" in answer.headers) == (403, False)
+                    assert "Nobody can log in without HTTPS" in answer.text
+                ends_before = plain | {"sec-fetch-site": "none"}
+                assert "set-cookie" in (await proxy.get(f"/enter/{word}", headers=ends_before)).headers
+
+    asyncio.run(play())
 
 
 def test_only_the_proxy_is_believed_when_it_says_for_whom_it_asks(tmp_path: Path) -> None:
