@@ -14,7 +14,8 @@ from ocf import agent, web_server
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.page_check import Check, check_url, expression, read_check
 from ocf.shell_words import words_of
-from ocf.web_server import PAGE_S, Plan, Running, Server, base_of, find_program, run
+from ocf.system_programs import run
+from ocf.web_server import PAGE_S, Plan, Running, Server, base_of, find_program
 
 _PROGRAMS = ("/usr/sbin/apache2", "/usr/sbin/httpd2", "/usr/sbin/httpd", "/usr/sbin/apache", "/usr/local/sbin/httpd")
 _CONFIGURATIONS = ("/etc/apache2/httpd.conf", "/etc/apache2/apache2.conf", "/etc/httpd/conf/httpd.conf")

@@ -15,7 +15,8 @@ from ocf import agent, processes, web_server
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.page_check import Check, check_url, expression, read_check
 from ocf.shell_words import words_of
-from ocf.web_server import PAGE_S, Plan, Running, Server, base_of, find_program, run
+from ocf.system_programs import run
+from ocf.web_server import PAGE_S, Plan, Running, Server, base_of, find_program
 
 _PROGRAMS = ("/usr/sbin/nginx", "/usr/local/sbin/nginx", "/usr/local/nginx/sbin/nginx")
 _PIDFILE = re.compile(r"(?:^|[;\s])pid\s+([^;]+);", re.MULTILINE)

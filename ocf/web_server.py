@@ -4,9 +4,12 @@ Only its own program knows for sure where the pid file lies; it is asked once an
 starts no process.
 """
 
+import contextlib
 import os
+import re
 import signal
-import subprocess
+import stat
+import sys
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -18,14 +21,12 @@ from ocf.agent import AgentError, Call, Exit, fail
 from ocf.http_page import PageError, fetch
 from ocf.listeners import listeners
 from ocf.processes import Process
-from ocf.program_output import until_its_end
 from ocf.state_file import read_state, write_state
+from ocf.system_programs import run
 
-_SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+_FLAGS = re.compile(r"^flags:\s*([0-7]+)$", re.MULTILINE)
 _ASK_AGAIN_S = 0.1
 _RESERVE_S = 1.0
-_PROGRAM_S = 600.0
-"""For a call of the program, which the action's own limit ends long before."""
 PAGE_S = 10.0
 """For one page; a monitor that waits longer would only be ended by its timeout, without a reason."""
 
@@ -97,6 +98,7 @@ def start(call: Call, server: Server, check: Callable[[Running], None]) -> Exit:
     while True:
         try:
             check(found)
+            _note_logs(call, server, found)
             return Exit.OK
         except AgentError as error:
             if not processes.lives(found.main):
@@ -118,6 +120,7 @@ def stop(call: Call, server: Server) -> Exit:
             found.pidfile.unlink(missing_ok=True)
     _end_rest(call, server)
     _state(call, server).unlink(missing_ok=True)
+    _logs_state(call, server).unlink(missing_ok=True)
     return Exit.OK
 
 
@@ -132,7 +135,49 @@ def monitor(call: Call, server: Server, check: Callable[[Running], None]) -> Exi
     if not found.base:
         found = _note(call, server, found)
     check(found)
+    if not call.is_probe:
+        _follow_rotation(call, server, found)
     return Exit.OK
+
+
+def _follow_rotation(call: Call, server: Server, found: Running) -> None:
+    """Have it open its logs anew where they were renamed or removed.
+
+    Distributions tell that to their own unit after a rotation, which does not run: the disk would fill with a file
+    that has no name.
+    """
+    noted = set((read_state(_logs_state(call, server)) or "").splitlines())
+    if not noted <= _logs(found):
+        try:
+            server.plan()
+        except AgentError as error:  # Apache reads its configuration anew, too, and would end
+            sys.stderr.write(f"its logs were rotated and are not opened anew: {error.reason}\n")
+            return
+        processes.send(found.main, signal.SIGUSR1)
+        deadline = time.monotonic() + call.limit_s / 4
+        while not noted <= _logs(found) and time.monotonic() < deadline:
+            time.sleep(_ASK_AGAIN_S)
+    if _logs(found) != noted:
+        _note_logs(call, server, found)
+
+
+def _logs(found: Running) -> set[str]:
+    """The files that it appends to, by the names that they have now."""
+    names = set()
+    for handle in Path(f"/proc/{found.main.pid}/fd").glob("*"):
+        with contextlib.suppress(OSError):  # closed meanwhile
+            flags = _FLAGS.search((handle.parents[1] / "fdinfo" / handle.name).read_text(encoding="ascii"))
+            if flags and int(flags[1], 8) & os.O_APPEND and stat.S_ISREG(handle.stat().st_mode):
+                names.add(os.readlink(handle))
+    return {name for name in names if name.isprintable()}
+
+
+def _note_logs(call: Call, server: Server, found: Running) -> None:
+    write_state(_logs_state(call, server), "".join(f"{name}\n" for name in sorted(_logs(found))))
+
+
+def _logs_state(call: Call, server: Server) -> Path:
+    return _state(call, server).with_suffix(".logs")
 
 
 def answers(call: Call, found: Running, path: str) -> None:
@@ -150,43 +195,11 @@ def base_of(call: Call, found: Running) -> str:
     return f"http://127.0.0.1:{port}" if port and not found.base.endswith(f":{port}") else found.base
 
 
-def run(command: Sequence[str], wrong: str) -> str:
-    """What a program prints, that may leave a daemon behind. Raises AgentError, with its last line, when it fails."""
-    try:
-        process = subprocess.Popen(
-            command,
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            env={"PATH": _SYSTEM_PATH, "LANG": "C"},
-            cwd="/",
-        )
-    except OSError as error:
-        fail(Exit.NOT_INSTALLED, f"{command[0]}: {error.strerror}")
-    with process:
-        try:
-            text = until_its_end(process, b"", _PROGRAM_S)[0].decode(errors="replace")
-        except subprocess.TimeoutExpired:
-            process.kill()
-            fail(Exit.GENERIC, f"{wrong}: no end within {_PROGRAM_S:g} s")
-    code = process.returncode
-    if code:
-        fail(Exit.GENERIC, f"{wrong}: {_complaint(text) or f'exit code {code}'}")
-    return text
-
-
 def find_program(call: Call, known: Sequence[str]) -> str:
     """The program that the parameter httpd names, or the first of the known ones that is here; empty for none."""
     return next(
         (each for each in (call.text("httpd"), *known) if os.path.isfile(each) and os.access(each, os.X_OK)), ""
     )
-
-
-def _complaint(text: str) -> str:
-    """What is wrong, out of all that the program said: both servers add a summary, and Apache has two lines for one."""
-    lines = [line for line in text.replace(":\n", ": ").splitlines() if line.strip() and "AH00558" not in line]
-    telling = [line for line in lines if "[emerg]" in line or "rror" in line or "could not" in line]
-    return (telling or lines or [""])[0].strip()
 
 
 def _look(pidfile: Path, program: str, ended: Process | None = None) -> Running | None:

@@ -214,3 +214,29 @@ def test_a_stop_lets_requests_end(site: Site) -> None:
     assert site.do("stop", parameters) == [0]
     client.wait(10)
     assert "it works" in (site.path / "got").read_text(encoding="utf-8")
+
+
+def test_a_monitor_has_rotated_logs_opened_anew_unless_that_would_end_the_server(site: Site) -> None:
+    parameters, log = site.configure(), site.path / "error.log"
+    file = Path(parameters["configfile"])
+    good = file.read_text() + (f"error_log {log};\n" if site.kind == "nginx" else "")
+    file.write_text(good)
+    assert site.do("start monitor", parameters) == [0, 0]
+    main = site.pids()[0]
+
+    def open_files() -> str:
+        return site.agents.place.run(f"ls -l /proc/{main}/fd")
+
+    log.rename(f"{log}.1")
+    assert site.do("monitor", parameters, probe="yes") == [0]
+    file.write_text("nonsense;\n")
+    assert site.do("monitor", parameters) == [0]
+    assert f"{log}.1" in open_files()
+    file.write_text(good)
+    assert site.do("monitor monitor", parameters) == [0, 0]
+    assert f"{log}\n" in open_files()
+    log.unlink()
+    assert site.do("monitor monitor", parameters) == [0, 0]
+    assert f"{log}\n" in open_files()
+    assert site.pids()[0] == main
+    assert site.do("stop", parameters) == [0]
