@@ -13,6 +13,8 @@ PROVIDERS = {
     "anything": "heartbeat",
     "apache": "heartbeat",
     "exportfs": "heartbeat",
+    "nfsnotify": "heartbeat",
+    "nfsserver": "heartbeat",
     "nginx": "heartbeat",
     "ping": "pacemaker",
 }

@@ -1,0 +1,71 @@
+"""nfsnotify: tells NFSv3 clients to reclaim their locks, once the address that they know is on this node.
+
+Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
+unchanged.
+"""
+
+import sys
+from pathlib import Path
+
+from ocf import agent, nfs_clients
+from ocf.agent import Action, Agent, Call, Exit, Parameter
+from ocf.shell_words import words_of
+from ocf.state_file import read_state, write_state
+
+
+def _state(call: Call) -> Path:
+    return call.state_directory / f"nfsnotify-{call.instance}.state"
+
+
+def _validate(call: Call) -> None:
+    nfs_clients.addresses_of(call, "source_host")
+    words_of(call, "notify_args")
+
+
+def _start(call: Call) -> Exit:
+    if _monitor(call) != Exit.OK:
+        nfs_clients.tell(nfs_clients.addresses_of(call, "source_host"), words_of(call, "notify_args"))
+        write_state(_state(call), "")
+    return Exit.OK
+
+
+def _stop(call: Call) -> Exit:
+    nfs_clients.end_telling()
+    _state(call).unlink(missing_ok=True)
+    return Exit.OK
+
+
+def _monitor(call: Call) -> Exit:
+    return Exit.NOT_RUNNING if read_state(_state(call)) is None else Exit.OK
+
+
+AGENT = Agent(
+    name="nfsnotify",
+    version="1.0",
+    short="Tells NFSv3 clients to reclaim their locks",
+    long="Belongs behind the shipped nfsserver, which has nfs_no_notify, and behind its address. Clients that are not\n"
+    "told believe to have locks that the server gives to others.",
+    parameters=(
+        Parameter(
+            "source_host",
+            "Addresses of the server",
+            "The addresses that clients have mounted, with commas between them. Without it, the node's own.",
+        ),
+        Parameter("notify_args", "Options", "Further options for sm-notify."),
+    ),
+    actions=(
+        Action("start", 90),
+        Action("stop", 90),
+        Action("monitor", 90, interval_s=30, depth=0),
+        Action("reload", 90),
+        Action("meta-data", 5),
+        Action("validate-all", 20),
+    ),
+    handlers={"start": _start, "stop": _stop, "monitor": _monitor, "reload": _start},
+    validate=_validate,
+    tolerant=True,
+)
+
+
+if __name__ == "__main__":
+    sys.exit(agent.main(AGENT, sys.argv))

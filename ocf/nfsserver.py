@@ -1,0 +1,244 @@
+"""nfsserver: the kernel's NFS server, by the units of the system, with its clients' locks on a disk that moves along.
+
+Parameters and meta-data are those of the agent of the same name in resource-agents, so that configurations move
+unchanged. A client gets its locks back where the next server knows of it (nfsdcld for NFSv4, statd for NFSv3) and is
+the same server to it (RFC 8881, 8.4.2.1: the scope, which Linux takes from the name of the host).
+"""
+
+import os
+import shutil
+import sys
+from pathlib import Path
+
+from ocf import agent, nfs_clients
+from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.mounts import mounted_at, read_mounts
+from ocf.nfs_clients import STATE
+from ocf.state_file import read_state, write_state
+from ocf.system_programs import run
+
+_SERVER, _MOUNTD, _STATD, _TRACKING = "nfs-server.service", "nfs-mountd.service", "rpc-statd.service", "nfsdcld.service"
+_UNITS = (_SERVER, _MOUNTD, _STATD, _TRACKING, "nfs-idmapd.service", "var-lib-nfs-rpc_pipefs.mount")
+"""All that keep something open in the directory of the state."""
+_NEEDED = ("rpcbind.service", "rpcbind.socket", "run-rpc_pipefs.mount")
+_RUNTIME = Path("/run/systemd/system")
+_THREADS = Path("/proc/fs/nfsd/threads")
+_ORDER = "[Unit]\nBefore=heartbeat.service\n"
+"""At a shutdown the cluster stops the server, behind its address."""
+_SCOPE = """\
+[Service]
+ExecStart=
+ExecStart=unshare --uts sh -c 'echo {scope} >/proc/sys/kernel/hostname && exec rpc.nfsd'
+"""
+
+
+def _validate(call: Call) -> None:
+    nfs_clients.addresses_of(call, "nfs_ip")
+    scope, shared = call.text("nfs_server_scope"), call.text("nfs_shared_infodir")
+    if scope and not (nfs_clients.HOST.fullmatch(scope) and len(scope) <= 64):
+        fail(Exit.NOT_CONFIGURED, f"parameter nfs_server_scope: {scope!r} is not like the name of a host")
+    if shared and not shared.startswith("/"):
+        fail(Exit.NOT_CONFIGURED, f"parameter nfs_shared_infodir: {shared!r} is no path from the root directory on")
+
+
+def _is_installed() -> bool:
+    return _RUNTIME.is_dir() and shutil.which("rpc.nfsd") is not None
+
+
+def _check_node(_: Call) -> Exit:
+    if not _is_installed():
+        fail(Exit.NOT_INSTALLED, "it takes systemd and rpc.nfsd (Debian: nfs-kernel-server)")
+    return Exit.OK
+
+
+def _states() -> dict[str, str]:
+    """Of the units: active, inactive, failed, …"""
+    said = run(["systemctl", "show", "--value", "--property=ActiveState", *_UNITS], "systemd does not answer")
+    return dict(zip(_UNITS, said.split(), strict=False))
+
+
+def _serves() -> bool:
+    return (read_state(_THREADS) or "0").strip() != "0"
+
+
+def _is_bound(call: Call) -> bool:
+    """Whether the server's state is the one that moves along."""
+    try:
+        return STATE.samefile(call.text("nfs_shared_infodir"))
+    except OSError:
+        return False
+
+
+def _monitor(call: Call) -> Exit:
+    is_bound = _is_bound(call)
+    if not _is_installed() or not (_serves() or (is_bound and _is_covered())):
+        return Exit.NOT_RUNNING
+    if not _serves():
+        fail(Exit.GENERIC, "the kernel's server has no threads")
+    if call.text("nfs_shared_infodir") and not is_bound:
+        fail(Exit.GENERIC, "the server runs with a state of this node's: 'systemctl disable --now nfs-server'")
+    states = _states()
+    for unit in (_SERVER, _MOUNTD, *([] if call.flag("nfsv4_only") else [_STATD])):
+        if states.get(unit) not in ("active", "reloading"):
+            fail(Exit.GENERIC, f"{unit} is {states.get(unit, 'unknown')}")
+    if states.get(_TRACKING) == "failed":
+        fail(Exit.GENERIC, f"{_TRACKING} has failed")
+    return Exit.OK
+
+
+def _is_covered() -> bool:
+    """Whether something lies on the node's own state that is not a filesystem of its own, as fstab may have it."""
+    mounts = read_mounts()
+    top = mounted_at(mounts, os.path.realpath(STATE))
+    return top is not None and any(each.filesystem == top.filesystem and each is not top for each in mounts)
+
+
+def _start(call: Call) -> Exit:
+    _check_node(call)
+    if _serves() and _monitor(call) == Exit.OK:
+        return Exit.OK
+    _stop_units()  # what runs already has the node's own state open
+    if call.text("nfs_shared_infodir") and not _is_bound(call):
+        _bind(Path(call.text("nfs_shared_infodir")))
+    nfs_clients.hold_back()
+    _write_drop_ins(call.text("nfs_server_scope"))
+    run(["systemctl", "start", _SERVER], "it does not start")
+    if not call.flag("nfs_no_notify"):
+        retry = call.text("nfs_smnotify_retry_time")
+        options = [*(["-d"] if call.flag("nfs_notify_foreground") else []), *(["-m", retry] if retry else [])]
+        nfs_clients.tell(nfs_clients.addresses_of(call, "nfs_ip"), options)
+    return _monitor(call)
+
+
+def _bind(shared: Path) -> None:
+    owner = nfs_clients.owner()
+    try:
+        (shared / "v4recovery").mkdir(parents=True, exist_ok=True)
+        nfs_clients.make_directories(shared / nfs_clients.own_directory().relative_to(STATE), owner)
+        (shared / "rmtab").touch()
+        (shared / "etab").write_bytes(b"")  # what is exported is said anew, by the resources behind this one
+    except OSError as error:
+        fail(Exit.GENERIC, f"parameter nfs_shared_infodir: {error.filename}: {error.strerror}")
+    run(["mount", "--bind", str(shared), str(STATE)], f"{shared} can't be put at {STATE}")
+
+
+def _drop_in(unit: str) -> Path:
+    return _RUNTIME / f"{unit}.d/50-nfsserver.conf"
+
+
+def _write_drop_ins(scope: str) -> None:
+    for unit in (*_UNITS, *_NEEDED):
+        write_state(_drop_in(unit), _ORDER + (_SCOPE.format(scope=scope) if scope and unit == _SERVER else ""))
+    _reload()
+
+
+def _remove_drop_ins() -> None:
+    """Before a stop, which would wait for the end of heartbeat.service where that waits for this stop."""
+    if files := [_drop_in(unit) for unit in _UNITS if _drop_in(unit).exists()]:
+        for file in files:
+            file.unlink()
+        _reload()
+
+
+def _reload() -> None:
+    run(["systemctl", "daemon-reload"], "systemd does not read its units")
+
+
+def _stop_units() -> None:
+    _remove_drop_ins()
+    if busy := [unit for unit, state in _states().items() if state not in ("inactive", "failed")]:
+        run(["systemctl", "stop", *busy], "it does not stop")
+    if _serves():  # started without its unit
+        run(["rpc.nfsd", "0"], "it does not stop")
+
+
+def _stop(call: Call) -> Exit:
+    if not _is_installed():
+        return Exit.OK
+    try:
+        nfs_clients.keep()
+    except OSError as error:  # a disk that has failed must not keep the server from stopping
+        sys.stderr.write(f"the clients that hold locks can't be kept: {error}\n")
+    nfs_clients.end_telling()
+    _stop_units()
+    if call.text("nfs_shared_infodir") and _is_covered():
+        run(["umount", str(STATE)], f"{STATE} can't be unmounted")
+    return Exit.OK
+
+
+AGENT = Agent(
+    name="nfsserver",
+    version="1.0",
+    short="NFS server",
+    long="Starts and stops the kernel's NFS server by the units of systemd. Keep the system from starting it too:\n"
+    "systemctl disable --now nfs-server. Clients keep their locks over a takeover in a group of Filesystem, nfsserver\n"
+    "with nfs_shared_infodir, nfs_server_scope and nfs_no_notify, exportfs, the address and nfsnotify.",
+    parameters=(
+        Parameter(
+            "nfs_shared_infodir",
+            "Directory of the state",
+            "Where the server keeps which clients hold locks: on a filesystem that moves along.",
+        ),
+        Parameter(
+            "nfs_server_scope",
+            "Name of the server",
+            "What the server calls itself on every node. NFSv4 clients reclaim nothing from one of another name.",
+        ),
+        Parameter(
+            "nfs_no_notify",
+            "Tell no clients",
+            "Leave it to nfsnotify to tell NFSv3 clients of the start: where the address is started after the server.",
+            kind="boolean",
+            default="false",
+        ),
+        Parameter(
+            "nfs_ip",
+            "Addresses of the server",
+            "From where NFSv3 clients are told of the start, with commas between them. They have to be there before.",
+        ),
+        Parameter(
+            "nfs_notify_foreground",
+            "Wait for the clients",
+            "The start ends only when all NFSv3 clients have been told.",
+            kind="boolean",
+            default="false",
+        ),
+        Parameter(
+            "nfs_smnotify_retry_time",
+            "Time for the clients",
+            "For how many minutes clients that do not answer are called; 0: for ever.",
+            kind="integer",
+        ),
+        Parameter(
+            "nfsv4_only",
+            "NFSv4 only",
+            "It works without statd. Which versions are served is said in /etc/nfs.conf.",
+            kind="boolean",
+            default="false",
+        ),
+        Parameter(
+            "nfs_init_script",
+            "Init script",
+            "Accepted so that configurations move unchanged; the server is started by its unit.",
+        ),
+        Parameter(
+            "rpcpipefs_dir",
+            "Directory of rpc_pipefs",
+            "Accepted so that configurations move unchanged; it is mounted where /etc/nfs.conf says.",
+        ),
+    ),
+    actions=(
+        Action("start", 90),
+        Action("stop", 90),
+        Action("monitor", 30, interval_s=10, depth=0),
+        Action("meta-data", 5),
+        Action("validate-all", 30),
+    ),
+    handlers={"start": _start, "stop": _stop, "monitor": _monitor, "validate-all": _check_node},
+    validate=_validate,
+    tolerant=True,
+)
+
+
+if __name__ == "__main__":
+    sys.exit(agent.main(AGENT, sys.argv))
