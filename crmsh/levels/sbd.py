@@ -33,6 +33,7 @@ from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.durations import seconds
 from crmsh.ground.errors import did_you_mean
 from crmsh.levels.framework import Candidate, Command, CommandError, Level, Session, commands
+from crmsh.levels.person import has_person
 from crmsh.shell.candidates import source
 
 DISKS_MAX = 3
@@ -318,6 +319,7 @@ def _ask(session: Session, watchers: list[Watcher], fresh: list[str]) -> None:
         text = f"sbd watches {', '.join(fresh)} on {', '.join(used)} and may reset the node when it is written anew"
         raise CommandError(f"{text}: stop all nodes first with 'systemctl stop heartbeat'")
     question = f"All that is on {', '.join(fresh)} will be lost. Go on?"
+    has_person(session)
     if fresh and not session.dry_run and not session.confirm(question):
         raise CommandError(f"nothing was changed: all that is on {', '.join(fresh)} would be lost; say yes, or use -y")
 
@@ -372,6 +374,7 @@ def purge(session: Session, arguments: list[str]) -> None:
     if session.dry_run:
         session.out(f"{', '.join(fencing) or 'no resource'} would be deleted, and sbd would use no disk")
         return
+    has_person(session)
     if not session.confirm("Fence through disks no more, on any node?"):
         raise CommandError("nothing was changed: say yes, or use -y")
     # First nobody writes to the disks any more, then nobody has to watch them.

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 
 import pytest
 
 from crmsh.actions import sbd
+from crmsh.backend import FileBackend
 from crmsh.levels import sbd as level
+from crmsh.levels.framework import Session
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 from tests.unit.crmsh.shell import run
@@ -93,6 +96,16 @@ def test_no_disk_is_overwritten_without_a_yes(root: Path) -> None:
     assert f"all that is on {root}/one would be lost" in ran.err
     assert (root / "one").read_text() == "somebody's data"
     assert "SBD_PACEMAKER=yes" in (root / "alpha/default/sbd").read_text()
+
+
+def test_a_single_command_on_a_terminal_asks_before_it_overwrites(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    questions = []
+    for stream in (sys.stdin, sys.stdout):
+        monkeypatch.setattr(stream, "isatty", lambda: True)
+    monkeypatch.setattr("builtins.input", lambda question: questions.append(question) or "y")
+    level.device(Session(FileBackend(str(root / "cib.xml"))), ["add", f"{root}/one"])
+    assert questions == [f"All that is on {root}/one will be lost. Go on? (y/n) "]
+    assert f'SBD_DEVICE="{root}/one"' in (root / "alpha/default/sbd").read_text()
 
 
 def test_a_disk_that_is_watched_is_not_written_anew(root: Path) -> None:
