@@ -11,6 +11,7 @@ import re
 from msgspec import Struct
 
 from crmsh.actions.editing import ActionError
+from crmsh.configuration.nesting import Nesting
 from crmsh.configuration.sections import section_for
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import did_you_mean
@@ -18,6 +19,7 @@ from crmsh.ground.remedy import Remedy, remedy
 from crmsh.language.xml import Element, add, children, descendants
 from ipc import exit_codes
 
+_PREFER, _BAN = "cli-prefer-", "cli-ban-"
 _DURATION = re.compile(r"P(?:(\d+)W)?(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$")
 
 _SHORT = re.compile(r"(\d{1,6})([smhdw])(?:ec|in)?", re.ASCII)
@@ -72,16 +74,17 @@ def _drop(copy: WorkingCopy, identifiers: list[str]) -> list[str]:
 
 def _constrain(copy: WorkingCopy, identifier: str, resource: str, node: str, score: str, role: str, end: str) -> None:
     section = section_for(copy.root, "rsc_location")
+    named = Nesting(copy.root).nameable(resource)
     if not end:
         add(
             section,
             "rsc_location",
-            {"id": identifier, "rsc": resource, "role": role, "node": node, "score": score},
+            {"id": identifier, "rsc": named, "role": role, "node": node, "score": score},
         )
         return
-    element = add(section, "rsc_location", {"id": identifier, "rsc": resource, "role": role})
+    element = add(section, "rsc_location", {"id": identifier, "rsc": named, "role": role})
     rule_id, expression_id, lifetime_id = (f"{identifier}-{part}" for part in ("rule", "expr", "lifetime"))
-    if identifier.startswith("cli-prefer-"):
+    if identifier.startswith(_PREFER):
         rule_id, expression_id, lifetime_id = (
             f"cli-prefer-{part}-{resource}" for part in ("rule", "expr", "lifetime-end")
         )
@@ -97,7 +100,9 @@ def _constrain(copy: WorkingCopy, identifier: str, resource: str, node: str, sco
 def prefer(copy: WorkingCopy, resource: str, node: str, role: str = "Started", end: str = "") -> str:
     """Let a resource run on a node (`cli-prefer-…`); a ban from that node goes. Returns the constraint's id."""
     node = _checked_node(copy, node)
-    _drop(copy, [f"cli-prefer-{resource}", f"cli-ban-{resource}-on-{node}"])
+    made = _made_for(copy, resource)
+    others = [each.get("id", "") for each in made if each.get("id", "").startswith(_PREFER) or node_of(each) == node]
+    _drop(copy, [f"cli-prefer-{resource}", f"cli-ban-{resource}-on-{node}", *others])
     _constrain(copy, f"cli-prefer-{resource}", resource, node, "INFINITY", role, end)
     return f"cli-prefer-{resource}"
 
@@ -115,20 +120,24 @@ def clear(copy: WorkingCopy, resource: str, node: str = "") -> list[str]:
     """Remove what move and ban made for a resource (with `node`: of that node only). Returns the ids removed."""
     if node:
         node = _checked_node(copy, node)
-    wanted = []
-    for element in children(section_for(copy.root, "rsc_location")):
-        identifier = element.get("id", "")
-        if element.get("rsc") != resource:
-            continue
-        named = _node_of(element)
-        prefers = identifier == f"cli-prefer-{resource}"
-        bans = identifier.startswith(f"cli-ban-{resource}-on-")
-        if (prefers or bans) and (not node or named == node):
-            wanted.append(identifier)
-    return _drop(copy, wanted)
+    return _drop(copy, [each.get("id", "") for each in _made_for(copy, resource) if node in ("", node_of(each))])
 
 
-def _node_of(element: Element) -> str:
+def _made_for(copy: WorkingCopy, resource: str) -> list[Element]:
+    """What move and ban made for a resource, also under a name that it had then, or for a part of it that is cloned."""
+    names = (resource, Nesting(copy.root).nameable(resource))
+    constraints = children(section_for(copy.root, "rsc_location"))
+    return [each for each in constraints if each.get("rsc") in names and each.get("id", "").startswith((_PREFER, _BAN))]
+
+
+def for_the_whole(copy: WorkingCopy, resource: str) -> str:
+    """What is to be said where a move or ban holds for more than what was named; else empty."""
+    why = Nesting(copy.root).why_hidden(resource)
+    return f"{why}: the constraint is about that" if why else ""
+
+
+def node_of(element: Element) -> str:
+    """The node that a constraint of move or ban is about."""
     if element.get("node"):
         return element.get("node", "")
     return next(
@@ -159,5 +168,5 @@ def leftovers(copy: WorkingCopy) -> list[Leftover]:
     return [
         Leftover(element.get("id", ""), element.get("rsc", ""))
         for element in children(section_for(copy.root, "rsc_location"))
-        if element.get("id", "").startswith(("cli-prefer-", "cli-ban-"))
+        if element.get("id", "").startswith((_PREFER, _BAN))
     ]

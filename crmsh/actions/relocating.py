@@ -7,7 +7,7 @@ from collections.abc import Callable
 from msgspec import Struct
 
 from crmsh.actions.editing import ActionError, edit, read_copy
-from crmsh.actions.moving import ban, clear, prefer
+from crmsh.actions.moving import ban, clear, for_the_whole, prefer
 from crmsh.actions.parameters import find_resource
 from crmsh.actions.waiting import Failed, StillToDo, wait_until_idle
 from crmsh.backend import Backend
@@ -26,6 +26,8 @@ class Constrained(Struct, frozen=True):
     """The node that it was moved away from, where none was named for it to go to."""
     end: str = ""
     """When it ends by itself, if it does."""
+    whole: str = ""
+    """Says so where it is about the clone that the resource is in."""
 
     @property
     def remedy(self) -> Remedy:
@@ -40,7 +42,7 @@ class Constrained(Struct, frozen=True):
             effect = f"'{self.resource}' cannot run on {self.left} until {end}"
         else:
             effect = f"it ends at {self.end}, or " if self.end else ""
-        return f"{self.constraint} was made: {effect}{self.remedy}"
+        return f"{self.whole}{'; ' * bool(self.whole)}{self.constraint} was made: {effect}{self.remedy}"
 
 
 class Settled(Struct, frozen=True):
@@ -62,11 +64,12 @@ def move(copy: WorkingCopy, resource: str, node: str = "", end: str = "", *, for
     """
     name = find_resource(copy, resource).get("id", "")
     here = active_nodes(copy.cib, name)
+    whole = for_the_whole(copy, name)
     if not node:
-        return Constrained(name, ban(copy, name, _only(name, here, "to move it to"), end=end), here[0], end)
+        return Constrained(name, ban(copy, name, _only(name, here, "to move it to"), end=end), here[0], end, whole)
     if here == [node] and not force:
         raise ActionError(1, f"'{name}' runs on {node} already: use force to keep it there by a constraint")
-    return Constrained(name, prefer(copy, name, node, end=end), end=end)
+    return Constrained(name, prefer(copy, name, node, end=end), end=end, whole=whole)
 
 
 def check_move(copy: WorkingCopy, moved: Constrained, node: str) -> None:
@@ -93,7 +96,7 @@ def keep_from(copy: WorkingCopy, resource: str, node: str = "", end: str = "") -
     """Keep a resource from a node, or from where it is. Raises ActionError."""
     name = find_resource(copy, resource).get("id", "")
     node = node or _only(name, active_nodes(copy.cib, name), "to ban it from")
-    return Constrained(name, ban(copy, name, node, end=end), end=end)
+    return Constrained(name, ban(copy, name, node, end=end), end=end, whole=for_the_whole(copy, name))
 
 
 def _only(resource: str, nodes: list[str], wanted: str) -> str:

@@ -28,7 +28,7 @@ def load_objects(
     theirs, also where all are replaced by a text in the order of `show`, which says nothing about it.
     Raises LanguageError and changes nothing.
     """
-    with copy.whole():
+    with copy.whole(), copy.following(may_add=method == "update"):
         order = keys_of(copy.root)
         former = {}
         if method == "replace":
@@ -56,7 +56,7 @@ def replace_objects(
     Members of groups and clones are free while the change is made, so that they can change places.
     Raises LanguageError and changes nothing.
     """
-    with copy.whole():
+    with copy.whole(), copy.following():
         order = keys_of(copy.root)
         former = {object_id(element): clone(element) for element in chosen}
         wanted = {name_of(thing) for thing in things}
@@ -77,7 +77,7 @@ def take_xml(copy: WorkingCopy, source: Element, shown: list[Element]) -> None:
 
     `shown`: what goes where the other one lacks it. Raises LanguageError and changes nothing.
     """
-    with copy.whole():
+    with copy.whole(), copy.following():
         there = {_key(element) for element in descendants(source)}
         objects = frozenset(copy.objects())
         for element in [part for whole in shown for part in (whole, *descendants(whole)) if part in objects]:

@@ -2,17 +2,68 @@
 
 from __future__ import annotations
 
-from crmsh.language.xml import Element, children, descendants, parent_of, remove, tag_of
+import re
 
-_REFERRING = {
-    "rsc_location": ("rsc",),
-    "rsc_colocation": ("rsc", "with-rsc"),
-    "rsc_order": ("first", "then"),
-    "rsc_ticket": ("rsc",),
-    "primitive": ("template",),
-    "acl_permission": ("reference",),
-}
+from msgspec import Struct
+
+from cib.grammar.integrity import REFERENCE_ATTRIBUTES
+from cib.values.posix_pattern import posix_pattern
+from cib.values.posix_syntax import PatternError
+from crmsh.language.xml import REFERENCES, Element, children, descendants, make, parent_of, remove, tag_of
+
+PERMISSIONS = ("acl_permission", "read", "write", "deny")
 _REFERENCE_ELEMENTS = ("resource_ref", "obj_ref")
+_MARKS = {
+    "rsc": ("rsc-role", "role"),
+    "with-rsc": ("with-rsc-role",),
+    "first": ("first-action",),
+    "then": ("then-action", "first-action"),
+    "id": ("role", "action"),
+}
+"""Where the role or action stands that goes with a reference; for a member of a set they are the set's."""
+
+
+class Reference(Struct, frozen=True):
+    """A place where a constraint, tag or permission names an object."""
+
+    element: Element
+    attribute: str
+
+    @property
+    def name(self) -> str:
+        """What it names."""
+        return self.element.get(self.attribute, "")
+
+    @property
+    def is_listed(self) -> bool:
+        """Whether it is a member of a set or tag, where several can stand."""
+        return self.attribute == "id"
+
+    @property
+    def mark(self) -> str:
+        """The role or action that is meant; empty where none is given."""
+        holder = parent_of(self.element) if self.is_listed else self.element
+        assert holder is not None
+        return next((value for each in _MARKS.get(self.attribute, ()) if (value := holder.get(each))), "")
+
+    def become(self, names: list[str]) -> None:
+        """Name these instead: one, unless it is listed. A set goes with its last member."""
+        if len(names) == 1:
+            self.element.set(self.attribute, names[0])
+            return
+        holder = parent_of(self.element)
+        assert holder is not None
+        for name in names:
+            self.element.addprevious(make(tag_of(self.element), {"id": name}))
+        remove(self.element)
+        if holder.tag == "resource_set" and not children(holder):
+            remove(holder)
+
+
+def references_of(element: Element) -> list[Reference]:
+    """Where a constraint, tag or permission names others, in the order in which it says them."""
+    own = [Reference(element, each) for each in REFERENCE_ATTRIBUTES.get(tag_of(element), ()) if element.get(each)]
+    return [*own, *(Reference(each, "id") for each in element.iter(*_REFERENCE_ELEMENTS))]
 
 
 def constraints_of(root: Element) -> list[Element]:
@@ -20,66 +71,85 @@ def constraints_of(root: Element) -> list[Element]:
     return [element for section in children(root) if section.tag == "constraints" for element in children(section)]
 
 
+def tags_of(root: Element) -> list[Element]:
+    """All tags below `configuration`."""
+    return [element for section in children(root) if section.tag == "tags" for element in children(section)]
+
+
+def permissions_of(root: Element) -> list[Element]:
+    """All permissions of the access lists below `configuration`."""
+    return [element for section in root.iterchildren("acls") for element in section.iter(*PERMISSIONS)]
+
+
+def stand_ins(root: Element) -> dict[str, list[str]]:
+    """What each tag and template stands for where a constraint names it."""
+    found: dict[str, list[str]] = {each.get("id", ""): [] for each in root.iterfind("resources/template")}
+    for primitive in root.iterfind("resources//primitive[@template]"):
+        found.setdefault(primitive.get("template", ""), []).append(primitive.get("id", ""))
+    return found | {tag.get("id", ""): [each.name for each in references_of(tag)] for tag in tags_of(root)}
+
+
+def matches(constraint: Element, name: str) -> bool:
+    """Whether a constraint has a pattern that means a resource of that id."""
+    pattern = constraint.get("rsc-pattern")
+    try:
+        return pattern is not None and posix_pattern(pattern.removeprefix("!")).is_in(name) != pattern.startswith("!")
+    except PatternError:
+        return False
+
+
 def refers_to(element: Element, identifier: str) -> bool:
     """True where a constraint, tag or primitive names the object."""
-    names = _REFERRING.get(str(element.tag), ())
-    if any(element.get(name) == identifier for name in names):
-        return True
-    return any(child.tag in _REFERENCE_ELEMENTS and child.get("id") == identifier for child in descendants(element))
+    return any(reference.name == identifier for reference in references_of(element))
 
 
 def rename_references(root: Element, old: str, new: str) -> None:
     """Let everything that names `old` name `new`."""
+    in_xpath = re.compile(rf"""(@(?:id|rsc|with-rsc|first|then|template)\s*=\s*(['"])){re.escape(old)}(?=\2)""")
     for element in descendants(root):
-        for name in _REFERRING.get(str(element.tag), ()):
+        for name in REFERENCE_ATTRIBUTES.get(tag_of(element), ()):
             if element.get(name) == old:
                 element.set(name, new)
-        if element.tag in _REFERENCE_ELEMENTS and element.get("id") == old:
+        if element.tag in REFERENCES and element.get("id") == old:
             element.set("id", new)
-        if element.tag == "fencing-level":
+        elif element.tag == "fencing-level":
             devices = element.get("devices", "").split(",")
             if old in devices:
                 element.set("devices", ",".join(new if device == old else device for device in devices))
+        elif element.tag in PERMISSIONS and (xpath := element.get("xpath")):
+            element.set("xpath", in_xpath.sub(lambda found: found[1] + new, xpath))
+    for pair in root.iterfind("resources//meta_attributes/nvpair[@name='container']"):
+        if pair.get("value") == old:
+            pair.set("value", new)
 
 
 def drop_references(root: Element, identifier: str) -> list[str]:
-    """Take a removed object out of constraints and tags; returns a sentence for each that changed or went."""
+    """Take a removed object out of constraints, tags and access lists; returns a sentence for each that changed."""
     said: list[str] = []
-    for element in [*constraints_of(root), *_tags(root)]:
-        if not refers_to(element, identifier):
+    for element in [*constraints_of(root), *tags_of(root), *permissions_of(root)]:
+        if parent_of(element) is None or not refers_to(element, identifier):
             continue
         name = f"{tag_of(element)} {element.get('id')}"
         if _drop_from(element, identifier):
             remove(element)
             said.append(f"{name} removed: it was about {identifier}")
+            said += drop_references(root, element.get("id", ""))
         else:
             said.append(f"{name} adjusted: {identifier} taken out")
     return said
 
 
-def _tags(root: Element) -> list[Element]:
-    return [element for section in children(root) if section.tag == "tags" for element in children(section)]
-
-
 def _drop_from(element: Element, identifier: str) -> bool:
     """Take the reference out; True where nothing sensible is left of the element."""
-    if element.tag == "tag":
-        for child in children(element):
-            if child.get("id") == identifier:
-                element.remove(child)
-        return not children(element)
-    if any(element.get(name) == identifier for name in _REFERRING[str(element.tag)]):
-        return True
-    for content in children(element):
-        for child in children(content):
-            if child.tag == "resource_ref" and child.get("id") == identifier:
-                content.remove(child)
-        if content.tag == "resource_set" and not children(content):
-            element.remove(content)
-    return _simplify(element)
+    for reference in references_of(element):
+        if reference.name == identifier:
+            if not reference.is_listed:
+                return True
+            reference.become([])
+    return not children(element) if element.tag == "tag" else simplify(element)
 
 
-def _simplify(element: Element) -> bool:
+def simplify(element: Element) -> bool:
     """Two members that are left of sets become a plain constraint; True where fewer are left than it needs."""
     sets = [child for child in children(element) if child.tag == "resource_set"]
     members = [child for content in sets for child in children(content)]

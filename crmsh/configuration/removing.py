@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.configuration.references import constraints_of, drop_references, refers_to, rename_references
+from crmsh.configuration.references import drop_references
 from crmsh.configuration.remarks import set_remarks
 from crmsh.configuration.sections import CONTAINERS, RESOURCES, kind_of, object_id
 from crmsh.ground.errors import LanguageError
@@ -37,7 +37,7 @@ def remove_object(copy: WorkingCopy, element: Element, force: bool) -> None:
     remove(element)
     if tag == "fencing-topology":
         return
-    if tag in RESOURCES or tag in ("rsc_location", "rsc_colocation", "rsc_order", "tag", "template"):
+    if tag in RESOURCES or tag in ("rsc_location", "rsc_colocation", "rsc_order", "rsc_ticket", "tag", "template"):
         copy.notices += drop_references(copy.root, name)
     if parent is not None and parent.tag in CONTAINERS:
         _drop_if_empty(copy, parent)
@@ -55,7 +55,7 @@ def _drop_if_empty(copy: WorkingCopy, container: Element) -> None:
 
 
 def _dissolve(copy: WorkingCopy, container: Element) -> None:
-    """Remove a container, keep its members. Constraints on a clone pass to its only member."""
+    """Remove a container, keep its members. What refers to it passes to them: see `WorkingCopy.following`."""
     name, parent = object_id(container), parent_of(container)
     assert parent is not None
     members = [child for child in children(container) if child.tag in RESOURCES]
@@ -64,14 +64,7 @@ def _dissolve(copy: WorkingCopy, container: Element) -> None:
         container.remove(member)
         parent.insert(place + offset, member)
     remove(container)
-    if len(members) == 1:
-        for constraint in constraints_of(copy.root):
-            if refers_to(constraint, name):
-                copy.notices.append(
-                    f"{kind_of(constraint)} {constraint.get('id')} now is about {object_id(members[0])}"
-                )
-        rename_references(copy.root, name, object_id(members[0]))
-    else:
+    if not members:
         copy.notices += drop_references(copy.root, name)
     if parent.tag in CONTAINERS and len(members) > 1 and parent.tag != "group":
         # A clone of a group that is gone cannot hold several primitives.

@@ -10,6 +10,7 @@ from cib.tree.places import located
 from cib.values.reports import Report
 from crmsh.configuration.deciding import check_in_vain
 from crmsh.configuration.fencing_check import check_fencing
+from crmsh.configuration.void_constraints import check_void
 
 
 def verify_cib(data: bytes, source: str = "") -> list[Report]:
@@ -26,5 +27,5 @@ def verify(document: Document) -> list[Report]:
     """Everything that is wrong with a document that was read, errors first."""
     reports = list(validate(document))
     if not any(report.severity == "error" for report in reports):
-        reports += [*check(document), *check_fencing(document), *check_in_vain(document)]
+        reports += [*check(document), *check_void(document), *check_fencing(document), *check_in_vain(document)]
     return sorted(reports, key=lambda report: report.severity != "error")

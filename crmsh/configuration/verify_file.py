@@ -15,11 +15,11 @@ from pengine.unpack import unpack
 
 ATTENTION = frozenset(
     {
-        "meta.value", "node.duplicate", "node.unclean", "option.deprecated", "requires.fencing", "schema.none",
-        "upgrade",
+        "constraint.void", "meta.value", "node.duplicate", "node.unclean", "option.deprecated", "requires.fencing",
+        "schema.none", "upgrade",
     }
 )  # fmt: skip
-"""Warnings for which Pacemaker's `crm_verify` takes a configuration for unsound. The others are advice."""
+"""Warnings for which a configuration is unsound: those of Pacemaker's `crm_verify`, and a constraint without effect."""
 
 
 def further_reports(data: bytes, found: list[Report]) -> list[Report]:

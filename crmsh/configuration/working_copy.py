@@ -9,13 +9,14 @@ from msgspec import Struct, field
 
 from cib.tree.schema_versions import version_of
 from crmsh.configuration.deciding import has_rule
+from crmsh.configuration.following import Following, pattern_changes
 from crmsh.configuration.former_options import bring_up_to_date
 from crmsh.configuration.masked_values import unmask
 from crmsh.configuration.members import set_members
 from crmsh.configuration.merge import merge
 from crmsh.configuration.name_index import NameIndex
 from crmsh.configuration.raw_xml import put_raw
-from crmsh.configuration.references import rename_references
+from crmsh.configuration.references import constraints_of, rename_references
 from crmsh.configuration.remarks import add_remarks, hand_over
 from crmsh.configuration.removing import remove_object
 from crmsh.configuration.sections import (
@@ -36,15 +37,20 @@ from crmsh.language.objects import (
     AclTarget,
     AttributeSet,
     Bundle,
+    Colocation,
     ConfigurationObject,
     Container,
+    Location,
     Monitor,
     Node,
     Operation,
+    Order,
     Pair,
     Properties,
     RawXml,
     Role,
+    Tag,
+    Ticket,
     User,
 )
 from crmsh.language.parse import parse_line
@@ -61,6 +67,8 @@ from crmsh.language.xml import (
     to_bytes,
     to_line,
 )
+
+_NAMING_RESOURCES = (Container, Bundle, Location, Colocation, Order, Ticket, Tag, RawXml)
 
 
 class Loading(Struct):
@@ -189,6 +197,13 @@ class WorkingCopy:
             self.cib, self.notices = parse_xml(before), said
             raise
 
+    @contextmanager
+    def following(self, *, may_add: bool = True) -> Iterator[None]:
+        """Around a change that may put resources into containers or take them out: what refers to them follows."""
+        following = Following(self.root, may_add=may_add)
+        yield
+        self.notices += following.catch_up()
+
     # --- entering lines
 
     def enter(self, line: str) -> None:
@@ -219,6 +234,12 @@ class WorkingCopy:
 
         Options and nodes are merged, value by value, into what is there.
         """
+        if self.loading is None and isinstance(thing, _NAMING_RESOURCES):
+            with self.following():
+                return self._put(thing, update)
+        return self._put(thing, update)
+
+    def _put(self, thing: ConfigurationObject, update: bool) -> Element:
         if isinstance(thing, Monitor):
             return self._add_monitor(thing)
         if isinstance(thing, RawXml):
@@ -370,7 +391,7 @@ class WorkingCopy:
                     raise LanguageError("modgroup", f"'{neighbour}' is not in group '{group}' ({', '.join(members)})")
                 place = members.index(neighbour) + (where == "after")
             members.insert(place, member)
-        with self.whole():
+        with self.whole(), self.following():
             found = find_by_id(self.root, group)
             assert found is not None
             set_members(self, found, tuple(members))
@@ -380,12 +401,12 @@ class WorkingCopy:
     def delete(self, identifiers: list[str], force: bool = False) -> None:
         """Remove objects; what refers to them is adjusted, with a notice each. A running resource needs `force`."""
         before = primitives(self.root) if force else []
-        with self.whole():
-            for identifier in identifiers:
-                found = self.find_all(identifier)
-                if not found:
+        named = [(identifier, self.find(identifier)) for identifier in identifiers]
+        with self.whole(), self.following():
+            for identifier, element in named:
+                if element is None:
                     raise LanguageError("delete", f"there is no object '{identifier}'{self.suggest(identifier)}")
-                for element in found[:1]:
+                if self.root in element.iterancestors():  # it may have gone with another one
                     remove_object(self, element, force)
         if force:
             self.let_go.update(set(before).difference(primitives(self.root)))
@@ -406,6 +427,8 @@ class WorkingCopy:
             assert found is not None
             found.set("id", new)
             rename_references(self.root, old, new)
+            if found.tag in RESOURCES and parent_of(found) is section_for(self.root, "primitive"):
+                self.notices += [said for each in constraints_of(self.root) for said in pattern_changes(each, old, new)]
         self.let_go.add(old)
 
     def set_value(self, path: str, value: str) -> None:

@@ -96,6 +96,7 @@ def delete(session: Session, arguments: list[str]) -> None:
 def rename(session: Session, arguments: list[str]) -> None:
     """Change the id of an object."""
     session.copy.rename(arguments[0], arguments[1], session.force)
+    session.tell_notices()
 
 
 def modgroup(session: Session, arguments: list[str]) -> None:

@@ -14,6 +14,7 @@ from crmsh.status.standing_still import Idle, listed
 
 _IN_VAIN = "The same is tried again and again"
 """So begins what the DC says of a transition that it repeats."""
+_IGNORED = re.compile(r"constraint (\S+) is ignored: ")
 
 
 def with_doubts(status: ClusterStatus, idle: list[Idle], reports: list[Report]) -> tuple[list[Idle], list[Report]]:
@@ -58,7 +59,10 @@ def is_told(sentence: str, status: ClusterStatus, idle: list[Idle], texts: Itera
 
     `texts` are those of the findings, `failing` the resources that they call so.
     """
-    if sentence in " ".join(texts):
+    told = " ".join(texts)
+    if sentence in told:
+        return True
+    if (void := _IGNORED.match(sentence)) and f" {void[1]}: it is ignored" in told.replace("'", ""):
         return True
     if not status.summary.coordinator.quorate and "no quorum" in sentence:
         return True

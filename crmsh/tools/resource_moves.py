@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import datetime
+import sys
 
 from crmsh.actions.editing import ActionError, edit, read_copy
-from crmsh.actions.moving import ban, clear, lifetime_end, prefer
+from crmsh.actions.moving import ban, clear, for_the_whole, lifetime_end, node_of, prefer
 from crmsh.actions.parameters import found_resource
 from crmsh.backend import Backend
 from crmsh.caller.frame import Call
+from crmsh.caller.messages import write_message
+from crmsh.configuration.nesting import Nesting
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.xml import children, descendants
 from crmsh.status.locating import places_of
@@ -48,7 +51,13 @@ def move(call: Call, backend: Backend) -> int:
         raise ActionError(exit_codes.EXISTS, f"{name} is already active on {node}")
     end = _end(call)
     edit(backend, lambda copy: prefer(copy, name, node, _role(call), end), call.given.has("force"))
+    _tell_of_the_whole(call, backend, name)
     return exit_codes.OK
+
+
+def _tell_of_the_whole(call: Call, backend: Backend, name: str) -> None:
+    if not call.given.has("quiet") and (sentence := for_the_whole(read_copy(backend), name)):
+        write_message(sys.stderr, "INFO", sentence)
 
 
 def ban_resource(call: Call, backend: Backend) -> int:
@@ -75,6 +84,7 @@ def _ban_from_here(call: Call, backend: Backend, name: str) -> int:
 def _ban_from(call: Call, backend: Backend, name: str, node: str) -> int:
     end = _end(call)
     identifier = edit(backend, lambda copy: ban(copy, name, node, _role(call), end), call.given.has("force"))
+    _tell_of_the_whole(call, backend, name)
     if not call.given.has("quiet"):
         call.say(
             f"WARNING: Creating rsc_location constraint '{identifier}' with a score of -INFINITY for resource {name} "
@@ -109,7 +119,9 @@ def _clear_expired(copy: WorkingCopy, resource: str, node: str) -> list[str]:
         for element in children(section) if section.tag == "constraints" else []:
             if not element.get("id", "").startswith(("cli-prefer-", "cli-ban-")):
                 continue
-            if resource and element.get("rsc") != resource:
+            if resource and element.get("rsc") not in (resource, Nesting(copy.root).nameable(resource)):
+                continue
+            if node and node_of(element) != node:
                 continue
             ends = [e.get("end", "") for e in descendants(element) if e.tag == "date_expression" and e.get("end")]
             if ends and _passed(ends[0], now):

@@ -35,7 +35,10 @@ def find_constrained(cluster: Cluster, constraint: str, identifier: str) -> Reso
     """Return the resource that a constraint names; where there is none, tell people."""
     resource = find_resource(cluster, identifier)
     if resource is None:
-        cluster.note(f"constraint {constraint} is ignored: there is no resource '{identifier}'", constraint)
+        why = f"there is no resource '{identifier}'"
+        if (instance := cluster.by_id.get(f"{identifier}:0")) is not None:
+            why = f"'{identifier}' is inside '{instance.top().id}', which is what it has to name"
+        cluster.note(f"constraint {constraint} is ignored: {why}", constraint)
     return resource
 
 
