@@ -9,6 +9,7 @@ from pathlib import Path
 
 import msgspec
 
+from heartbeat.alike import alike_values, differences
 from heartbeat.authkeys import AuthKeys, parse_authkeys, read_authkeys
 from heartbeat.classic_lines import NOTHING_NAMED, ForImport
 from heartbeat.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
@@ -20,6 +21,8 @@ from ipc.problems import Problem, has_errors, render
 
 APART_S_MAX = 300.0
 """Where it takes so long it hangs; on a busy machine a second of work may take many, and that keeps no node off."""
+MEMBERS_S_MAX = 20.0
+"""For the others' files. A node is restarted when its cluster is in trouble, too, and that must not wait for long."""
 WITHOUT_PASSWORD = frozenset({"meatware", "null", "ssh", "suicide"})
 """Types of classic fencing devices that need none."""
 
@@ -98,11 +101,34 @@ def _check_secrets(config: HaConfig, path: Path) -> list[Problem]:
 
 
 def check_all(directories: NodeDirectories, node: str) -> Checked:
-    """As `check_files`, and haresources and cib.xml too, with their own parsers in a process of its own."""
+    """As `check_files`, and haresources and cib.xml too, with their own parsers in a process of its own.
+
+    Where the node runs, its ha.cf is compared with those of the other members.
+    """
     checked = check_files(directories, node)
     right, lines = _check_apart(directories, checked.named)
-    lines = (*checked.lines, *lines)
+    others = _compare_with_members(directories, node, checked.config) if checked.config is not None else []
+    lines = (*checked.lines, *lines, *map(render, others))
     return Checked(checked.config, checked.keys, lines) if right else Checked(None, None, lines)
+
+
+def _compare_with_members(directories: NodeDirectories, node: str, config: HaConfig) -> list[Problem]:
+    if not os.path.exists(directories.crmd_socket):
+        return []
+    path = directories.config / "ha.cf"
+    command, environment = module_command("crmsh.tools.members_settings")
+    environment = {**os.environ, **environment, **directories.environment()}
+    try:
+        done = subprocess.run(
+            command, env=environment, cwd="/", capture_output=True, text=True, check=True, timeout=MEMBERS_S_MAX
+        )
+        members = msgspec.json.decode(done.stdout, type=dict[str, dict[str, str]])
+    except (OSError, subprocess.SubprocessError, msgspec.MsgspecError) as error:
+        why = error.stderr.strip() if isinstance(error, subprocess.CalledProcessError) else "they did not answer"
+        return [Problem("info", path, 0, f"not compared with the other nodes: {why}")]
+    expected = "the same on all nodes before any of them is restarted"
+    found = differences({**members, node: alike_values(config)})
+    return [Problem("warning", path, 0, sentence, expected=expected) for _, sentence in found]
 
 
 def _check_apart(directories: NodeDirectories, named: ForImport) -> tuple[bool, tuple[str, ...]]:

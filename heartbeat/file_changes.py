@@ -22,6 +22,8 @@ class RemoveNode(msgspec.Struct, frozen=True, tag=True):
     node: str
     ends: bool = False
     """The node itself, which still runs, stops for good."""
+    addresses: tuple[str, ...] = ()
+    """Known to be its own, besides those where it was heard: links to single peers do not go there any more."""
 
 
 class MoveAddress(msgspec.Struct, frozen=True, tag=True):
@@ -124,6 +126,14 @@ class NodeNow(msgspec.Struct, frozen=True):
     """Of its daemons, since heartbeat was started."""
 
 
+class Setting(msgspec.Struct, frozen=True):
+    """A directive of ha.cf that has to be alike on all nodes (`heartbeat.alike`), with this node's values."""
+
+    name: str
+    in_force: str
+    in_file: str
+
+
 class TakeFiles(msgspec.Struct, frozen=True, tag=True):
     """Make a change in this node's files, if one is given, and take them as they are then."""
 
@@ -147,3 +157,5 @@ class FilesTaken(msgspec.Struct, frozen=True, tag=True):
     keys: Keys | None = None
     now: NodeNow | None = None
     """Told on a trial."""
+    settings: tuple[Setting, ...] = ()
+    """Told on a trial, by versions that know of it."""

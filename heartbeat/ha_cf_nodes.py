@@ -1,7 +1,7 @@
 """Nodes and their addresses in ha.cf, with everything else in the file as somebody wrote it."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Mapping
 from ipaddress import AddressValueError, IPv4Address
 
 _REMARK = re.compile(r"#|-{5,}")
@@ -14,12 +14,35 @@ class CannotChange(ValueError):
     """The file has no place for the change; the message says what was expected there."""
 
 
-def without_node(text: str, node: str) -> str:
-    """The file without a node: its name in `node` lines, and the `stonith_host` lines of devices that only it reaches.
+def without_node(text: str, node: str, addresses: Collection[str] = (), own: Mapping[str, str] | None = None) -> str:
+    """The file without a node: its name in `node` lines, the `stonith_host` lines of devices that only it reaches, and
+    the `ucast` lines with its name or one of its addresses.
 
-    Links stay. What is sent to an address where nobody listens does no harm, and the last link must not go.
+    The last line of a link stays, since the next node is put behind it: with this machine's address, where `own` has
+    that of the device.
     """
-    return "".join(_without(line, node) for line in _lines(text))
+    lines = [_without(line, node) for line in _lines(text)]
+    links: dict[tuple[str, str], list[int]] = {}
+    port = ""
+    for index, (directive, *values) in enumerate(map(_words, lines)):
+        if directive == "udpport":
+            port = " ".join(values)
+        elif directive == "ucast" and len(values) == 2:
+            links.setdefault((values[0], port), []).append(index)
+    for (device, _), places in links.items():
+        gone = [index for index in places if _is_named(_words(lines[index])[2], [node, *addresses])]
+        if gone == places:
+            last = gone.pop()
+            if here := (own or {}).get(device):
+                lines[last] = _with_address(lines[last], here)
+        for index in gone:
+            lines[index] = ""
+    return "".join(lines)
+
+
+def _with_address(line: str, address: str) -> str:
+    """A `ucast` line with another address, and all else as it was."""
+    return re.sub(r"^(\s*\S+\s+\S+\s+)" + re.escape(_words(line)[2]), lambda found: found[1] + address, line)
 
 
 def with_node(text: str, node: str, addresses: Iterable[tuple[str, str]]) -> str:
@@ -46,7 +69,7 @@ def with_moved_address(text: str, old: str, new: str) -> str:
         raise CannotChange(f"no ucast line has the address {old}")
     for index, line in enumerate(lines):
         if _words(line)[0] == "ucast" and _words(line)[2:3] == [old]:
-            lines[index] = re.sub(rf"(?<=\s){re.escape(old)}(?![^\s#])", new, line, count=1)
+            lines[index] = _with_address(line, new)
     return "".join(lines)
 
 

@@ -5,10 +5,12 @@ that the daemon needs to go on with the new files.
 """
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 from heartbeat import authkeys_lines
+from heartbeat.alike import settings_of
 from heartbeat.authkeys import AuthKeys, parse_authkeys
 from heartbeat.checks import Checked, check_files
 from heartbeat.config_comparison import compare_config, compare_keys
@@ -27,7 +29,8 @@ from heartbeat.ha_cf import HaConfig
 from heartbeat.ha_cf_nodes import CannotChange, with_moved_address, with_node, without_node
 from heartbeat.key_box import BadBox, KeyLock
 from heartbeat.link_changes import LinkChanges, prepare
-from heartbeat.links import LinkError, UdpLink
+from heartbeat.links import LinkError, UdpLink, resolve
+from heartbeat.links_config import Ucast
 from heartbeat.pings import Pings
 from ipc.directories import NodeDirectories
 from ipc.saved_text import as_utf8
@@ -95,7 +98,8 @@ def _answer(
 ) -> FilesTaken:
     compared = compare_config(running.config, config)
     changes = (*compared.changes, *compare_keys(running.keys, keys))
-    return FilesTaken(take.number, True, changes, compared.later, checked.lines, lock.show(keys))
+    settings = settings_of(running.config, config) if take.trial else ()
+    return FilesTaken(take.number, True, changes, compared.later, checked.lines, lock.show(keys), settings=settings)
 
 
 def _changed(change: FileChange, running: Running, lock: KeyLock) -> Mapping[str, bytes]:
@@ -103,7 +107,7 @@ def _changed(change: FileChange, running: Running, lock: KeyLock) -> Mapping[str
     if isinstance(change, RemoveNode) and change.node == running.node:
         return {}  # this node is still there to say that it leaves, and needs its own file until then
     if isinstance(change, AddNode | RemoveNode | MoveAddress):
-        return _edited(running.directories.config / "ha.cf", lambda data: _ha_cf(data, change))
+        return _edited(running.directories.config / "ha.cf", lambda data: _ha_cf(data, change, running))
     path = running.directories.config / "authkeys"
     return _edited(path, lambda data: changed_keys(data, parse_authkeys(data, path).keys, change, running.node, lock))
 
@@ -114,16 +118,29 @@ def _edited(path: Path, edit: Callable[[bytes], bytes]) -> Mapping[str, bytes]:
     return {} if new == data else {path.name: new}
 
 
-def _ha_cf(data: bytes, change: AddNode | RemoveNode | MoveAddress) -> bytes:
+def _ha_cf(data: bytes, change: AddNode | RemoveNode | MoveAddress, running: Running) -> bytes:
     text = data.decode("utf-8", errors="surrogateescape")
     match change:
         case AddNode(node, addresses):
             text = with_node(text, node, addresses)
         case RemoveNode(node):
-            text = without_node(text, node)
+            own = {link.device: link.local for link in running.links if link.directed}
+            text = without_node(text, node, _addresses(change, running), own)
         case MoveAddress(old, new):
             text = with_moved_address(text, old, new)
     return text.encode("utf-8", errors="surrogateescape")
+
+
+def _addresses(change: RemoveNode, running: Running) -> set[str]:
+    """What ucast lines may call a node that goes; never where another one is."""
+    heard = [(name, each.address) for link in running.links for name, each in list(link.heard.items())]
+    found = {address for name, address in heard if name == change.node} | set(change.addresses)
+    found -= {address for name, address in heard if name != change.node} | {link.local for link in running.links}
+    for link in running.config.links:
+        with suppress(LinkError):
+            if isinstance(link, Ucast) and resolve(link.address) in found:
+                found.add(link.address)
+    return found
 
 
 def changed_keys(

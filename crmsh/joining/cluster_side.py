@@ -38,6 +38,8 @@ class ClusterSide:
     def __init__(self, directories: NodeDirectories) -> None:
         self._directories = directories
         self._backend = LiveBackend()
+        self._enlisted: dict[str, tuple[str, ...]] = {}
+        """The addresses of the nodes that the members were told of."""
 
     def welcome(self, new: Machine, marker: bytes) -> Welcome:
         """What a new machine is told first, with what is wrong with it as seen from here."""
@@ -99,6 +101,7 @@ class ClusterSide:
     def enlist(self, name: str, addresses: Sequence[tuple[LinkOffer, str]]) -> None:
         """All members learn of the node, and where it is."""
         single = tuple((link.device, address) for link, address in addresses if link.kind == "ucast")
+        self._enlisted[name] = tuple(address for _, address in single)
         self._change(AddNode(name, single))
 
     def strike(self, name: str) -> None:
@@ -106,7 +109,7 @@ class ClusterSide:
         until = time.monotonic() + GONE_S_MAX
         while True:
             try:
-                self._change(RemoveNode(name))
+                self._change(RemoveNode(name, addresses=self._enlisted.get(name, ())))
                 return
             except Failure:
                 if time.monotonic() > until:

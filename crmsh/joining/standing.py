@@ -12,6 +12,7 @@ from crmsh.ground.durations import in_words
 from crmsh.joining.comparison import CLOCKS_MS_MAX
 from crmsh.joining.messages import Finding
 from crmsh.status.finding import REMEMBERED_S
+from heartbeat.alike import OF_STARTS, differences
 from heartbeat.file_changes import NodeNow
 
 _HA_CF = "/etc/ha.d/ha.cf"
@@ -34,10 +35,17 @@ class Subject(Struct, frozen=True):
 def compare(members: Sequence[NodeFiles], off: Sequence[str], took_ms: int) -> list[Subject]:
     """`members`: what each told on a trial; `off`: nodes that could not be asked; `took_ms`: how long all that took."""
     now = {member.node: member.taken.now for member in members if member.taken.now is not None}
+    in_files = dict(
+        differences({each.node: {one.name: one.in_file for one in each.taken.settings} for each in members})
+    )
     return [
         Subject("all nodes were looked at", tuple(_absent(members, off))),
-        Subject("ha.cf and authkeys have no fault, and are in force", tuple(_files(members))),
-        Subject("all nodes know the same nodes and keys", (*_nodes(now), *_addresses(now), *_keys(members))),
+        Subject("ha.cf and authkeys have no fault, and are in force", tuple(_files(members, in_files))),
+        Subject(_alike(members), tuple(_unlike(members, in_files))),
+        Subject(
+            "all nodes know the same nodes and keys",
+            (*_nodes(now), *_addresses(now), *_left_over(now), *_keys(members)),
+        ),
         Subject("on every link each node hears all others", tuple(_links(now))),
         Subject("all nodes can write to their disks", tuple(_disks(now)), urgent=True),
         Subject("the clocks agree", tuple(_clocks(now, took_ms))),
@@ -55,16 +63,43 @@ def _absent(members: Sequence[NodeFiles], off: Sequence[str]) -> Iterator[Findin
             yield Finding(f"{member.node} told nothing of itself: {why}", "'heartbeat check' there says more")
 
 
-def _files(members: Sequence[NodeFiles]) -> Iterator[Finding]:
+def _files(members: Sequence[NodeFiles], unlike: dict[str, str]) -> Iterator[Finding]:
+    """`unlike`: by directive what differs between the files. Nothing is advised that would put that in force."""
+    wait = "not to be put in force before ha.cf is alike on all nodes" if unlike else ""
     for member in members:
         for line in member.taken.problems:
             if not _INFO.search(line):
                 yield Finding(f"{member.node}: {line}", refuses=bool(_ERROR.search(line)))
         for text in member.taken.changes:
             changed = f"{member.node}: its files were changed, and it goes on without that: {text}"
-            yield Finding(changed, "'heartbeat reload' there", refuses=False)
+            yield Finding(changed, wait or "'heartbeat reload' there", refuses=False)
         for text in member.taken.later:
-            yield Finding(f"{member.node}: {text}", "'heartbeat restart' there, when it suits", refuses=False)
+            if text.partition(":")[0] not in unlike:
+                way = wait or "'heartbeat restart' there, when it suits"
+                yield Finding(f"{member.node}: {text}", way, refuses=False)
+
+
+def _alike(members: Sequence[NodeFiles]) -> str:
+    silent = ", ".join(member.node for member in members if not member.taken.settings)
+    return (
+        f"all nodes have the same times and rules in ha.cf{f', as far as known: {silent} told none' if silent else ''}"
+    )
+
+
+def _unlike(members: Sequence[NodeFiles], in_files: dict[str, str]) -> Iterator[Finding]:
+    """What has to be alike and is not: in the files, or in what the nodes were started with."""
+    in_force = dict(
+        differences({each.node: {one.name: one.in_force for one in each.taken.settings} for each in members})
+    )
+    for name, sentence in in_files.items():
+        is_in_force = name in in_force and name not in OF_STARTS
+        where = ", and works with it" if in_force.get(name) == sentence and is_in_force else ""
+        yield Finding(f"{sentence} in ha.cf{where}", f"first give all nodes the same {name} in {_HA_CF}", is_in_force)
+    for name, sentence in in_force.items():
+        if name not in in_files:
+            behind = [m.node for m in members for s in m.taken.settings if s.name == name and s.in_force != s.in_file]
+            way = f"their files are alike, and not in force on {', '.join(behind)} yet"
+            yield Finding(f"until the next start {sentence}", way)
 
 
 def _nodes(now: dict[str, NodeNow]) -> Iterator[Finding]:
@@ -86,6 +121,29 @@ def _addresses(now: dict[str, NodeNow]) -> Iterator[Finding]:
             if lacking:
                 text = f"{node} has the address {address}, which ha.cf on {', '.join(lacking)} does not name"
                 yield Finding(text, f"'crm cluster address OLD {address}'", refuses=False)
+
+
+def unclaimed(now: dict[str, NodeNow], gone: str = "") -> dict[str, list[str]]:
+    """By node, the addresses in its ucast lines that no node has, but the one that is `gone`.
+
+    None where that can't be told: while a node is away, or has another address than the files say.
+    """
+    now = {node: told for node, told in now.items() if node != gone}
+    if any(name not in (*now, gone) for told in now.values() for name in told.nodes) or any(_addresses(now)):
+        return {}
+    own = {link.address for told in now.values() for link in told.links}
+    found = {node: [a for link in told.links for a in link.named if a not in own] for node, told in now.items()}
+    return {node: addresses for node, addresses in found.items() if addresses}
+
+
+def _left_over(now: dict[str, NodeNow]) -> Iterator[Finding]:
+    nodes: dict[str, list[str]] = {}
+    for node, addresses in unclaimed(now).items():
+        for address in dict.fromkeys(addresses):
+            nodes.setdefault(address, []).append(node)
+    for address, having in nodes.items():
+        text = f"ha.cf on {', '.join(having)} has a ucast line for {address}, which is no node's address"
+        yield Finding(text, "take that line out, then 'heartbeat reload' there", refuses=False)
 
 
 def _keys(members: Sequence[NodeFiles]) -> Iterator[Finding]:

@@ -9,7 +9,9 @@ go, while both at once would leave the last one without quorum.
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 from functools import partial
+from ipaddress import IPv4Address
 
 from crmd.client import ClientError
 from crmsh.actions.changing_files import change_file
@@ -17,6 +19,8 @@ from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.nodes import forget_node_status, node_element, remove_node
 from crmsh.actions.other_nodes import Ran, is_here, run_on, why
 from crmsh.joining.farewell import REMOVED
+from crmsh.joining.machine import addresses_of
+from crmsh.joining.standing import unclaimed
 from crmsh.levels.cluster_leave import change_files, empty
 from crmsh.levels.framework import YES, CommandError, Session
 from crmsh.status.activity import node_is_online, running_on
@@ -92,7 +96,7 @@ def _remove(session: Session, name: str, force: bool) -> None:
         session.error(f"{node}: {problem}")
     if problems:
         text = f"{name} is removed, but {ha_cf} still names it on {', '.join(problems)}"
-        raise CommandError(f"{text}: take it out of the 'node' lines there")
+        raise CommandError(f"{text}: take it out of the 'node' and 'ucast' lines there")
 
 
 def _can_be_told(session: Session, name: str) -> bool:
@@ -118,12 +122,27 @@ def _dismiss(session: Session, name: str, force: bool) -> None:
 
 def _forget(session: Session, name: str, ha_cf: str) -> dict[str, str]:
     """Have all others forget the node; what went wrong, by node."""
+    addresses = _addresses(session, name)
     if session.backend.live:
         try:
-            return dict.fromkeys(session.backend.client().change_files(RemoveNode(name)).off, "is off")
+            told = session.backend.client().change_files(RemoveNode(name, addresses=addresses))
         except ClientError:
             pass  # a member of an earlier version can't do that
-    return change_file(read_copy(session.backend).node_names(), ha_cf, partial(without_node, node=name))
+        else:
+            return dict.fromkeys(told.off, "is off")
+    nodes = read_copy(session.backend).node_names()
+    return change_file(nodes, ha_cf, partial(without_node, node=name, addresses=addresses))
+
+
+def _addresses(session: Session, name: str) -> tuple[str, ...]:
+    """Of a node that is gone, which the members may never have heard: what its name leads to, and what nobody has."""
+    found = [address for address in addresses_of(name) if not IPv4Address(address).is_loopback]
+    if session.backend.live:
+        with suppress(ClientError):
+            members = session.backend.client().change_files(None, trial=True).members
+            now = {member.node: member.taken.now for member in members if member.taken.now is not None}
+            found += [address for addresses in unclaimed(now, name).values() for address in addresses]
+    return tuple(dict.fromkeys(found))
 
 
 def _stop(session: Session, name: str, ha_cf: str, force: bool) -> None:

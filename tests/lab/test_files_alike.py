@@ -1,0 +1,65 @@
+"""A ha.cf that differs between nodes is told, and a node that goes leaves nothing in those of the others."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import pytest
+
+from lab.namespaces.lab import Lab, available
+from lab.namespaces.node import INTERFACE, Node
+from tests.lab.conftest import KEYS
+from tests.lab.test_first_cluster import crm, is_online
+
+pytestmark = pytest.mark.lab
+
+HA_CF = "/etc/ha.d/ha.cf"
+NAMES = ["node1", "node2", "node3", "node4"]
+
+
+def told(node: Node, line: str) -> str:
+    done = node.run(["sh", "-c", line], check=False)
+    return done.stdout + done.stderr
+
+
+@pytest.mark.long(seconds=60, watches=("heartbeat/alike.py", "heartbeat/ha_cf_nodes.py", "crmsh/joining/standing.py"))
+def test_what_differs_is_told_and_what_is_gone_leaves_no_line() -> None:
+    if reason := available():
+        pytest.skip(f"the lab can't run here: {reason}")
+    with Lab.create(NAMES) as lab:
+        first, second, third, fourth = lab.nodes.values()
+        links = "".join(f"ucast {INTERFACE} {node.address}\n" for node in lab.nodes.values())
+        text = f"keepalive 1\ndeadtime 15\ninitdead 60\n{links}auto_failback on\nnode {' '.join(NAMES)}\n"
+        lab.write_cluster_files(text, KEYS)
+        lab.boot()
+        lab.start()
+        lab.wait_for("all are there", partial(is_online, first, " ".join(NAMES)))
+        crm(first, "configure property stonith-enabled=false")
+
+        third.run(["sed", "-i", "s/^deadtime.*/deadtime 30/", HA_CF])
+        sentence = "node3 has another deadtime than node1, node2 and node4 (30s, not 15s)"
+        for line in ("crm cluster health", "crm cluster check", "heartbeat check"):
+            said = told(first, line)
+            assert sentence in said
+            assert "'heartbeat restart'" not in said
+        assert sentence in told(third, "heartbeat restart")
+        lab.wait_for("node3 is back", partial(is_online, first, " ".join(NAMES)))
+        assert f"{sentence} in ha.cf, and works with it" in told(first, "crm cluster health")
+        third.run(["sed", "-i", "s/^deadtime.*/deadtime 15/", HA_CF])
+        assert "node3: deadtime: 15000ms, until then 30000ms: 'heartbeat restart'" in told(first, "crm cluster health")
+
+        crm(third, "cluster leave -y")
+        assert third.address not in first.file(HA_CF).read_text()
+        lab.wait_for("node3 is gone", lambda: "node3" not in first.run(["crm_node", "-p"]).stdout)
+        fourth.run(["heartbeat", "stop"])
+        crm(first, "cluster remove -F node4")
+        for node in (first, second):
+            lines = [line for line in node.file(HA_CF).read_text().splitlines() if line.startswith("ucast")]
+            assert lines == links.splitlines()[:2]
+        assert all(line.startswith("well ") for line in crm(first, "cluster check").splitlines())
+
+        second.run(["sh", "-c", f"echo ucast {INTERFACE} {third.address} >>{HA_CF} && heartbeat reload"])
+        left = f"ha.cf on node2 has a ucast line for {third.address}, which is no node's address"
+        assert left in told(first, "crm cluster check")
+        crm(first, "cluster remove -F node2")
+        assert second.address not in first.file(HA_CF).read_text()

@@ -1,0 +1,91 @@
+"""What ha.cf has to say alike on all nodes, and what a node that is gone leaves in it."""
+
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from crmd.messages import NodeFiles
+from crmsh.joining.standing import compare, unclaimed
+from heartbeat.alike import alike_values, differences, settings_of
+from heartbeat.config_comparison import compare_config
+from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow
+from heartbeat.ha_cf import HaConfig, parse_ha_cf
+from heartbeat.ha_cf_nodes import with_node, without_node
+
+NODES = ("n1", "n2", "n3")
+USUAL = "keepalive 1\nwarntime 2\ndeadtime 5\ninitdead 60\nauto_failback on\nnode n1 n2 n3\nbcast eth0\n"
+
+
+def config(more: str = "") -> HaConfig:
+    found = parse_ha_cf((USUAL + more).encode(), Path("ha.cf"), "n1").config
+    assert found is not None
+    return found
+
+
+def member(name: str, running: str = "", file: str = "", named: tuple[str, ...] = ()) -> NodeFiles:
+    others = tuple(each for each in NODES if each != name)
+    link = LinkNow("ucast eth0", f"10.0.0.{name[1]}", others, others, (*(f"10.0.0.{n[1]}" for n in others), *named))
+    later, settings = compare_config(config(running), config(file)).later, settings_of(config(running), config(file))
+    return NodeFiles(name, FilesTaken(0, True, later=later, now=NodeNow("1", 0, NODES, (link,)), settings=settings))
+
+
+def told(*members: NodeFiles) -> list[str]:
+    return [f"{each.text}: {each.remedy}" for subject in compare(members, (), 0) for each in subject.findings]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        *("deadtime 30", "initdead 90", "keepalive 2", "auto_failback off", "stop-grace 9", "crmd-restart-bound 99"),
+        *("wait_for_all on", "ping 10.0.0.9", "streamport 700", "udpport 700\nbcast eth1"),
+    ],
+)
+def test_who_differs_is_named_and_no_restart_is_advised(line: str) -> None:
+    found = told(member("n1"), member("n2"), member("n3", file=f"{line}\ndebug 1"))
+    assert any(each.startswith(f"n3 has another {line.split()[0]} than n1 and n2 (") for each in found)
+    assert not any("heartbeat re" in each for each in found)
+
+
+def test_what_means_the_same_or_is_a_nodes_own_is_no_difference() -> None:
+    own = config("deadtime 5000ms\nauto_failback legacy\nlogfile /var/log/x\nwatchdog /dev/watchdog\nbcast eth7")
+    assert list(differences({"n1": alike_values(config()), "n2": alike_values(own)})) == []
+
+
+def test_a_change_of_all_files_is_told_until_each_node_has_it() -> None:
+    new = "deadtime 30"
+    found = told(member("n1", new, new), member("n2", new, new), member("n3", "", new))
+    assert found == [
+        "n3: deadtime: 30000ms, until then 5000ms: 'heartbeat restart' there, when it suits",
+        "until the next start n3 has another deadtime than n1 and n2 (5s, not 30s): "
+        "their files are alike, and not in force on n3 yet",
+    ]
+
+
+def test_a_member_of_an_earlier_version_is_not_called_alike() -> None:
+    old = member("n3", file="")
+    old = msgspec.structs.replace(old, taken=msgspec.structs.replace(old.taken, settings=()))
+    assert any("n3 told none" in each.well for each in compare([member("n1"), member("n2"), old], (), 0))
+
+
+def test_an_address_that_no_node_has_is_told_only_when_all_are_there() -> None:
+    stale = member("n1", named=("10.0.0.4",))
+    (found,) = told(stale, member("n2"), member("n3"))
+    assert found.startswith("ha.cf on n1 has a ucast line for 10.0.0.4, which is no node's address")
+    now = {each.node: each.taken.now for each in (member("n1"), member("n2"))}
+    assert unclaimed(now) == {}
+    assert unclaimed(now, gone="n3") == {"n1": ["10.0.0.3"], "n2": ["10.0.0.3"]}
+
+
+def test_a_node_takes_its_ucast_lines_along() -> None:
+    kept = "ucast eth0 10.0.0.1\nucast eth0 10.0.0.30\nucast eth1 n1\n"
+    text = f"node n1 n3\n{kept}ucast eth0 10.0.0.3 # n3\nucast eth1 N3\n"
+    assert without_node(text, "n3", ["10.0.0.3"]) == f"node n1\n{kept}"
+
+
+def test_the_last_line_of_a_link_stays_for_the_next_node() -> None:
+    text = "node n1 n2\nucast eth0 10.0.0.2  # the other\n"
+    assert without_node(text, "n2", ["10.0.0.2"]) == text.replace(" n2", "")
+    alone = without_node(text, "n2", ["10.0.0.2"], {"eth0": "10.0.0.1"})
+    assert alone == "node n1\nucast eth0 10.0.0.1  # the other\n"
+    assert with_node(alone, "n4", [("eth0", "10.0.0.4")]).endswith("ucast eth0 10.0.0.4\n")
