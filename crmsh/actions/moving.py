@@ -116,6 +116,19 @@ def ban(copy: WorkingCopy, resource: str, node: str, role: str = "Started", end:
     return identifier
 
 
+def ban_for_now(copy: WorkingCopy, resource: str, node: str) -> str:
+    """As `ban`, beside whatever ban there is; for `lift`. If it is left behind, it counts as left of a ban."""
+    identifier = f"{_BAN}{resource}-on-{node}-for-restart"
+    _drop(copy, [identifier])
+    _constrain(copy, identifier, resource, node, "-INFINITY", "Started", "")
+    return identifier
+
+
+def lift(copy: WorkingCopy, identifier: str) -> None:
+    """Remove one ban."""
+    _drop(copy, [identifier])
+
+
 def clear(copy: WorkingCopy, resource: str, node: str = "") -> list[str]:
     """Remove what move and ban made for a resource (with `node`: of that node only). Returns the ids removed."""
     if node:

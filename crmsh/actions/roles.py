@@ -38,14 +38,14 @@ class LeftAlone(Struct, frozen=True):
         return f"{self.why} until {self.remedy}"
 
 
-def left_alone(backend: Backend, names: list[str]) -> list[LeftAlone]:
-    """Those of the resources that the cluster does not act on now."""
+def left_alone(backend: Backend, names: list[str], on: str = "") -> list[LeftAlone]:
+    """Those of the resources that the cluster does not act on now; with `on`, their parts on that node."""
     status = read_status(backend.read())
     at_rest = {node.name for node in status.nodes if node.maintenance}
     views, found = list(status.resources), {}
     for view in views:  # grows meanwhile
         views += view.children
-        parts = view.primitives()
+        parts = [part for part in view.primitives() if not on or on in (node.name for node in part.nodes)]
         if view.id not in names or all(part.managed and not part.maintenance for part in parts):
             continue
         if status.summary.maintenance_mode:

@@ -60,7 +60,7 @@ def restart(session: Session, arguments: list[str]) -> None:
     data = session.backend.read()
     cib = WorkingCopy.from_bytes(data).cib
     for name in arguments:
-        if not active_nodes(cib, name):
+        if not active_nodes(cib, name) and not active_nodes(cib, name.partition(":")[0]):  # numbers are not kept
             reason, *_ = explanation_of(data, name)
             raise CommandError(f"'{name}' does not run after its restart: {reason}")
 

@@ -17,22 +17,30 @@ from crmsh.status.words import node_state
 def render_json(status: ClusterStatus, options: ShowOptions) -> str:
     """The status as one JSON object; keys are the fields of the model."""
     body: dict[str, object] = {"summary": plain(status.summary)}
+    only = options.only_nodes
     if options.shows("nodes"):
         body["nodes"] = [_node(node) for node in status.nodes if shown_node(options, node)]
     if options.shows("resources"):
-        body["resources"] = [_resource(r) for r in status.resources if not r.internal and shown_resource(options, r)]
+        shown = [each for each in status.resources if not each.internal and shown_resource(options, each)]
+        body["resources"] = [_resource(each) for each in shown if only is None or _runs_on(each, only)]
     if options.shows("failures"):
-        body["failures"] = [plain(failure) for failure in status.failures]
+        body["failures"] = [plain(failure) for failure in status.failures if only is None or failure.node in only]
     if options.shows("bans"):
         body["bans"] = [plain(ban) for ban in status.bans]
     if options.shows("tickets"):
         body["tickets"] = [plain(ticket) for ticket in status.tickets]
     if options.shows("operations") or options.shows("failcounts"):
-        body["history"] = {node.name: [plain(view) for view in views] for node, views in status.history}
+        body["history"] = {
+            node.name: [plain(view) for view in views] for node, views in status.history if shown_node(options, node)
+        }
     body["under_way"] = [plain(operation) for operation in status.under_way]
     body["fencing"] = [plain(record) for record in status.fencing]
     body["notes"] = status.advice
     return json.dumps(body, indent=2, ensure_ascii=False) + "\n"
+
+
+def _runs_on(resource: ResourceView, nodes: tuple[str, ...]) -> bool:
+    return any(node.name in nodes for node in resource.running_on())
 
 
 def _node(node: NodeView) -> dict[str, object]:

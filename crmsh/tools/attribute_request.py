@@ -103,6 +103,8 @@ def for_attribute(given: Parsed) -> Wanted:
             raise UsageError("-t tickets: a ticket's attributes are not kept here; expected " + ", ".join(SECTIONS))
         if wanted.section not in SECTIONS:
             raise UsageError(f"Invalid value '{given.get('type')}' for -t/--type, expected {', '.join(SECTIONS)}")
+        if wanted.node and wanted.section not in ("nodes", "status") and (wanted.delete or wanted.value is not None):
+            raise UsageError(f"--node {wanted.node}: what is in {wanted.section} holds for all nodes; leave one out")
     elif lifetime:
         wanted.section = "status" if lifetime == "reboot" else "nodes"
     elif wanted.node or given.has("promotion") or given.has("utilization") or wanted.pattern:

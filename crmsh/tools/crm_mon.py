@@ -119,9 +119,12 @@ def run(arguments: list[str], backend: Backend, out: TextIO, err: TextIO, *, col
         return run_tool(TOOL, arguments, lambda call: _answer(call, backend, colours))
 
 
-def add_resources(root: Tag, backend: Backend) -> None:
-    """Put the resources of a CIB into an envelope, inactive ones too. Raises BackendError or CibError."""
-    add_status(root, read_status(backend.read()), ShowOptions(sections={"resources"}, inactive=True))
+def add_resources(root: Tag, backend: Backend, node: str = "") -> None:
+    """Put the resources of a CIB into an envelope: all, or those on a node. Raises BackendError or CibError."""
+    status, options = read_status(backend.read()), ShowOptions(sections={"resources"}, inactive=not node)
+    if node:
+        options.only_nodes = nodes_named(status, node)
+    add_status(root, status, options)
 
 
 def _answer(call: Call, backend: Backend, colours: bool) -> int:
@@ -233,6 +236,8 @@ def _rendered(call: Call, data: bytes, options: ShowOptions, live: LiveParts | N
         options.only_resources = resources_named(status, given.get("resource"))
         options.parts = parts_of(status, options.only_resources)
     if given.has("simple"):
+        if given.has("node"):
+            raise UsageError("--simple-status is about the whole cluster: it can't be limited with --node")
         return _simple(status)
     match call.form:
         case "xml":

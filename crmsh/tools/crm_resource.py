@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
+import os
 import sys
 
 from cib.catalogue.resource_meta import RESOURCE_META
 from crmsh.actions.constraint_listing import add_listing, listing
 from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.parameters import found_resource
-from crmsh.actions.restarting import Told, restart
+from crmsh.actions.restarting import Told, restart, restart_on, where_it_runs
 from crmsh.actions.waiting import Failed
+from crmsh.agents.by_hand import operation_of
 from crmsh.agents.metadata import agent_types, metadata_text, providers_of, standards
 from crmsh.backend import Backend, BackendError
 from crmsh.caller.frame import Call, Tool, run, stray_words
 from crmsh.caller.messages import write_message
 from crmsh.caller.opening import file_backend, open_backend
+from crmsh.configuration.plan import explanation_of
 from crmsh.configuration.sections import CONTAINERS
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.durations import seconds
@@ -22,6 +25,7 @@ from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, UsageError
 from crmsh.language.agents import full_name
 from crmsh.language.xml import parent_of, tag_of, to_text
+from crmsh.status.activity import active_nodes
 from crmsh.status.blocks import item_lines
 from crmsh.status.locating import find_views, location_lines, places_of
 from crmsh.status.options import ShowOptions
@@ -74,10 +78,11 @@ TOOL = Tool(
         Option("lifetime", ("-u", "--lifetime"), "for how long (ISO 8601)", REQUIRED, "TIME", section=_L),
         Option("promoted", ("--promoted", "--master"), "for the promoted role only", section=_L),
         Option("wait", ("--wait",), "wait until the cluster is idle", section=_C),
-        Option("restart", ("--restart",), "stop a resource and start it again", section=_C),
+        Option("restart", ("--restart",), "stop a resource and start it again (with -N: there alone)", section=_C),
         Option("delete", ("-D", "--delete"), "remove a resource from the configuration (with -t)", section=_C),
         Option("resource", ("-r", "--resource"), "the resource", REQUIRED, "RSC", section=_O),
-        Option("node", ("-N", "--node", "-H", "--host-uname"), "the node", REQUIRED, "NODE", section=_O),
+        Option("node", ("-N", "--node", "-H", "--host-uname"), "the node; refused where it would make no difference",
+               REQUIRED, "NODE", section=_O),
         Option("recursive", ("--recursive",), "with --meta: what is placed with the resource too", section=_O),
         Option("resource-type", ("-t", "--resource-type"), "delete: primitive, group, clone …", REQUIRED, "TYPE",
                section=_O),
@@ -120,6 +125,20 @@ _NEED_A_RESOURCE = (
     "query-xml", "query-xml-raw", "locate", "why", "constraints", "stack", "get-parameter", "set-parameter",
     "delete-parameter", "move", "ban", "restart", "delete", "digests", "fail",
 )  # fmt: skip
+_FOR_ALL_NODES = (
+    "query-xml", "query-xml-raw", "constraints", "stack", "set-parameter", "delete-parameter", "delete", "wait",
+    "list-options",
+)  # fmt: skip
+_ON_THIS_NODE = (
+    *_BY_HAND,
+    "list-standards",
+    "list-ocf-providers",
+    "list-agents",
+    "list-ocf-alternatives",
+    "show-metadata",
+)
+_ABOUT_THE_STATUS = ("list", "list-raw", "list-cts", "locate", "why", "get-parameter", "digests", "restart", "fail")
+"""Those that would take a node that is not known for one where nothing runs."""
 _OF_AGENTS = ("class", "agent", "provider", "option")
 _PROMOTED = {True: "Promoted", False: ""}
 
@@ -137,9 +156,9 @@ def _answer(call: Call) -> int:
         ("digests", _digests), *((option, _by_hand) for option in _BY_HAND),
         ("list-raw", _list_raw), ("list-cts", _list_raw), ("query-xml", _query_xml), ("query-xml-raw", _query_xml),
         ("locate", _locate), ("why", _why), ("constraints", _constraints), ("stack", _constraints),
-        ("get-parameter", get_value), ("set-parameter", set_value), ("delete-parameter", delete_value),
+        ("get-parameter", _get_value), ("set-parameter", set_value), ("delete-parameter", delete_value),
         ("move", move), ("ban", ban_resource), ("clear", clear_resource), ("delete", _delete),
-        ("cleanup", cleanup), ("refresh", cleanup), ("fail", fail), ("wait", _wait), ("restart", _restart),
+        ("cleanup", cleanup), ("refresh", cleanup), ("fail", fail), ("restart", _restart), ("wait", _wait),
         ("list-operations", history), ("list-all-operations", history), ("list-standards", _agents),
         ("list-ocf-providers", _agents), ("list-agents", _agents), ("list-ocf-alternatives", _agents),
         ("show-metadata", _metadata), ("list-options", _list_options),
@@ -150,11 +169,26 @@ def _answer(call: Call) -> int:
             if given.has(key):
                 if key in _NEED_A_RESOURCE and not given.get("resource"):
                     raise UsageError("Must supply a resource id with -r")
+                _check_node(call, backend, key)
                 return handler(call, backend)
+        _check_node(call, backend, "list")
         return _list(call, backend)
     except BackendError as error:
         last = f"Error performing operation: {exit_codes.text_of(error.rc)}"
         raise Failure(error.rc, error.text, (*error.details, last)) from None
+
+
+def _check_node(call: Call, backend: Backend, action: str) -> None:
+    """Refuse a node that an action can't heed: it would hit others than the one that is named."""
+    node = call.given.get("node")
+    if not node:
+        return
+    if action in _FOR_ALL_NODES:
+        raise UsageError(f"--{action} is the same for all nodes: it can't be limited to {node} with --node")
+    if action in _ON_THIS_NODE and node.lower() != os.uname().nodename.lower():
+        raise UsageError(f"--{action} works on this machine alone: enter it on {node}")
+    if action in _ABOUT_THE_STATUS and node not in (each.name for each in read_status(backend.read()).nodes):
+        raise ActionError(exit_codes.NO_SUCH, f"Node '{node}' not found")
 
 
 # --- agents
@@ -172,16 +206,19 @@ def _digests(call: Call, backend: Backend) -> int:
 
 
 def _list(call: Call, backend: Backend) -> int:
+    node = call.given.get("node")
     if call.as_xml:
-        crm_mon.add_resources(call.root, backend)
+        crm_mon.add_resources(call.root, backend, node)
         return exit_codes.OK
-    options = ["-1", "-r", "--exclude=all", "--include=resources"]
+    options = ["-1", f"--node={node}" if node else "-r", "--exclude=all", "--include=resources"]
     return crm_mon.run(options, backend, sys.stdout, sys.stderr, colours=False)
 
 
 def _list_raw(call: Call, backend: Backend) -> int:
-    names = [p.full_id for r in read_status(backend.read()).resources for p in r.primitives()]
-    call.write("".join(f"{name}\n" for name in names) or "No resources are configured\n")
+    node = call.given.get("node")
+    found = [primitive for resource in read_status(backend.read()).resources for primitive in resource.primitives()]
+    names = [each.full_id for each in found if not node or node in (place.name for place in each.nodes)]
+    call.write("".join(f"{name}\n" for name in names) if found else "No resources are configured\n")
     return exit_codes.OK
 
 
@@ -199,7 +236,8 @@ def _query_xml(call: Call, backend: Backend) -> int:
 def _locate(call: Call, backend: Backend) -> int:
     data, name = backend.read(), call.given.get("resource")
     check_known(WorkingCopy.from_bytes(data), name)
-    places = places_of(data, name)
+    only = call.given.get("node")
+    places = [place for place in places_of(data, name) if only in ("", place[0])]
     if call.as_xml:
         listed = call.root.add("nodes", resource=name)
         for node, promoted in sorted(places):
@@ -209,7 +247,25 @@ def _locate(call: Call, backend: Backend) -> int:
         line = node if call.given.has("quiet") else f"resource {name} is running on: {node} {_PROMOTED[promoted]}"
         sys.stdout.write(f"{line}\n")
     if not places:
-        sys.stdout.write(f"resource {name} is NOT running\n")
+        sys.stdout.write(f"resource {name} is NOT running{f' on {only}' if only else ''}\n")
+    return exit_codes.OK
+
+
+def _get_value(call: Call, backend: Backend) -> int:
+    """With a node, a parameter is what the agent gets there, by the rules that hold. Others are alike on all nodes."""
+    given = call.given
+    is_of_agent = not any(given.has(key) for key in ("meta", "utilization", "element", "set-name", "nvpair"))
+    if not given.get("node") or not is_of_agent:
+        return get_value(call, backend)
+    data, name = backend.read(), given.get("get-parameter")
+    element = found_resource(WorkingCopy.from_bytes(data), given.get("resource"))
+    if element.tag != "primitive":
+        raise UsageError(f"--node: only a primitive has parameters on a node, and '{element.get('id')}' is none")
+    value = operation_of(data, given.get("resource"), "start", given.get("node")).parameters.get(name)
+    if value is None:
+        text = f"Attribute '{name}' not found for '{element.get('id')}' on {given.get('node')}"
+        raise ActionError(exit_codes.NO_SUCH, text)
+    call.write(f"{value}\n")
     return exit_codes.OK
 
 
@@ -298,20 +354,30 @@ def _metadata(call: Call, backend: Backend) -> int:
 # --- the running cluster
 
 
+def _limit_ms(call: Call) -> int:
+    return int(seconds(call.given.get("timeout", "1h"), "--timeout") * 1000)
+
+
 def _wait(call: Call, backend: Backend) -> int:
-    backend.client().wait_idle(int(seconds(call.given.get("timeout", "1h"), "--timeout") * 1000))
+    backend.client().wait_idle(_limit_ms(call))
     return exit_codes.OK
 
 
 def _restart(call: Call, backend: Backend) -> int:
-    name = call.given.get("resource")
-    try:
-        restart(backend, [name], _tell, force=call.given.has("force"))
-    except ActionError as error:
-        raise ActionError(error.rc, error.text) from None
-    running, missing = location_lines(backend.read(), name)
-    call.say("".join(f"{line}\n" for line in running))
-    sys.stderr.write("".join(f"{line}\n" for line in missing))
+    given, copy, force = call.given.get("resource"), read_copy(backend), call.given.has("force")
+    name, node = found_resource(copy, given).get("id", ""), call.given.get("node")
+    before = where_it_runs(copy, given, node)
+    node = node or (before[0] if given != name else "")
+    if node:
+        restart_on(backend, given, node, _tell, force=force, limit_ms=_limit_ms(call))
+    else:
+        restart(backend, [name], _tell, force=force, limit_ms=_limit_ms(call))
+    data = backend.read()
+    call.say("".join(f"{line}\n" for line in location_lines(data, name)[0]))
+    after = {place for place, _ in places_of(data, name)}
+    if not after or (node and node not in after and len(after) < len(active_nodes(copy.cib, name))):
+        reason, *_ = explanation_of(data, name, node)
+        raise ActionError(exit_codes.ERROR, f"'{name}' does not run after its restart: {reason}")
     return exit_codes.OK
 
 
@@ -342,7 +408,8 @@ def _list_options(call: Call, backend: Backend) -> int:
     call.write("Primitive meta-attributes\n\n")
     for each in RESOURCE_META:
         words = f"\n    * Possible values: {', '.join(each.words)}" if each.words else ""
-        call.write(f"  * {each.name}: {each.short}{words}\n")
+        more = f"\n    * {each.more}" if each.more else ""
+        call.write(f"  * {each.name}: {each.short}{more}{words}\n")
     return exit_codes.OK
 
 
