@@ -79,7 +79,11 @@ def kept_secrets() -> list[Secret]:
     """Those of this node, sorted. Raises Failure."""
     top = NodeDirectories.from_environment().state / "secrets"
     try:
-        return [Secret(path.parent.name, path.name) for path in sorted(top.glob("*/*")) if path.suffix != ".new"]
+        # Not by a pattern, which takes what may not be read for empty.
+        found = sorted(path for own in top.iterdir() if own.is_dir() for path in own.iterdir())
+        return [Secret(path.parent.name, path.name) for path in found if path.suffix != ".new"]
+    except FileNotFoundError:
+        return []
     except OSError as error:
         raise Failure(exit_codes.NO_PERMISSION, f"{top} can't be read: {error.strerror}") from None
 

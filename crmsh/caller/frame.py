@@ -17,7 +17,7 @@ from typing import NoReturn
 from cib.errors import CibError
 from crmd.client_errors import ClientError
 from crmsh.ground.envelope import Tag, envelope, finish
-from crmsh.ground.failure import NO_TEXT, Failure, is_about_characters
+from crmsh.ground.failure import NO_TEXT, Failure, in_words, is_about_characters
 from crmsh.ground.options import REQUIRED, VERSION_LINE, Option, Parsed, UsageError, help_text, parse
 from ipc import exit_codes
 from ipc.modes import private
@@ -216,8 +216,6 @@ def _guarded(call: Call, body: Callable[[Call], int]) -> int:
     except KeyboardInterrupt:
         return INTERRUPTED
     except OSError as error:
-        if error.errno not in _FULL:
-            raise
         sys.stderr.write(f"{call.tool.name}: cannot write the answer: {error.strerror}\n")
         return _write_no_more(exit_codes.CANNOT_CREATE)
     return code
@@ -234,6 +232,11 @@ def _carried_out(call: Call, body: Callable[[Call], int]) -> int:
         code = body(call)
     except Failure as error:
         return call.fail(error.rc, (f"{name}: {error.text}", *error.details))
+    except OSError as error:
+        if isinstance(error, BrokenPipeError) or error.errno in _FULL:
+            raise
+        code = exit_codes.INSUFFICIENT_PRIVILEGES if isinstance(error, PermissionError) else exit_codes.IO_ERROR
+        return call.fail(code, (f"{name}: {in_words(error)}",))
     except Exception as error:
         if is_about_characters(error):
             return call.fail(exit_codes.DATA_ERROR, (f"{name}: what was given can't be used: {NO_TEXT}",))

@@ -7,6 +7,9 @@ import sys
 
 from crmsh.backend import Backend, FileBackend, LiveBackend
 from crmsh.caller.shadow_copies import shadow_path
+from crmsh.ground.failure import Failure
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
 
 
 def acting_user() -> str:
@@ -24,17 +27,34 @@ def open_backend(
 ) -> Backend:
     """The CIB that the environment or `shadow` names; the live one where neither does.
 
+    `shadow` "live" is the one that copies are made of: that of CIB_file, else the cluster's.
+
     `timeout_s` limits the wait for each answer of the cluster (0: the client's own limit). `user`: whose access lists
     hold; None: see `acting_user`.
     """
     env = dict(os.environ) if environ is None else environ
     if shadow and shadow != "live":
         return file_backend(str(shadow_path(shadow)), shadow, user)
-    if not shadow and (path := env.get("CIB_file")):
+    if path := env.get("CIB_file"):
         return file_backend(path, user=user)
     if not shadow and (name := env.get("CIB_shadow")):
         return file_backend(str(shadow_path(name)), name, user)
     return live_backend(timeout_s, user)
+
+
+def refuse_beside_the_node(backend: Backend, what: str) -> None:
+    """For what acts on machines: raise Failure where the commands work on a copy, and the cluster is there to be hit.
+
+    A file on a machine where no node runs is all that there is, and no trial.
+    """
+    if backend.live:
+        return
+    directories = NodeDirectories.from_environment()
+    is_shadow = os.path.exists(shadow_path(backend.name))
+    if is_shadow or os.path.exists(directories.heartbeat_socket):
+        where = f"the {'shadow copy' if is_shadow else 'file'} {backend.name}"
+        text = f"{what} acts on the machines of the cluster, but the commands work on {where}: nothing was done"
+        raise Failure(exit_codes.UNSAFE, text)
 
 
 def live_backend(timeout_s: float = 0, user: str | None = None) -> LiveBackend:

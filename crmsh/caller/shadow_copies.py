@@ -36,7 +36,7 @@ def shadow_directory(environ: dict[str, str] | None = None) -> Path:
 def shadow_path(name: str) -> Path:
     """The file of a shadow copy; one that an earlier version made stays where it is."""
     path = shadow_directory() / f"{_BEGINNING}{name}"
-    if path.parent == PACEMAKERS and not path.exists() and (earlier := _earlier() / path.name).exists():
+    if path.parent == PACEMAKERS and not os.path.exists(path) and os.path.exists(earlier := _earlier() / path.name):
         return earlier
     return path
 
@@ -45,7 +45,7 @@ def shadow_names() -> list[str]:
     """The copies that this user has, sorted."""
     chosen = shadow_directory()
     places = (chosen, _earlier()) if chosen == PACEMAKERS else (chosen,)
-    found = (path for place in places if place.is_dir() for path in place.glob(f"{_BEGINNING}*"))
+    found = (path for place in places if os.path.isdir(place) for path in place.glob(f"{_BEGINNING}*"))
     return sorted({path.name.removeprefix(_BEGINNING) for path in found})
 
 

@@ -20,3 +20,8 @@ class Failure(Exception):
 
 class BackendError(Failure):
     """The CIB could not be read or the change was refused."""
+
+
+def in_words(error: OSError) -> str:
+    """What the system has refused or could not do, with the file where there is one."""
+    return f"{f'{error.filename}: ' if error.filename else ''}{error.strerror or error}"

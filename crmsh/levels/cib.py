@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import secrets
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -9,58 +10,82 @@ from cib.disk.archives import archived
 from cib.requests import Request
 from cib.typed.initial import empty_document
 from crmd.client import ClientError
-from crmsh.backend import BackendError
-from crmsh.caller.opening import file_backend, live_backend
+from crmsh.backend import Backend, BackendError
+from crmsh.caller.opening import file_backend, live_backend, open_backend
 from crmsh.caller.shadow_copies import make_shadow_directory, shadow_names, shadow_path
 from crmsh.comparison import configuration_differences
 from crmsh.configuration.letting_go import let_go, sentence
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.packing import read_file
 from crmsh.language.xml import children, parse_xml, to_line
+from crmsh.levels.editing import FORCE_WORDS
 from crmsh.levels.framework import Command, CommandError, Level, Session, commands
+from crmsh.shell.trial import Trial
 from ipc.directories import NodeDirectories
 
+LIVE, UNNAMED = "live", "tmp"
 ARCHIVES_SHOWN = 10
 """Earlier versions that are listed when no number is asked for."""
 
 
-def _existing(name: str) -> Path:
-    path = shadow_path(name)
+def _existing(session: Session, name: str) -> Path:
+    path = shadow_path(session.own_shadows.get(name, name))
     if not path.exists():
         raise CommandError(f"there is no shadow CIB '{name}'{did_you_mean(name, shadow_names())}")
     return path
 
 
+def _to_be_lost(session: Session, name: str) -> Path:
+    """The file of a copy that is to be removed or written over."""
+    if session.dry_run and name not in (*session.own_shadows, *session.own_shadows.values()):
+        raise CommandError(f"--dry-run: the shadow CIB '{name}' stays as it is")
+    return _existing(session, name)
+
+
+def _active() -> Backend:
+    """What copies are made of and committed to."""
+    return open_backend(LIVE)
+
+
 def _switch(session: Session, name: str) -> None:
     session.drop_copy()
-    session.backend = live_backend() if name == "live" else file_backend(str(shadow_path(name)), name)
+    session.backend = open_backend(session.own_shadows.get(name, name))
 
 
-def new(session: Session, arguments: list[str]) -> None:
-    """Make a shadow copy and use it."""
-    words = [word for word in arguments if word not in ("withstatus", "force", "empty")]
-    name = words[0] if words else "tmp"
-    path = shadow_path(name)
-    if path.exists() and "force" not in arguments and not session.force:
-        raise CommandError(f"the shadow CIB '{name}' exists: use force to replace it")
-    if "empty" in arguments:
-        data = empty_document().to_bytes()
-    else:
-        data = session.backend.read()
+def _make(session: Session, name: str, data: bytes, *, is_own: bool = False) -> None:
+    """Let a copy hold a document, and use it. `is_own`: it is for this session alone."""
+    if not name or name == LIVE or "/" in name:
+        raise CommandError(f"'{name}' can't be the name of a shadow CIB: expected one without '/', and not '{LIVE}'")
     try:
         make_shadow_directory()
     except OSError as error:
-        raise CommandError(f"cannot make {path.parent}: {error.strerror}") from None
-    file_backend(str(path)).write(data)
+        raise CommandError(f"cannot make {shadow_path(name).parent}: {error.strerror}") from None
+    if is_own or session.dry_run:
+        session.own_shadows.setdefault(name, f"{name}-{secrets.token_hex(4)}")
+    file_backend(str(shadow_path(session.own_shadows.get(name, name)))).write(data)
     _switch(session, name)
-    session.info(f"{name} shadow CIB created")
+
+
+def new(session: Session, arguments: list[str]) -> None:
+    """Make a shadow copy and use it. One without a name ends with the session, unless this is its only command."""
+    words = [word for word in arguments if word not in ("withstatus", "empty", *FORCE_WORDS)]
+    if len(words) > 1:
+        raise CommandError(f"new: '{words[1]}' is too much: expected one name, force, empty")
+    name, is_own = words[0] if words else UNNAMED, not words and not session.is_single
+    force = session.force or any(word in FORCE_WORDS for word in arguments)
+    if not is_own and shadow_path(session.own_shadows.get(name, name)).exists() and not force:
+        raise CommandError(f"the shadow CIB '{name}' exists: use force to replace it")
+    data = empty_document().to_bytes() if "empty" in arguments else session.backend.read()
+    _make(session, name, data, is_own=is_own)
+    session.info(f"{session.backend.name} shadow CIB created")
 
 
 def use(session: Session, arguments: list[str]) -> None:
     """Work on a shadow copy, or on the live CIB."""
-    name = arguments[0] if arguments else "live"
-    if name != "live":
-        _existing(name)
+    name = arguments[0] if arguments else LIVE
+    if name != LIVE:
+        _existing(session, name)
+        open_backend(session.own_shadows.get(name, name)).read()
     _switch(session, name)
 
 
@@ -72,43 +97,45 @@ def list_names(session: Session, arguments: list[str]) -> None:
 def delete(session: Session, arguments: list[str]) -> None:
     """Remove shadow copies."""
     for name in arguments:
-        if session.backend.name == name:
+        if session.backend.name == session.own_shadows.get(name, name):
             raise CommandError(f"'{name}' is in use: 'cib use live' first")
-        _existing(name).unlink()
+        _to_be_lost(session, name).unlink()
 
 
 def reset(session: Session, arguments: list[str]) -> None:
     """Copy the live CIB into a shadow copy."""
     name = arguments[0] if arguments else session.backend.name
-    _existing(name)
-    file_backend(str(shadow_path(name))).write(live_backend().read())
+    file_backend(str(_to_be_lost(session, name))).write(_active().read())
     session.drop_copy()
 
 
 def commit(session: Session, arguments: list[str]) -> None:
     """Write a shadow copy to the cluster."""
     name = arguments[0] if arguments else session.backend.name
-    root = parse_xml(_existing(name).read_bytes())
+    root = parse_xml(_existing(session, name).read_bytes())
     configuration = next((child for child in children(root) if child.tag == "configuration"), None)
     if configuration is None:
         raise CommandError(f"the shadow CIB '{name}' has no configuration")
-    live = live_backend()
+    live = Trial(_active()) if session.dry_run else _active()
     names = let_go(parse_xml(live.read()), configuration)
     # a script went through a shadow copy to have it so
-    if names and not session.confirm(f"{sentence(names)}. Commit?", default=True):
+    if names and not session.dry_run and not session.confirm(f"{sentence(names)}. Commit?", default=True):
         raise CommandError(f"'{name}' was not written")
     request = Request(op="replace", section="configuration", xml=to_line(configuration).encode())
     try:
         live.apply([request], session.force)
     except BackendError as error:
         raise CommandError(f"'{name}' was not written: {error.text}", error.details, error.rc) from error
+    if isinstance(live, Trial):
+        session.out("\n".join(live.lines()))
+        return
     session.info(f"committed '{name}' shadow CIB to the cluster")
 
 
 def diff(session: Session, arguments: list[str]) -> None:
     """What differs between the shadow copy in use and the live CIB."""
     names = ("live", session.backend.name)
-    session.out("\n".join(configuration_differences(live_backend().read(), session.backend.read(), names)))
+    session.out("\n".join(configuration_differences(_active().read(), session.backend.read(), names)))
 
 
 def divergences(session: Session, arguments: list[str]) -> None:
@@ -152,10 +179,7 @@ def import_file(session: Session, arguments: list[str]) -> None:
     """Make a shadow copy of a document: a scheduler input, or what `archives` or `divergences` list."""
     source = Path(arguments[0])
     name = arguments[1] if len(arguments) > 1 else source.name.split(".")[0]
-    data = read_file(str(source))
-    make_shadow_directory()
-    file_backend(str(shadow_path(name))).write(data)
-    _switch(session, name)
+    _make(session, name, read_file(str(source)))
 
 
 LEVEL = Level(

@@ -135,6 +135,8 @@ def join(session: Session, arguments: list[str]) -> None:
     where, token = _place(arguments[0]), _token(arguments[1])
     entrance = Entrance(NodeDirectories.from_environment())
     here = os.uname().nodename
+    if entrance.is_open and session.dry_run:
+        raise CommandError("--dry-run: an earlier join was interrupted, and would be completed or taken back first")
     if entrance.is_open and has_joined(session.backend, here):
         session.info(f"{here} has joined before")
         finish(session, entrance)

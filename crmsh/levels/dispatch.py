@@ -6,16 +6,16 @@ from collections.abc import Callable
 
 from cib.errors import CibError
 from crmsh.ground.errors import LanguageError, did_you_mean
-from crmsh.ground.failure import NO_TEXT, Failure, is_about_characters
+from crmsh.ground.failure import NO_TEXT, Failure, in_words, is_about_characters
 from crmsh.language.keywords import OBJECT_WORDS
 from crmsh.language.words import UnbalancedQuote, Word, split_words
 from crmsh.levels.finding import EVERYWHERE, begun_keyword, meant_name
-from crmsh.levels.framework import ANSWERS, Command, CommandError, Leave, Level, Session, level_below
+from crmsh.levels.framework import ANSWERS, TRY_OUT, Command, CommandError, Leave, Level, Session, level_below
 from crmsh.levels.help import command_help, help_for
 from crmsh.levels.other_ways import other_way
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.levels.skills import refuse_unskilled
-from crmsh.levels.trying import try_out
+from crmsh.levels.trying import acts_at_once, is_tried, refuse_in_trial, try_out
 from crmsh.levels.unexpected import tell_unexpected
 from crmsh.levels.waiting import settle, tell_consequences
 
@@ -41,8 +41,7 @@ def _guarded(session: Session, line: str, run: Callable[[], None]) -> bool:
     except (Failure, CibError) as error:
         session.error(error.text, error.details)
     except OSError as error:
-        where = f"{error.filename}: " if error.filename else ""
-        session.error(f"{where}{error.strerror or error}")
+        session.error(in_words(error))
     except Exception as error:
         if is_about_characters(error):
             session.error(f"the line can't be used: {NO_TEXT}")
@@ -138,7 +137,8 @@ def _command(session: Session, command: Command, level: Level, arguments: list[s
         session.out_page(command_help(level, command))
         return
     answers: list[str] = []
-    while command.changes and arguments and arguments[-1] in ANSWERS:
+    taken = ANSWERS if command.changes else TRY_OUT if acts_at_once(level.name, command) else ()
+    while arguments and arguments[-1] in taken:
         answers.append(arguments.pop())
     if len(arguments) < command.minimum or (command.maximum is not None and len(arguments) > command.maximum):
         raise CommandError(f"{level.name}.{command.name}: wrong number of arguments: usage: {command.usage}")
@@ -148,7 +148,8 @@ def _command(session: Session, command: Command, level: Level, arguments: list[s
     before = session.agree, session.silent, session.dry_run, session.wait
     session.take_answers(answers)
     try:
-        if command.changes and session.dry_run:
+        refuse_in_trial(session, level.name, command, arguments)
+        if session.dry_run and is_tried(level.name, command, arguments):
             try_out(session, lambda: command.run(session, arguments))
             return
         command.run(session, arguments)

@@ -179,6 +179,10 @@ class Session(Struct, eq=False):
     """The kept configuration that the `template` level is about."""
     status: StatusCopy | None = None
     """The status that the `cibstatus` level changes; None: that of the CIB."""
+    lacks_shadow: bool = False
+    """Whether an input was ended because its shadow copy could not be made or used."""
+    own_shadows: dict[str, str] = field(default_factory=dict)
+    """Shadow copies that end with the session: their true names by what they are called in it."""
     _copy: WorkingCopy | None = None
     _read_at: float = 0.0
 

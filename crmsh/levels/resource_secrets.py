@@ -10,6 +10,7 @@ from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.other_nodes import known_nodes
 from crmsh.actions.parameters import delete_parameter, find_resource, get_parameter, set_parameter
 from crmsh.actions.secrets import Secret
+from crmsh.caller.opening import refuse_beside_the_node
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.framework import CommandError, Session
 from crmsh.levels.remote import ask_secret
@@ -56,8 +57,19 @@ def _write(session: Session, of: Secret, value: str | None) -> None:
     edit(session.backend, change, session.force)
 
 
+def _reaches_files(session: Session, instead: str) -> bool:
+    """The files are the running cluster's, whatever CIB is worked on. Raises Failure; a dry run says `instead`."""
+    if session.dry_run:
+        session.info(instead)
+        return False
+    refuse_beside_the_node(session.backend, "'resource secret'")
+    return True
+
+
 def _spread(session: Session, of: Secret, value: str) -> None:
     """Put the value on all nodes before the CIB says that it is there."""
+    if not _reaches_files(session, f"the value of '{of.name}' would be written to a file on each node"):
+        return
     for failure in of.write(value, _nodes(session)):
         session.warning(
             f"{failure}: it can't start there before 'secret {of.resource} set {of.name}' reaches that node"
@@ -101,20 +113,39 @@ def _stash(session: Session, of: Secret, _: list[str]) -> None:
 def _unstash(session: Session, of: Secret, _: list[str]) -> None:
     if _in_cib(session, of) != MARK:
         raise CommandError(f"the value of '{of.name}' is not kept in files")
-    _write(session, of, of.read())
-    _tell(session, of.remove(_nodes(session)))
+    _end_files(session, of, of.read())
 
 
 def _delete(session: Session, of: Secret, _: list[str]) -> None:
     if _in_cib(session, of) != MARK:
         raise CommandError(f"the value of '{of.name}' is not kept in files: 'resource param' deletes it")
-    _write(session, of, None)
-    _tell(session, of.remove(_nodes(session)))
+    _end_files(session, of, None)
 
 
-def _tell(session: Session, failures: list[str]) -> None:
+def _end_files(session: Session, of: Secret, value: str | None) -> None:
+    """Let the CIB have a value, or none, in the place of the files. Raises Failure where one of them stays."""
+    removes = _reaches_files(session, f"the file of '{of.name}' would be removed on each node")
+    if removes:
+        _refuse_unpermitted(of)
+    _write(session, of, value)
+    failures = of.remove(_nodes(session)) if removes else []
     for failure in failures:
         session.warning(f"{failure}: the file is still there")
+    if failures:
+        way = f"'cibsecret -C delete {of.resource} {of.name}' removes it once that is put right"
+        raise CommandError(f"the configuration is changed, but the value is still on some nodes: {way}")
+
+
+def _refuse_unpermitted(of: Secret) -> None:
+    """Before the configuration is changed: who can't remove the file here can't elsewhere."""
+    try:
+        os.stat(of.path)
+    except FileNotFoundError:
+        return
+    except PermissionError:
+        pass
+    if not os.access(os.path.dirname(of.path), os.W_OK | os.X_OK):
+        raise CommandError(f"{of.path} is for root to remove: nothing was changed")
 
 
 def _show(session: Session, of: Secret, _: list[str]) -> None:

@@ -11,7 +11,7 @@ from crmsh.actions.parameters import find_resource, get_parameter
 from crmsh.actions.secrets import Secret, kept_secrets
 from crmsh.backend import Backend
 from crmsh.caller.frame import Call, Tool, run
-from crmsh.caller.opening import open_backend
+from crmsh.caller.opening import open_backend, refuse_beside_the_node
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import Option, UsageError
 from crmsh.shell import crm
@@ -51,6 +51,8 @@ def _answer(call: Call) -> int:
         raise UsageError("expected set, get, check, stash, unstash or delete with RSC and PARAM, or sync: see --help")
     backend = open_backend()
     nodes = known_nodes(backend) if backend.live else [os.uname().nodename]
+    if words[0] == "sync" or (no_cib and words[0] in ("set", "delete")):
+        refuse_beside_the_node(backend, f"'{words[0]}'")
     if words[0] == "sync":
         return _tell([failure for each in kept_secrets() for failure in each.write(each.read(), nodes)])
     command, resource, name, *value = words

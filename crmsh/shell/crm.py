@@ -5,13 +5,15 @@ from __future__ import annotations
 import gc
 import os
 import sys
+from contextlib import suppress
 from importlib import import_module
 
 from crmsh.caller.frame import INTERRUPTED
 from crmsh.caller.opening import open_backend
 from crmsh.caller.preferences import checked, directory, distrusted, name_of
 from crmsh.caller.preferences import load as load_preferences
-from crmsh.ground.failure import Failure
+from crmsh.caller.shadow_copies import shadow_path
+from crmsh.ground.failure import Failure, in_words
 from crmsh.ground.options import REQUIRED, Option, Parsed, UsageError, help_text, parse
 from crmsh.ground.text_files import piped_text, text_of
 from crmsh.language.parse import keep_tables_in
@@ -52,6 +54,8 @@ CRMSH_VERSION = "5.0.0"
 """The release whose commands these are: scripts look for `crm X.Y.Z`."""
 GARBAGE = 50_000
 """So many objects more than before are made before cycles are looked for: a single command ends sooner than that."""
+_LEAVING_THE_CIB = ("archives", "cibstatus", "commit", "delete", "diff", "divergences", "help", "list")
+"""Commands of the level cib after which the same CIB is in use, whether they fail or not."""
 DISPLAYS = ("plain", "color", "color-always", "uppercase")
 
 
@@ -89,7 +93,13 @@ def main(argv: list[str] | None = None) -> int:
     except KeyboardInterrupt:
         sys.stderr.write("\n")
         return INTERRUPTED
+    except OSError as error:
+        session.error(in_words(error))
+        return 1
     finally:
+        for name in session.own_shadows.values():
+            with suppress(OSError):
+                shadow_path(name).unlink()
         if session.history is not None:
             session.history.source.give_up()
 
@@ -98,7 +108,8 @@ def _run(session: Session, given: Parsed, words: list[str]) -> int:
     """What the command line asks for."""
     for sentence in interrupted(lambda: session.obscured):
         session.info(sentence)
-    _run_start_file(session)
+    if not _run_start_file(session) and (given.has("file") or words or not sys.stdin.isatty()):
+        return 1
     if given.has("file"):
         return _run_file(session, given.get("file"), words)
     if words:
@@ -159,15 +170,19 @@ def _line_to_complete(value: str, words: list[str]) -> str:
     return rest if command else ""
 
 
-def _run_start_file(session: Session) -> None:
-    """The commands that somebody wants at each start. What fails in them is told, and is no failure of this run."""
+def _run_start_file(session: Session) -> bool:
+    """The commands that somebody wants at each start. What fails in them is told, and is no failure of this run.
+
+    Returns False where they were to choose a shadow copy, and could not.
+    """
     path = os.path.join(directory(), "rc")
     if os.path.exists(path):
         if why := distrusted(path):
             session.warning(why)
-            return
+            return True
         _run_file(session, path, [])
         session.failed, session.line_number = False, 0
+    return not session.lacks_shadow
 
 
 def _split(arguments: list[str]) -> tuple[list[str], list[str]]:
@@ -221,19 +236,37 @@ def _run_file(session: Session, name: str, words: list[str]) -> int:
 
 
 def _run_stream(session: Session, text: str) -> int:
-    """Commands, one a line; a failed one does not stop the rest."""
+    """Commands, one a line; a failed one does not stop the rest, unless that would go to another CIB than meant."""
     echo = _Echo(session, text.splitlines() if session.echo else [])
     try:
         for number, line in logical_lines(text.removeprefix("\ufeff")):
             echo.up_to(number)
             session.line_number = number
-            run_line(session, line)
+            if not run_line(session, line) and _chooses_cib(session, line):
+                session.error("the input ends here: what follows was meant for a shadow CIB that is not in use")
+                session.lacks_shadow = True
+                session.drop_copy()
+                break
         session.line_number = 0
     except Leave:
         pass
     leave_all(session)
     session.out_stream.flush()
     return 1 if session.failed else 0
+
+
+def _chooses_cib(session: Session, line: str) -> bool:
+    """Whether a line, however it is mistyped, may have been meant to say which CIB the following ones work on."""
+    words = line.split()
+    if words and "configure".startswith(words[0]):
+        words.pop(0)
+    if words[:1] == ["cib"]:
+        words.pop(0)
+    elif words[:1] == ["cd"]:
+        return "cib" in "".join(words[1:2]).split("/")
+    elif session.path[-1].name != "cib":
+        return False
+    return bool(words) and words[0] not in _LEAVING_THE_CIB
 
 
 class _Echo:

@@ -13,7 +13,7 @@ from crmsh.actions.editing import edit, read_copy
 from crmsh.actions.home_nodes import Share, give_away, held, take_over
 from crmsh.backend import own_name
 from crmsh.caller.frame import Call, Tool, run
-from crmsh.caller.opening import live_backend
+from crmsh.caller.opening import live_backend, open_backend
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
@@ -60,7 +60,7 @@ def _move(call: Call, change: Move, *, is_told: bool) -> int:
     words = call.given.words or ["all"]
     if len(words) > 1 or words[0] not in SHARES:
         raise Failure(exit_codes.ERROR, f"wrong resources ({' '.join(words)}): expected {_USAGE}")
-    backend = live_backend()
+    backend = open_backend()
     here = own_name(backend)
     edit(backend, lambda copy: change(copy, SHARES[words[0]], here))
     if is_told:

@@ -9,8 +9,9 @@ from __future__ import annotations
 import os
 import sys
 
-from crmsh.ground.failure import Failure
+from crmsh.ground.failure import Failure, in_words
 from crmsh.joining.gate import hold_open
+from ipc import exit_codes
 from ipc.directories import NodeDirectories
 
 
@@ -21,6 +22,9 @@ def main(arguments: list[str]) -> int:
     except Failure as error:
         sys.stderr.write(f"{error.text}\n")
         return error.rc
+    except OSError as error:
+        sys.stderr.write(f"{in_words(error)}{': it takes root' if isinstance(error, PermissionError) else ''}\n")
+        return exit_codes.ERROR
     return 0
 
 

@@ -6,7 +6,7 @@ import sys
 
 from cib.values.parameter_digests import FEATURE_SET
 from crmsh.caller.frame import Call, Tool, need_own_process, run
-from crmsh.caller.opening import live_backend
+from crmsh.caller.opening import open_backend
 from crmsh.ground.options import REQUIRED, VERSION_LINE, Option, UsageError
 from crmsh.joining import service
 from ipc import exit_codes
@@ -40,7 +40,7 @@ def _answer(call: Call) -> int:
         call.say(f"{VERSION_LINE} Supporting v{FEATURE_SET}: {' '.join(FEATURES)}\n")
     elif call.given.has("shutdown"):
         need_own_process()  # those of the node end with it
-        live_backend().client()  # where nothing runs, nothing can be stopped
+        open_backend().client()  # where nothing runs, or a file is meant, nothing can be stopped
         service.stop()
     else:
         raise UsageError("it starts nothing: 'heartbeat start' starts this node")

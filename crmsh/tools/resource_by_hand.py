@@ -9,6 +9,7 @@ from crmsh.agents.agent_process import Answered, ask_agent
 from crmsh.agents.by_hand import TIMEOUT_MS, UNNAMED, operation_of, tell_result
 from crmsh.backend import Backend
 from crmsh.caller.frame import Call
+from crmsh.caller.opening import refuse_beside_the_node
 from crmsh.ground.durations import seconds
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import UsageError, named_values
@@ -28,6 +29,7 @@ ACTIONS = {
 }
 """By their options the actions of agents."""
 _MAKES_ACTIVE = ("start", "promote")
+_ONLY_LOOK = ("validate-all", "monitor")
 _STATUS_WORDS = {OperationStatus.DONE: "complete", OperationStatus.TIMEOUT: "Timed Out"}
 
 
@@ -38,6 +40,8 @@ def by_hand(call: Call, backend: Backend) -> int:
     overrides = named_values([*given.words, *(value for key, value in given.given if key == "option")])
     limit_ms = int(seconds(given.get("timeout"), "--timeout") * 1000) if given.has("timeout") else 0
     if given.has("resource"):
+        if ACTIONS[option] not in _ONLY_LOOK and not given.has("force"):
+            refuse_beside_the_node(backend, f"--{option} without --force")
         operation = operation_of(backend.read(), given.get("resource"), ACTIONS[option], os.uname().nodename, limit_ms)
         if operation.action in _MAKES_ACTIVE and not given.has("force"):
             _refuse_active(backend.read(), given.get("resource"), operation.action)
