@@ -33,7 +33,7 @@ Attributes are those of nodes ('crm node attribute', 'utilization' not among the
   #is_dc            true on the node that decides
   #cluster-name     the property cluster-name
 
-    crm configure location on-ssd db rule 100: disk eq ssd
+    crm configure location on-ssd cl-db rule 100: disk eq ssd
     crm configure location needs-net web rule -inf: not_defined pingd or pingd lte 0
     crm configure location two-nodes mail rule -inf: #uname ne n1 and #uname ne n2
     crm configure location new-kernel fs rule 50: kernel version:gte 6.1
@@ -57,7 +57,7 @@ it is the local time of the node that decides; a date alone begins at midnight U
 next decision: cluster-recheck-interval says how late that may be.
 
     crm configure location by-day web rule 100: #uname eq n1 and date spec hours=8-17 weekdays=1-5
-    crm configure location move-out db rule -inf: #uname eq n3 and date gt 2026-12-24T18:00
+    crm configure location move-out cl-db rule -inf: #uname eq n3 and date gt 2026-12-24T18:00
     crm configure location holidays mail rule 200: #uname eq n2 and date in start=2026-12-24 days=10
     crm configure rsc_defaults working-hours: rule date spec hours=8-17 weekdays=1-5 resource-stickiness=INFINITY
 """

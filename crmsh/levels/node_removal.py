@@ -96,7 +96,7 @@ def _remove(session: Session, name: str, force: bool) -> None:
         session.error(f"{node}: {problem}")
     if problems:
         text = f"{name} is removed, but {ha_cf} still names it on {', '.join(problems)}"
-        raise CommandError(f"{text}: take it out of the 'node' and 'ucast' lines there")
+        raise CommandError(f"{text}: take it out of the 'node' lines there, and its 'ucast' lines")
 
 
 def _can_be_told(session: Session, name: str) -> bool:

@@ -64,8 +64,12 @@ def shown(cib: Path) -> set[str]:
     return set(run(cib, f"configure show {REFERRING}").out.splitlines())
 
 
+def typed(name: str) -> list[str]:
+    return [line.format(name) for line in ALL_KINDS]
+
+
 def about(name: str) -> set[str]:
-    return {line.format(name) for line in ALL_KINDS}
+    return set(typed(name))
 
 
 def with_xml(cib: Path, resources: str, constraints: str, tags: str = "") -> None:
@@ -76,7 +80,7 @@ def with_xml(cib: Path, resources: str, constraints: str, tags: str = "") -> Non
 @pytest.mark.parametrize("cloning", ["clone cl {}", "ms cl {}", "clone cl {} meta promotable=true"])
 @pytest.mark.parametrize(("named", "cloned"), [("a", "a"), ("g", "g"), ("b", "g")])
 def test_all_that_names_what_is_cloned_names_the_clone(cib: Path, cloning: str, named: str, cloned: str) -> None:
-    configure(cib, *(["group g a b"] if cloned == "g" else []), *about(named))
+    configure(cib, *(["group g a b"] if cloned == "g" else []), *typed(named))
     ran = configure(cib, cloning.format(cloned))
     assert f"location l now is about cl, not {named}" in ran.err
     assert shown(cib) == about("cl")
@@ -89,14 +93,14 @@ def test_all_that_names_what_is_cloned_names_the_clone(cib: Path, cloning: str, 
 
 @pytest.mark.skipif(not Path("/usr/sbin/crm_verify").exists(), reason="Debian's pacemaker-cli-utils is not installed")
 def test_pacemaker_finds_nothing_void_afterwards(cib: Path) -> None:
-    configure(cib, "group g a b", *about("g"), "location lb b 1: n1", "commit", "clone cl g")
+    configure(cib, "group g a b", *typed("g"), "location lb b 1: n1", "commit", "clone cl g")
     done = subprocess.run(["/usr/sbin/crm_verify", "-x", str(cib)], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
 
 
 @pytest.mark.parametrize("way", ["filter", "update", "push", "replace", "xml"])
 def test_a_text_that_adds_the_clone_does_the_same(cib: Path, tmp_path: Path, way: str) -> None:
-    configure(cib, "group g a b", *about("g"))
+    configure(cib, "group g a b", *typed("g"))
     text = tmp_path / "text"
     text.write_text(("" if way == "update" else run(cib, "configure show").out) + "clone cl g\n")
     if way == "xml":
@@ -119,7 +123,7 @@ def test_so_do_the_forms_and_texts_of_a_draft(cib: Path) -> None:
 
 
 def test_who_joins_a_cloned_group_brings_his_constraints(cib: Path) -> None:
-    configure(cib, "group g b", "clone cl g", *about("a"), "commit", "modgroup g add a")
+    configure(cib, "group g b", "clone cl g", *typed("a"), "commit", "modgroup g add a")
     assert shown(cib) == about("cl")
 
 
@@ -158,7 +162,7 @@ def test_a_template_and_a_pattern_cannot_follow(cib: Path) -> None:
 
 
 def test_members_of_a_group_keep_their_own_constraints(cib: Path) -> None:
-    configure(cib, *about("a"), "commit", "group g a b")
+    configure(cib, *typed("a"), "commit", "group g a b")
     assert shown(cib) == about("a")
 
 
@@ -170,7 +174,7 @@ def test_a_constraint_between_a_group_and_who_joins_it(cib: Path) -> None:
 
 
 def test_who_leaves_a_group_takes_along_what_he_depends_on(cib: Path) -> None:
-    configure(cib, "group g a b", *about("g"), "order later Mandatory: g d", "colocation near inf: d g")
+    configure(cib, "group g a b", *typed("g"), "order later Mandatory: g d", "colocation near inf: d g")
     before = shown(cib)
     ran = configure(cib, "modgroup g remove b")
     assert shown(cib) - before == {
@@ -201,7 +205,7 @@ def test_a_file_that_is_all_gets_no_constraint_added(cib: Path, tmp_path: Path) 
 
 @pytest.mark.parametrize("is_cloned", [False, True])
 def test_the_members_inherit_from_a_group_that_is_deleted(cib: Path, is_cloned: bool) -> None:
-    configure(cib, "group g a b", *about("g"), "colocation near inf: d g", *(["clone cl g"] if is_cloned else []))
+    configure(cib, "group g a b", *typed("g"), "colocation near inf: d g", *(["clone cl g"] if is_cloned else []))
     configure(cib, "delete g")
     assert shown(cib) == {
         *("location l a -inf: n1", "location l-b b -inf: n1", "location ls { a b d } 5: n2"),
@@ -212,7 +216,7 @@ def test_the_members_inherit_from_a_group_that_is_deleted(cib: Path, is_cloned: 
 
 
 def test_a_clone_that_is_deleted_gives_back_what_it_got(cib: Path) -> None:
-    configure(cib, "group g a b", *about("g"), "clone cl g", "commit", "delete cl")
+    configure(cib, "group g a b", *typed("g"), "clone cl g", "commit", "delete cl")
     assert shown(cib) == about("g")
 
 
@@ -224,7 +228,7 @@ def test_what_is_deleted_together_leaves_nothing(cib: Path, names: str) -> None:
 
 @pytest.mark.parametrize("line", ["rename g h", "filter 'sed s/g.a/h\\ a/' g"])
 def test_a_renamed_group_keeps_all(cib: Path, line: str) -> None:
-    configure(cib, "group g a b", *about("g"), "commit", line)
+    configure(cib, "group g a b", *typed("g"), "commit", line)
     assert shown(cib) == about("h")
 
 
