@@ -6,10 +6,11 @@ from crmsh.actions.editing import read_copy
 from crmsh.actions.fencing_test import last_test
 from crmsh.actions.machines import about_machines
 from crmsh.actions.moving import leftovers
+from crmsh.actions.replication import about_replication
 from crmsh.backend import Backend
 from crmsh.configuration.plan import standstills_of
 from crmsh.configuration.verify import verify_cib
-from crmsh.status.finding import Finding
+from crmsh.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
 from crmsh.status.health import findings
 from crmsh.status.live_parts import live_parts
 from crmsh.status.reader import read_status
@@ -24,7 +25,7 @@ def examine(backend: Backend) -> list[Finding]:
     if live is not None:
         live.complete(status)
     tested = last_test(backend) if live is not None and status.summary.fencing_enabled else None
-    return findings(
+    found = findings(
         status,
         verify_cib(data),
         leftovers(read_copy(backend)),
@@ -32,3 +33,6 @@ def examine(backend: Backend) -> list[Finding]:
         standstills_of(data, names_to_explain(status)) if status.is_known else {},
         about_machines(backend) if live is not None else (),
     )
+    if status.is_known:
+        found += about_replication(status, data, is_live=live is not None)
+    return sorted(found, key=lambda finding: (WRONG, RISK, UNSEEN, WELL).index(finding.level))
