@@ -3,6 +3,7 @@
 import os
 import shutil
 import sys
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
@@ -22,8 +23,15 @@ from tests.run import ROOT
 
 DEADTIME_S = 12
 """That of `crm cluster init` is for machines that have their processors to themselves."""
+_LOOK_S = 0.3
+"""Each look is a command on a node, and the nodes need the processors."""
 _AS_INSTALLED = "rm -f /usr/sbin/policy-rc.d /var/lib/man-db/auto-update"
 """Images for containers let packages start nothing; the index of manual pages takes longer than a whole test."""
+
+_SSH = """\
+install -d -m 700 .ssh; cp /lab/id_rsa .ssh; cp /lab/id_rsa.pub .ssh/authorized_keys
+echo 'StrictHostKeyChecking accept-new' >.ssh/config
+"""
 
 
 class Site:
@@ -93,6 +101,11 @@ class Site:
         shutil.copy(file, self.lab.directory)
         return f"/lab/{file.name}"
 
+    def allow_ssh(self) -> None:
+        """Let root reach all machines from each, which takes openssh-server among their `packages`."""
+        self.do("ssh-keygen -q -t rsa -b 2048 -N '' -f /lab/id_rsa")
+        self.everywhere(_SSH)
+
     def install(self, names: Iterable[str] = (), package: Path | None = None) -> None:
         """Install our package."""
         self.everywhere(f"dpkg --force-unsafe-io --install {self.bring(package or debian_package.current())}", names)
@@ -101,9 +114,7 @@ class Site:
         """`crm cluster init` and `join`. The device `power` resets nodes; without `fencing` nothing is said of that."""
         first, *others = names or self.names
         self.do("pacekeeper crm cluster init -y; crm cluster add --withdraw", first)
-        times = f"s/^deadtime .*/deadtime {DEADTIME_S}/; s/^warntime .*/warntime 6/; s/^keepalive .*/keepalive 1/"
-        self.do(f"sed -i '{times}; s/^initdead .*/initdead 60/' /etc/ha.d/ha.cf; systemctl restart heartbeat", first)
-        self.wait_online(first, on=first)
+        self.be_patient(first)
         for name in others:
             self.do(f"pacekeeper {join_line(self.do('crm cluster add', first))} -y", name)
         self.wait_online(first, *others, on=first)
@@ -113,12 +124,26 @@ class Site:
                 f"crm configure primitive power stonith:fence_lab socket=/lab/power pcmk_host_list='{hosts}'", first
             )
 
+    def be_patient(self, *names: str) -> None:
+        """Restart these nodes, or all, with the times of a machine that has other things to do."""
+        times = f"s/^deadtime .*/deadtime {DEADTIME_S}/; s/^warntime .*/warntime 6/; s/^keepalive .*/keepalive 1/"
+        for name in names or self.names:
+            self.do(f"sed -i '{times}; s/^initdead .*/initdead 60/' /etc/ha.d/ha.cf; systemctl restart heartbeat", name)
+            self.wait_online(*names, on=name)
+
     # -- waiting -----------------------------------------------------------------------------------------------------
 
     def wait(self, what: str, holds: Callable[[], object]) -> None:
         """Until it holds; the error has the status and the nodes' last words."""
+
+        def looked() -> bool:
+            if holds():
+                return True
+            time.sleep(_LOOK_S)
+            return False
+
         try:
-            self.lab.wait_for(what, lambda: bool(holds()))
+            self.lab.wait_for(what, looked)
         except BaseException as error:
             if any(self[name].is_on for name in self.names):
                 error.add_note(self.ask("timeout 20 crm_mon -1rA"))
@@ -191,6 +216,13 @@ class Site:
             node.file(path).write_bytes(content)
             node.file(path).chmod(mode)
         self._prepare(name)
+
+    def add(self) -> str:
+        """One more fresh machine, booted; returns its name."""
+        name = self.lab.add_node(f"node{len(self.names) + 1}").name
+        self._prepare(name)
+        self.boot(name)
+        return name
 
     # -- from outside ------------------------------------------------------------------------------------------------
 
