@@ -9,7 +9,8 @@ from typing import Literal
 from cib.configuration import fencing_devices
 from cib.document import Document
 from crmsh.actions.editing import read_copy
-from crmsh.agents.metadata import agent_types, ask_fence_agent
+from crmsh.agents.agent_process import ask_agent
+from crmsh.agents.metadata import METADATA_TIMEOUT_MS, agent_types, ask_fence_agent
 from crmsh.caller.frame import Call, Tool, run
 from crmsh.caller.opening import open_backend
 from crmsh.ground.durations import seconds
@@ -21,6 +22,7 @@ from crmsh.status.event_text import fencing_line
 from crmsh.status.live_parts import fencing_views
 from crmsh.status.model import FencingView
 from ipc import exit_codes
+from lrmd.messages import AgentName, Operation
 from stonith.device import Device
 from stonith.hosts import agent_parameters, in_static_list, parse_list_output, static_names
 from stonith.metadata import ASSUMED
@@ -197,17 +199,21 @@ def _check_device(name: str) -> int:
     device = _device(name)
     try:
         _ask(device, "monitor")
-    except Failure:
-        _ask(device, "list")
+    except Failure as unanswered:
+        try:
+            _ask(device, "list")
+        except Failure:
+            raise unanswered from None  # management boards know no list: that says nothing of what is wrong
     return exit_codes.OK
 
 
 def _ask(device: Device, action: Literal["list", "monitor"]) -> str:
     """What the device's agent prints. Raises Failure with its reason."""
     command = device.parameters.get(f"pcmk_{action}_action", action)
-    done = ask_fence_agent(device.agent, command, agent_parameters(device, ASSUMED, None))
+    agent, parameters = AgentName("stonith", "", device.agent), agent_parameters(device, ASSUMED, None)
+    done = ask_agent(Operation("", agent, command, 0, METADATA_TIMEOUT_MS, parameters, secrets_of=device.id))
     if done.code:
-        why = done.err.strip().splitlines()[-1:] or [f"it ended with {done.code}"]
+        why = done.err.strip().splitlines()[-1:] or [done.reason or f"it ended with {done.code}"]
         what = "could not list its nodes" if action == "list" else "does not answer"
         raise Failure(exit_codes.ERROR, f"the agent {device.agent} of {device.id} {what}: {why[0]}")
     return done.out

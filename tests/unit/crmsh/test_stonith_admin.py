@@ -1,0 +1,39 @@
+"""`stonith_admin` asks a device as the cluster does."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+from ipc.directories import NodeDirectories
+
+CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config/>
+<nodes/><resources><primitive id="board" class="stonith" type="fence_board"><instance_attributes id="board-i">
+<nvpair id="board-p" name="password" value="lrm://"/></instance_attributes></primitive></resources><constraints/>
+</configuration><status/></cib>"""
+AGENT = """#!/bin/sh
+given=$(cat)
+case $given in *action=list*) echo "Unrecognised action 'list'" >&2; exit 1 ;; esac
+case $given in *password=right*) ;; *) echo "Unable to connect/login" >&2; exit 1 ;; esac
+"""
+
+
+def test_a_device_is_asked_with_its_secrets_and_the_reason_is_that_of_its_monitor(tmp_path: Path) -> None:
+    (tmp_path / "cib.xml").write_text(CIB)
+    (tmp_path / "fence_board").write_text(AGENT)
+    (tmp_path / "fence_board").chmod(0o755)
+    environment = NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path).environment()
+    environment |= {"PATH": "/usr/bin:/bin", "CIB_file": f"{tmp_path}/cib.xml", "PACEKEEPER_FENCE_DIRS": str(tmp_path)}
+
+    def asked() -> tuple[int, str]:
+        command = [Path(sys.executable).with_name("stonith_admin"), "-Q", "board"]
+        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+        return done.returncode, done.stderr
+
+    assert "the value of password can't be read" in asked()[1]
+    secret = tmp_path / "secrets/board/password"
+    secret.parent.mkdir(parents=True)
+    secret.touch(0o600)
+    secret.write_text("wrong")
+    assert asked() == (1, "stonith_admin: the agent fence_board of board does not answer: Unable to connect/login\n")
+    secret.write_text("right")
+    assert asked() == (0, "")
