@@ -9,6 +9,7 @@ from crmsh.actions.fencing_now import fence_now
 from crmsh.actions.fencing_test import FencingTest, ask_all_devices, known_node
 from crmsh.backend import own_name
 from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.person import has_person
 from crmsh.levels.waiting import wait_until_idle
 from crmsh.simulation.loss import loss_of
 from stonith.device import is_same_node
@@ -93,6 +94,7 @@ def _is_meant(session: Session, target: str) -> bool:
     """Whether somebody who saw what follows wants it."""
     if session.force or session.agree:
         return True
-    if session.decline or not session.interactive or session.ask is None:
+    if session.decline or not has_person(session) or not session.interactive:
         return False
+    assert session.ask is not None
     return session.ask("Type the name of the node to have it reset: ").strip() == target

@@ -19,6 +19,7 @@ from crmsh.backend import own_name
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.xml import Element, children, to_text
 from crmsh.levels.framework import Command, CommandError, Level, Run, Session, commands, completed_by
+from crmsh.levels.person import has_person
 from crmsh.status.activity import node_is_online
 
 LIFETIMES = ("reboot", "forever")
@@ -165,6 +166,7 @@ def fence(session: Session, arguments: list[str]) -> None:
     """Fence a node now."""
     name = arguments[0]
     node_element(read_copy(session.backend), name)
+    has_person(session)
     if not session.confirm(f"Fence node {name}: it will be powered off or reset. Go on?"):
         raise CommandError(f"'{name}' was not fenced: say yes, or use -F")
     try:
@@ -177,6 +179,7 @@ def fence(session: Session, arguments: list[str]) -> None:
 def clearstate(session: Session, arguments: list[str]) -> None:
     """Say that a node is down."""
     name = arguments[0] if arguments else own_name(session.backend)
+    has_person(session)
     if not session.confirm(f"Is node {name} certainly off, with nothing of it running? Data can be lost if it is not."):
         raise CommandError(f"nothing was done about '{name}': say yes, or use -F")
     try:
