@@ -12,6 +12,7 @@ environment of a command, and writes to no standard stream (`tests/unit/crmsh/te
     simulation      what it would do
     actions         changes that shell and tools share
     joining         how machines become nodes of one cluster, and whether they suit each other
+    backups         all that a cluster needs to come back on fresh machines, in one file
     placing         the names of the tools on a machine that has Pacemaker or crmsh as well
     history, report, wizards
 

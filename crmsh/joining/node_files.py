@@ -28,7 +28,7 @@ HA_CF, AUTHKEYS = "ha.cf", "authkeys"
 FROM_PACEMAKER, FROM_HEARTBEAT = "adopted.json", "adopted-heartbeat.json"
 """What a node that came from another manager keeps for its way back."""
 _NOTES = "joining.json"
-_PUT_AWAY = "before-"
+PUT_AWAY = "before-"
 """How the directories begin, each beside what it holds, that keep what another cluster left on this machine."""
 Place = Literal["config", "state"]
 _SHARED: tuple[tuple[Place, str], ...] = (("config", "remote"), ("state", "secrets"))
@@ -47,6 +47,11 @@ class _Notes(msgspec.Struct):
     """Where something was -> where it is to be kept meanwhile."""
     voters: tuple[str, ...] = ()
     """Who had a vote in this machine's former cluster."""
+
+
+def belongs_to_one_cluster(place: Place, name: str) -> bool:
+    """Whether a file is of those that an `Entrance` puts away and takes back."""
+    return (place, name.partition("/")[0]) in _OWN
 
 
 def shared_files(directories: NodeDirectories) -> Iterator[File]:
@@ -102,7 +107,7 @@ class Entrance:
         for place, name in _OWN:
             directory = self._directory(place)
             if (directory / name).exists():
-                notes.moved[str(directory / name)] = str(directory / f"{_PUT_AWAY}{now}" / name)
+                notes.moved[str(directory / name)] = str(directory / f"{PUT_AWAY}{now}" / name)
         write_whole(self._path, msgspec.json.encode(notes), 0o600)
         _change_voters(self._directories.state, ())
         for old, new in notes.moved.items():

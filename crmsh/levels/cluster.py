@@ -273,6 +273,30 @@ Where the cluster has a node of this name that is gone, this machine can take
 its place; it asks first. When a join fails, this machine is as it was before."""
 
 
+def _about_backup() -> str:
+    return """\
+On any node, also a stopped one; nothing is changed, and no other node is asked.
+The file is for root alone. It has the configuration, ha.cf, keys, secrets, users
+of the remote port, and the agents, units and alert scripts that the configuration
+names and that are of no package. It has not the services' own settings and data.
+
+An earlier backup of that name is replaced, another file only with -F. --dry-run
+lists the files; 'tar -tzf FILE' does so afterwards."""
+
+
+def _about_restore() -> str:
+    return """\
+The same line on each machine, which has the name of one of the nodes, and the
+packages that they had. No ssh is needed. A file that is damaged, or of a cluster
+without such a node, changes nothing; --dry-run only looks.
+
+The cluster comes back in maintenance: it starts nothing and fences nobody until
+'crm maintenance off'. A machine that hears a running cluster with quorum joins
+it, and the configuration of that stays in force.
+
+OLD=NEW: a node has another address than before; give all of these everywhere."""
+
+
 def _about_adoption() -> str:
     return """\
 On a node of a running cluster of Corosync and Pacemaker. It reads their
@@ -322,6 +346,12 @@ LEVEL = Level(
         Command("adopt", later("crmsh.levels.adoption", "adopt"), "adopt [--back] [-y]",
                 "take a running cluster over from Pacemaker or Heartbeat", maximum=1, arguments=("--back",),
                 changes=True, example="adopt", more=_about_adoption),
+        Command("backup", later("crmsh.levels.cluster_backup", "backup"), "backup FILE",
+                "save all that the cluster needs to come back on fresh machines", arguments=("file",),
+                example="backup /root/cluster.tar.gz", more=_about_backup),
+        Command("restore", later("crmsh.levels.cluster_backup", "restore"), "restore [-y] FILE [OLD=NEW…]",
+                "make this machine a node of the cluster in a backup", arguments=("file", ""),
+                example="restore /root/cluster.tar.gz", more=_about_restore),
         Command("rename", rename, "rename NAME", "give the cluster another name", minimum=1, maximum=1, changes=True,
                 example="rename shop"),
         Command("rotate-key", later("crmsh.levels.key_rotation", "rotate"), "rotate-key",

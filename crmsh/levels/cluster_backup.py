@@ -1,0 +1,165 @@
+"""`crm cluster backup` on one node, and `crm cluster restore` on each machine that is to be a node again."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+from cib.configuration import cluster_options
+from cib.document import Document
+from crmsh.backend import BackendError
+from crmsh.backups import restoring, survivors, taking
+from crmsh.backups.archive import Origin
+from crmsh.backups.fitting import Fitted, fitted, is_address
+from crmsh.ground.failure import Failure
+from crmsh.joining.beginning import RUNS_S_MAX
+from crmsh.joining.machine import other_software, this_machine
+from crmsh.joining.messages import Finding
+from crmsh.joining.node_files import Entrance
+from crmsh.levels import console_service
+from crmsh.levels.cluster_join import clear_up, ending_in_order, finish, has_cluster, refuse_findings, refuse_running
+from crmsh.levels.framework import TRY_OUT, CommandError, Session
+from crmsh.levels.person import has_person, refuse_file, with_answers
+from heartbeat.packets import Heartbeat
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
+
+_LOOK_S = 0.2
+
+
+@with_answers
+def backup(session: Session, arguments: list[str]) -> None:
+    """Write all that the cluster needs to come back into one file."""
+    path, more, is_trial = _read(session, arguments, "backup FILE")
+    if more:
+        raise CommandError(f"backup: '{more[0]}' is too much: usage: backup FILE")
+    directories = NodeDirectories.from_environment()
+    document = _newest_document(session, directories)
+    taken = taking.take(document, directories)
+    refuse_findings(
+        session, list(taking.lacking(document, taken)), "the backup would not be whole; nothing was written"
+    )
+    if is_trial:
+        tops = {"config": directories.config, "state": directories.state, "machine": Path("/")}
+        session.out("\n".join(str(tops[file.place] / file.name) for file in taken.files))
+        return
+    taking.write(taken, path, replaces_any=session.force)
+    session.info(f"{path} has the configuration and {len(taken.files)} files, keys and passwords among them")
+    session.info("keep it on another machine, for root alone; the services' own settings and data are not in it")
+
+
+def _newest_document(session: Session, directories: NodeDirectories) -> Document:
+    try:
+        state = session.backend.client().state()
+    except BackendError:
+        document = taking.stored_document(directories)
+        session.warning("the cluster does not run on this node: another one may have a newer configuration")
+        return document
+    if not (state.dc and state.quorate):
+        session.warning("this node has no DC with quorum: another one may have a newer configuration")
+    return Document.from_bytes(session.backend.read(), "the CIB")
+
+
+@with_answers
+def restore(session: Session, arguments: list[str]) -> None:
+    """Make this machine the node of its name in the cluster of a backup."""
+    path, more, is_trial = _read(session, arguments, "restore [-y] FILE [OLD=NEW…]")
+    moved, saved, here = _moved(more), taking.read(path), this_machine()
+    node = fitted(saved, here, moved, str(path))
+    made = time.strftime("%Y-%m-%d %H:%M", time.localtime(saved.origin.made_at))
+    session.info(f"{path} was made on {saved.origin.node} at {made}; its nodes are {', '.join(node.nodes)}")
+    directories = NodeDirectories.from_environment()
+    entrance = Entrance(directories)
+    if not is_trial:
+        clear_up(session, entrance)
+    refuse_running(session)
+    nothing = "nothing was restored"
+    refuse_findings(session, [*other_software(), *node.findings, *restoring.missing_packages(saved.origin)], nothing)
+    heard = survivors.heard(node.config, node.keys)
+    if here.name in heard:
+        text = f"another machine called {here.name} runs in this cluster: its services would be started twice"
+        raise CommandError(f"{nothing}: {text}", ("  switch it off first",), exit_codes.UNSAFE)
+    refuse_findings(session, list(_at_old_addresses(node, moved)), nothing)
+    if is_trial:
+        session.out(f"{here.name} can be restored from it; {nothing}")
+        return
+    has_person(session)
+    question = "This machine has the files of a cluster already. Put them away, and take those of the backup?"
+    if has_cluster() and not session.confirm(question):
+        raise CommandError("this machine has the files of a cluster already: say yes or use -y to put them away")
+    session.info("starting this node")
+    with ending_in_order():
+        restoring.restore(node.files, saved.origin, directories, session.info)
+    finish(session, entrance)
+    _start_console(session, saved.origin)
+    _tell_what_follows(session, [name for name in node.nodes if name != here.name], heard, saved.origin)
+
+
+def _read(session: Session, arguments: list[str], usage: str) -> tuple[Path, list[str], bool]:
+    """The file, what follows it, and whether nothing is to be changed."""
+    refuse_file(session)
+    words = [word for word in arguments if word not in TRY_OUT]
+    unknown = [word for word in words if word.startswith("-")]
+    if unknown or not words:
+        raise CommandError(f"{f'unknown option {unknown[0]!r}' if unknown else 'the file is missing'}: usage: {usage}")
+    if os.geteuid() != 0 and not os.access(NodeDirectories.from_environment().state, os.W_OK):
+        raise CommandError("a backup holds the cluster's keys: this is for root", rc=exit_codes.NO_PERMISSION)
+    return Path(words[0]).expanduser(), words[1:], session.dry_run or len(words) < len(arguments)
+
+
+def _moved(words: list[str]) -> dict[str, str]:
+    moved: dict[str, str] = {}
+    for word in words:
+        old, _, new = word.partition("=")
+        if not (is_address(old) and is_address(new)):
+            raise CommandError(f"restore: '{word}': expected a node's old and new address, as 10.0.0.1=10.0.1.1")
+        if old in moved or new in moved.values():
+            raise CommandError(f"restore: '{word}': expected each address once")
+        moved[old] = new
+    return moved
+
+
+def _at_old_addresses(node: Fitted, moved: Mapping[str, str]) -> Iterator[Finding]:
+    for address in survivors.answering(node.config, (old for old in moved if old not in moved.values())):
+        yield Finding(f"a node still runs at the old address {address}", "switch it off first")
+
+
+def _start_console(session: Session, origin: Origin) -> None:
+    try:
+        if origin.has_console:
+            console_service.enable(session, [])
+    except Failure as error:
+        session.warning(f"{origin.node} had a web console, which does not start here: {error.text}")
+
+
+def _tell_what_follows(session: Session, others: list[str], heard: Mapping[str, Heartbeat], origin: Origin) -> None:
+    missing = [name for name in others if name not in heard]
+    running = [name for name, beat in heard.items() if beat.quorate]
+    if running or not missing:
+        _wait_for_dc(session)
+    if running:
+        session.info(f"this node has joined {', '.join(running)}: the configuration that runs there stays in force")
+        if not cluster_options(Document.from_bytes(session.backend.read(), "the CIB")).maintenance_mode:
+            return
+    if missing:
+        session.info(f"enter the same on {', '.join(missing)}")
+    if origin.tickets:
+        session.warning(f"no ticket is restored, as another site may have it by now: {', '.join(origin.tickets)}")
+    session.info("the cluster is in maintenance: nothing is started, and nobody is fenced")
+    session.info("when all nodes and the services' data are back, and the old machines are off: crm maintenance off")
+
+
+def _wait_for_dc(session: Session) -> None:
+    """So that the next command of a script finds a cluster."""
+    until = time.monotonic() + RUNS_S_MAX
+    while time.monotonic() < until:
+        try:
+            state = session.backend.client().state()
+            if state.dc and state.quorate:
+                return
+        except BackendError:
+            pass  # the controller is starting
+        time.sleep(_LOOK_S)
+    raise CommandError(f"this node is restored, and has no DC after {RUNS_S_MAX:.0f} s: 'heartbeat status' says why")

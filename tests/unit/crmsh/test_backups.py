@@ -1,0 +1,350 @@
+"""What a backup holds, what is refused, and what a restore makes of it on one machine."""
+
+import gzip
+import io
+import json
+import os
+import shutil
+import socket
+import tarfile
+from pathlib import Path
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from cib.document import Document
+from crmsh.backend import BackendError, FileBackend
+from crmsh.backups import archive, restoring, survivors, taking
+from crmsh.backups.archive import Backup, Origin, SavedFile, from_bytes, to_bytes
+from crmsh.backups.fitting import fitted
+from crmsh.configuration.plan import plan_of
+from crmsh.ground.failure import Failure
+from crmsh.joining import entering, service
+from crmsh.joining.messages import Interface, Machine
+from crmsh.joining.node_files import Entrance
+from crmsh.levels import cluster_backup
+from crmsh.levels.dispatch import run_line
+from crmsh.levels.framework import Session
+from crmsh.levels.root import LEVEL
+from crmsh.placing import stand_ins
+from heartbeat.datagram_seal import DatagramSealer
+from heartbeat.messages import Member
+from heartbeat.packets import Heartbeat
+from ipc.directories import NodeDirectories
+
+HERE = os.uname().nodename
+KEYS = b"auth 1\n1 sha256 a-secret-of-this-test\n"
+HA_CF = f"ucast eth0 10.0.0.1\nucast eth0 10.0.0.2\nnode {HERE} n2\n".encode()
+CIB = f"""<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="7" num_updates="0"><configuration><crm_config>
+<cluster_property_set id="first" score="100"><nvpair id="m" name="maintenance-mode" value="false"/>
+</cluster_property_set></crm_config>
+<nodes><node id="1" uname="{HERE}"/><node id="2" uname="n2"/></nodes><resources>
+<primitive id="own" class="ocf" provider="site" type="Own"><instance_attributes id="own-i">
+<nvpair id="own-p" name="password" value="lrm://"/></instance_attributes><meta_attributes id="own-m">
+<nvpair id="own-m1" name="is-managed" value="true"/><nvpair id="own-m2" name="maintenance" value="false"/>
+</meta_attributes></primitive>
+<primitive id="app" class="systemd" type="app@one"/>
+<primitive id="power" class="stonith" type="fence_virsh"><instance_attributes id="power-i">
+<nvpair id="power-k" name="identity_file" value="/root/.ssh/id_rsa"/>
+<nvpair id="power-h" name="pcmk_host_list" value="{HERE} n2"/></instance_attributes></primitive>
+</resources><constraints/><alerts><alert id="pager" path="/usr/local/lib/pager"/></alerts></configuration>
+<status><tickets><ticket_state id="site" granted="true"/></tickets></status></cib>""".encode()
+ON_THE_MACHINE = {
+    "etc/ha.d/ha.cf": HA_CF, "etc/ha.d/authkeys": KEYS, "etc/ha.d/remote/users": b"alice",
+    "etc/ha.d/resource.d/script": b"#!", "var/lib/pacekeeper/secrets/own/password": b"secret",
+    "usr/lib/ocf/resource.d/site/Own": b"#!", "usr/lib/ocf/resource.d/site/shared.sh": b"f()",
+    "etc/systemd/system/app@.service": b"[Unit]", "etc/systemd/system/heartbeat.service.d/disks.conf": b"[Unit]",
+    "root/.ssh/id_rsa": b"key", "usr/local/lib/pager": b"#!", "etc/default/heartbeat": b"A=1",
+}  # fmt: skip
+NOT_OF_THE_CLUSTER = ("etc/ha.d/before-2026/authkeys", "var/lib/pacekeeper/pengine/pe-input-1.bz2", "root/.ssh/other")
+ETH0 = Interface("eth0", "10.0.0.1", 24, 1500)
+SMALL = Backup(
+    Origin(HERE, 1_700_000_000, "0.1.0", (ETH0,)),
+    CIB,
+    (SavedFile("config", "ha.cf", HA_CF, 0o644), SavedFile("config", "authkeys", KEYS, 0o600)),
+)
+
+
+def directories(root: Path) -> NodeDirectories:
+    return NodeDirectories(root / "etc/ha.d", root / "var/lib/pacekeeper", root / "run", root / "log")
+
+
+def files_of(root: Path) -> dict[str, bytes]:
+    return {str(path.relative_to(root)): path.read_bytes() for path in root.rglob("*") if path.is_file()}
+
+
+def machine(name: str = HERE, interface: Interface = ETH0) -> Machine:
+    return Machine(name, "0.1.0", 0, (interface,))
+
+
+def with_ha_cf(text: str) -> Backup:
+    return replace(SMALL, files=(SavedFile("config", "ha.cf", text.encode(), 0o644), SMALL.files[1]))
+
+
+def content(files: tuple[SavedFile, ...], name: str) -> bytes:
+    return next(file.content for file in files if file.name == name)
+
+
+@pytest.fixture
+def old(tmp_path: Path) -> Path:
+    """The root of a node."""
+    root = tmp_path / "old"
+    others = {**dict.fromkeys(NOT_OF_THE_CLUSTER, b"-"), "var/lib/pacekeeper/cib/cib.xml": CIB}
+    for name, data in (ON_THE_MACHINE | others).items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_bytes(data)
+        (root / name).chmod(0o755 if data == b"#!" else 0o600)
+    return root
+
+
+@pytest.fixture
+def no_systemd(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """Nothing is started or stopped on this machine; the list says what would have been."""
+    done: list[str] = []
+    monkeypatch.setattr(service, "start", lambda: done.append("start"))
+    monkeypatch.setattr(service, "stop", lambda: done.append("stop"))
+    monkeypatch.setattr(service, "run_program", lambda command: done.append(" ".join(command)))
+    monkeypatch.setattr(entering, "release_unit", lambda: None)
+    return done
+
+
+def test_all_that_the_cluster_needs_comes_back_and_nothing_else(old: Path, tmp_path: Path, no_systemd) -> None:
+    stand_ins.place(old)
+    saved = from_bytes(to_bytes(taking.take(Document.from_bytes(CIB), directories(old), old)), "file")
+    assert saved.origin.tickets == ("site",)
+    new = tmp_path / "new"
+    node = fitted(replace(saved, origin=SMALL.origin), machine(), {}, "file")
+    restoring.restore(node.files, saved.origin, directories(new), print, new)
+    Entrance(directories(new)).keep()
+
+    back = files_of(new)
+    assert b"ticket_state" not in back.pop("var/lib/pacekeeper/cib/cib.xml")
+    assert back == ON_THE_MACHINE
+    assert all((new / name).stat().st_mode == (old / name).stat().st_mode for name in back)
+    assert (new / "root/.ssh").stat().st_mode & 0o777 == 0o700
+    assert no_systemd[-1] == "start"
+
+
+def test_a_restore_that_fails_leaves_the_machine_as_it_was(old: Path, tmp_path: Path, no_systemd, monkeypatch) -> None:
+    node = fitted(
+        replace(taking.take(Document.from_bytes(CIB), directories(old), old), origin=SMALL.origin), machine(), {}, ""
+    )
+    (old / "usr/local/lib/pager").write_text("newer")
+    (old / "etc/ha.d/authkeys").write_text("another")
+    shutil.rmtree(old / "usr/lib")
+    before = files_of(old), sorted(old.rglob("*"))
+
+    def fail() -> None:
+        assert (old / "etc/ha.d/authkeys").read_bytes() == KEYS
+        raise Failure(1, "it does not start")
+
+    monkeypatch.setattr(service, "start", fail)
+    with pytest.raises(Failure, match="it does not start"):
+        restoring.restore(node.files, SMALL.origin, directories(old), print, old)
+    assert (files_of(old), sorted(old.rglob("*"))) == before
+
+
+def test_a_restored_cluster_starts_nothing_and_fences_nobody_whatever_its_configuration_says() -> None:
+    def plan(cib: bytes) -> str:
+        one = f'<node_state id="1" uname="{HERE}" in_ccm="true" crmd="online" join="member" expected="member"/>'
+        head = Document.from_bytes(cib).to_disk_bytes().replace(b"<cib ", b'<cib have-quorum="1" dc-uuid="1" ')
+        return "\n".join(plan_of(head.replace(b"</cib>", f"<status>{one}</status></cib>".encode()), False))
+
+    assert "start own" in plan(CIB)
+    assert "fence n2" in plan(CIB)
+    restored = content(fitted(SMALL, machine(), {}, "file").files, "cib/cib.xml")
+    assert plan(restored) == ""
+    assert Document.from_bytes(restored).version.admin_epoch == 1
+
+
+def test_links_follow_new_addresses_and_other_names_of_interfaces() -> None:
+    there = machine("n2", Interface("ens3", "10.0.1.2", 24, 1500))
+    assert "no such interface" in fitted(SMALL, there, {}, "file").findings[0].text
+    node = fitted(SMALL, there, {"10.0.0.1": "10.0.1.1", "10.0.0.2": "10.0.1.2"}, "file")
+    assert content(node.files, "ha.cf") == f"ucast ens3 10.0.1.1\nucast ens3 10.0.1.2\nnode {HERE} n2\n".encode()
+    assert node.findings == ()
+
+    swapped = fitted(SMALL, machine(), {"10.0.0.1": "10.0.0.2", "10.0.0.2": "10.0.0.1"}, "file")
+    assert [link.address for link in swapped.config.links] == ["10.0.0.2", "10.0.0.1"]
+    (finding,) = fitted(SMALL, machine("n2", replace(ETH0, address="10.0.0.9")), {}, "file").findings
+    assert finding.text == "n2 has the address 10.0.0.9 on eth0, the nodes had 10.0.0.1, 10.0.0.2"
+    with pytest.raises(Failure, match=r"no ucast line has the address 10\.0\.0\.7"):
+        fitted(SMALL, machine(), {"10.0.0.7": "10.0.0.1"}, "file")
+
+
+def test_a_file_that_named_the_other_node_alone_serves_both() -> None:
+    saved = with_ha_cf(f"ucast eth0 10.0.0.2\nnode {HERE} n2\n")
+    node = fitted(saved, machine("n2", replace(ETH0, address="10.0.0.2")), {}, "file")
+    assert [link.address for link in node.config.links] == ["10.0.0.2", "10.0.0.1"]
+
+
+@pytest.mark.parametrize(
+    ("backup", "name", "text"),
+    [
+        (SMALL, "n3", "this machine is called n3"),
+        (replace(SMALL, cib=b"<cib"), HERE, "cib.xml"),
+        (replace(SMALL, cib=CIB.replace(b"<constraints/>", b"<nonsense/>")), HERE, "no configuration that this"),
+        (replace(SMALL, files=SMALL.files[:1]), HERE, "no node can start"),
+        (replace(SMALL, files=SMALL.files[1:]), HERE, "no node can start"),
+        (replace(SMALL, files=(*SMALL.files, SavedFile("machine", "etc/motd", b"", 0o644))), HERE, "machine/etc/motd"),
+        (replace(SMALL, files=(*SMALL.files, SavedFile("state", "heartbeat.state", b"", 0o600))), HERE, "nothing that"),
+    ],
+)
+def test_a_backup_that_makes_no_node_of_this_machine_is_refused(backup: Backup, name: str, text: str) -> None:
+    with pytest.raises(Failure, match=text):
+        fitted(backup, machine(name), {}, "file")
+
+
+def repacked(change: dict[str, bytes | None], kind: bytes = tarfile.REGTYPE) -> bytes:
+    with tarfile.open(fileobj=io.BytesIO(to_bytes(SMALL))) as tar:
+        members = {member.name: tar.extractfile(member).read() for member in tar} | change
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w:gz") as tar:
+        for name, data in members.items():
+            if data is not None:
+                member = tarfile.TarInfo(name)
+                member.size, member.type = len(data), kind if name in change else tarfile.REGTYPE
+                tar.addfile(member, io.BytesIO(data))
+    return packed.getvalue()
+
+
+@pytest.mark.parametrize(
+    ("data", "text"),
+    [
+        (b"", "is no backup"),
+        (CIB, "is no backup"),
+        (gzip.compress(CIB), "is no backup"),
+        (to_bytes(SMALL)[:-3], "is damaged"),
+        (repacked({"backup.json": None}), "it has no backup.json"),
+        (repacked({"backup.json": b"{}"}), "pacekeeper_backup"),
+        (repacked({"backup.json": json.dumps({"pacekeeper_backup": 2}).encode()}), "install the version that made it"),
+        (repacked({"config/authkeys": None}), "'config/authkeys' is missing"),
+        (repacked({"cib.xml": CIB + b" "}), "'cib.xml' is not what was saved"),
+        (repacked({"config/more": b""}), "'config/more' was not saved with it"),
+        (repacked({"config/../../more": b""}), "no plain file inside it"),
+        (repacked({"/more": b""}), "no plain file inside it"),
+        (repacked({"config/authkeys": b""}, tarfile.SYMTYPE), "no plain file inside it"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_what_is_no_whole_backup_is_refused(data: bytes, text: str) -> None:
+    with pytest.raises(Failure, match=text):
+        from_bytes(data, "file")
+
+
+def test_no_changed_byte_goes_unnoticed() -> None:
+    data = to_bytes(SMALL)
+    for place in range(len(data)):
+        try:
+            read = from_bytes(data[:place] + bytes([data[place] ^ 0x10]) + data[place + 1 :], "file")
+        except Failure:
+            continue
+        assert read == SMALL  # gzip's head has a time and a system's name
+
+
+def test_what_is_too_large_is_neither_written_nor_read(monkeypatch: pytest.MonkeyPatch) -> None:
+    large = replace(SMALL, files=(*SMALL.files, SavedFile("config", "large", bytes(2 << 20), 0o600)))
+    data = to_bytes(large)
+    monkeypatch.setattr(archive, "BYTES_MAX", 1 << 20)
+    with pytest.raises(Failure, match="the largest is config/large"):
+        to_bytes(large)
+    with pytest.raises(Failure, match="holds more than 1 MiB"):
+        from_bytes(data, "file")
+
+
+class Stopped(FileBackend):
+    """A machine whose cluster does not run."""
+
+    live = True
+
+    def client(self):
+        raise BackendError(102, "not connected")
+
+
+@pytest.fixture
+def crm(old: Path, monkeypatch: pytest.MonkeyPatch, no_systemd):
+    """Enter a line on the old node; returns whether it succeeded, and what it said."""
+    for name, value in directories(old).environment().items():
+        monkeypatch.setenv(name, value)
+    take = taking.take
+    monkeypatch.setattr(taking, "take", lambda document, places: take(document, places, old))
+    monkeypatch.setattr(cluster_backup, "other_software", lambda: ())
+
+    def entered(line: str) -> tuple[bool, str]:
+        said = io.StringIO()
+        session = Session(Stopped("/nonexistent"), display="plain", out_stream=said, err_stream=said, line_number=1)
+        session.path = [LEVEL]
+        return run_line(session, line), said.getvalue()
+
+    return entered
+
+
+def test_a_stopped_node_is_saved_for_its_owner_alone_and_over_nothing_but_a_backup(crm, old: Path, tmp_path) -> None:
+    file, before = tmp_path / "cluster.tar.gz", files_of(old)
+    assert "/usr/local/lib/pager\n" in crm(f"cluster backup {file} --dry-run")[1]
+    assert not file.exists()
+    file.write_text("notes")
+    assert "exists and is no backup" in crm(f"cluster backup {file}")[1]
+    assert file.read_text() == "notes"
+    for force in ("-F", ""):
+        file.chmod(0o644)
+        done, said = crm(f"cluster backup {force} {file}")
+        assert (done, file.stat().st_mode & 0o777) == (True, 0o600)
+        assert "another one may have a newer configuration" in said
+    assert b'id="pager"' in taking.read(file).cib
+    assert files_of(old) == before
+
+
+def test_a_backup_without_a_secret_is_not_made(crm, old: Path, tmp_path: Path) -> None:
+    (old / "var/lib/pacekeeper/secrets/own/password").unlink()
+    done, said = crm(f"cluster backup {tmp_path}/file")
+    assert (done, "no value of the secret password of own" in said, (tmp_path / "file").exists()) == (
+        False,
+        True,
+        False,
+    )
+
+
+@pytest.mark.parametrize("force", ["-y", "-F"])
+def test_a_machine_whose_namesake_is_heard_is_not_restored(crm, old: Path, tmp_path, monkeypatch, force) -> None:
+    with socket.socket(type=socket.SOCK_DGRAM) as free:
+        free.bind(("127.0.0.1", 0))
+        port = free.getsockname()[1]
+    saved = with_ha_cf(f"keepalive 20ms\nudpport {port}\nucast lo 127.0.0.1\nnode {HERE} n2\n")
+    taking.write(saved, tmp_path / "file")
+    loopback = machine(interface=Interface("lo", "127.0.0.1", 8, 1500))
+    monkeypatch.setattr(cluster_backup, "this_machine", lambda: loopback)
+    namesake = Member(HERE, 1)
+    beat = msgspec.msgpack.encode(Heartbeat(namesake, 1, "active", None, 0, 0, 0, (), True, "up"))
+    datagram = DatagramSealer(fitted(saved, loopback, {}, "").keys, namesake, bytes(16)).seal(beat)
+    open_links = survivors.open_links
+
+    def with_a_heartbeat(*arguments):
+        links = open_links(*arguments)
+        with socket.socket(type=socket.SOCK_DGRAM) as sender:
+            sender.sendto(b"of another cluster", ("127.0.0.1", port))
+            sender.sendto(datagram, ("127.0.0.1", port))
+        return links
+
+    monkeypatch.setattr(survivors, "open_links", with_a_heartbeat)
+    monkeypatch.setattr(survivors, "_BEATS", 50)
+    before = files_of(old)
+    done, said = crm(f"cluster restore {force} {tmp_path}/file")
+    assert (done, f"another machine called {HERE} runs" in said, files_of(old)) == (False, True, before)
+
+
+@pytest.mark.parametrize(
+    ("line", "text"),
+    [
+        ("backup", "the file is missing"),
+        ("backup one two", "'two' is too much"),
+        ("restore --all file", "unknown option '--all'"),
+        ("restore file 10.0.0.1", "expected a node's old and new address"),
+        ("restore file 10.0.0.1=10.0.0.3 10.0.0.2=10.0.0.3", "expected each address once"),
+        ("restore /nonexistent", "cannot read /nonexistent"),
+    ],
+)
+def test_wrong_words_are_named(crm, line: str, text: str) -> None:
+    done, said = crm(f"cluster {line}")
+    assert (done, text in said) == (False, True), said
