@@ -56,7 +56,7 @@ class _Journey:
         """What may happen, by name; what people do is there more than once."""
         clients, guest = self._cluster.clients, self._guest
         found: list[tuple[str, Callable[[], None]]] = [
-            ("a change", partial(clients.write_mark, self._rng.getrandbits(32))),
+            ("a change", lambda: clients.write_mark(self._rng.getrandbits(32))),
             ("called back", partial(clients.prefer, guest, self._source.name)),
             ("target banned", self._ban),
             ("the DC dies", self._dc_dies),
