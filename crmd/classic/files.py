@@ -15,6 +15,7 @@ from crmd.classic.plan import Plan
 from crmd.classic.resources import FindScript, KnowsStatus, executable, script_finder
 from heartbeat.classic_lines import ForImport, StonithLine
 from ipc.problems import has_errors, render
+from lrmd.classes.heartbeat import Heartbeat
 from lrmd.classes.stonith import Stonith
 from lrmd.classes.systemd import Systemd
 
@@ -95,7 +96,9 @@ def finder_of(config: Path) -> FindScript:
 
 def status_reader_of(config: Path) -> KnowsStatus:
     """What tells whether one of these services can say that it runs."""
-    return status_reader((config / "resource.d", *init_directories()))
+    by_text = status_reader((config / "resource.d", *init_directories()))
+    scripts = Heartbeat({}, os.environ, config)
+    return lambda name: by_text(name) or scripts.has_own_unit(name)
 
 
 def status_reader(directories: tuple[Path, ...]) -> KnowsStatus:

@@ -18,10 +18,10 @@ from crmsh.agents.metadata import (
     providers_of,
     read_metadata,
     standards,
-    units,
 )
 from crmsh.configuration.advice import general_timeout
 from crmsh.configuration.unique_values import Known, check_unique
+from crmsh.configuration.units_check import UnitsCheck
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import did_you_mean
 from crmsh.language.agents import agent_text
@@ -54,7 +54,8 @@ def check_agents(copy: WorkingCopy, executor: Executor | None) -> list[Report]:
         for element in copy.objects()
         if element.tag == "primitive" and before.get(element.get("id")) != to_line(element)
     ]
-    reports = [report for element in changed for report in check_agent(copy, element, executor)]
+    units = UnitsCheck(copy.cib)
+    reports = [report for element in changed for report in _check_agent(copy, element, executor, units)]
     return reports + (_new_clashes(copy, changed, _asking(executor)) if changed else [])
 
 
@@ -79,6 +80,10 @@ def _asking(executor: Executor | None) -> Known:
 
 def check_agent(copy: WorkingCopy, element: Element, executor: Executor | None) -> list[Report]:
     """As `check_agents`, about one primitive."""
+    return _check_agent(copy, element, executor, UnitsCheck(copy.cib))
+
+
+def _check_agent(copy: WorkingCopy, element: Element, executor: Executor | None, units: UnitsCheck) -> list[Report]:
     template = copy.find(element.get("template", ""))
     source = element if template is None else template
     standard, provider, kind = (source.get(name, "") for name in ("class", "provider", "type"))
@@ -87,9 +92,9 @@ def check_agent(copy: WorkingCopy, element: Element, executor: Executor | None) 
     metadata = _asking(executor)(standard, provider, kind)
     if metadata is None:
         return [_missing(element, standard, provider, kind)]
-    if standard not in WITH_PARAMETERS:
-        return [*_about_unit(element, standard, kind), *_hasty_stop(copy, source, element, metadata)]
-    reports = _parameters(element, [element] if template is None else [element, template], standard, metadata)
+    reports = units.about(element.get("id", ""), standard, kind)
+    if standard in WITH_PARAMETERS:
+        reports += _parameters(element, [element] if template is None else [element, template], standard, metadata)
     return [*reports, *_hasty_stop(copy, source, element, metadata)]
 
 
@@ -158,23 +163,6 @@ def _missing(element: Element, standard: str, provider: str, kind: str) -> Repor
         near = did_you_mean(kind, agent_types(standard, provider))
         why = f"there is no agent '{agent_text(standard, provider, kind)}' on this node{near}"
     return Report("agent.missing", "error", why, "primitive", element.get("id", ""))
-
-
-def _about_unit(element: Element, standard: str, kind: str) -> list[Report]:
-    """Warnings of a service that runs after each boot whatever the cluster decides, and of one that runs nothing."""
-    if standard not in ("systemd", "service", "lsb"):
-        return []
-    reports, identifier = [], element.get("id", "")
-    if (wanted := units().wanted(kind)) is not None:
-        text = (
-            f"systemd starts {kind} with {wanted.by}, whatever the cluster does: "
-            f"`systemctl disable {wanted.unit}` on every node"
-        )
-        reports.append(Report("agent.enabled", "warning", text, "primitive", identifier))
-    if standard != "lsb" and (others := units().represents(kind)):
-        text = f"{kind} runs nothing itself, so that a failure is not noticed; what runs is {', '.join(others)}"
-        reports.append(Report("agent.nothing", "warning", text, "primitive", identifier))
-    return reports
 
 
 def _hasty_stop(copy: WorkingCopy, source: Element, element: Element, metadata: AgentMetadata) -> list[Report]:

@@ -5,17 +5,16 @@ from pathlib import Path
 
 from lrmd.agent_environment import positional_arguments
 from lrmd.classes.agent_class import Answer, Launch, executables
-from lrmd.classes.lsb import init_directories, run_script
+from lrmd.classes.lsb import Scripts, init_directories
 from lrmd.messages import AgentName, Operation
 
 
-class Heartbeat:
+class Heartbeat(Scripts):
     """Scripts that are called with their parameters, named 1, 2 …, and the action."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str], configuration: Path) -> None:
         """`base`: the environment of every agent; `environ`: our own."""
-        self._base = base
-        self._directories = [configuration / "resource.d", *init_directories(environ)]
+        super().__init__([configuration / "resource.d", *init_directories(environ)], base, environ)
 
     def find(self, _provider: str = "") -> Iterator[AgentName]:
         """Give those that are no init scripts."""
@@ -23,4 +22,4 @@ class Heartbeat:
 
     def prepare(self, operation: Operation) -> Launch | Answer:
         """How to run it, or its answer. Raises AgentNotFound."""
-        return run_script(operation, self._directories, self._base, positional_arguments(operation.parameters))
+        return self.run(operation, positional_arguments(operation.parameters))

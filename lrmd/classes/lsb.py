@@ -4,10 +4,17 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from lrmd.classes.agent_class import AgentNotFound, Answer, Launch, executable, executables, is_name, paths, read_text
+from lrmd.classes.handover import BY_ITSELF, DESPITE_MASK, Handover, handover, unit_of
 from lrmd.classes.lsb_header import metadata
+from lrmd.classes.systemd import GENERATED, Systemd
 from lrmd.messages import AgentName, OcfExit, Operation
+from lrmd.systemd import drop_in
 
 LSB_VARIABLE = "PACEKEEPER_LSB_DIRS"
+BUS = Path("/run/dbus/system_bus_socket")
+
+_OF_UNITS = {"start": "start", "stop": "stop", "status": "monitor"}
+"""What a script's actions are called for its unit."""
 
 
 def init_directories(environ: Mapping[str, str]) -> list[Path]:
@@ -15,44 +22,84 @@ def init_directories(environ: Mapping[str, str]) -> list[Path]:
     return [*paths(environ.get(LSB_VARIABLE)), Path("/etc/init.d")]
 
 
-class Lsb:
+class Scripts:
+    """The scripts of some directories. One that hands its service to systemd is run as that unit."""
+
+    def __init__(self, directories: Sequence[Path], base: Mapping[str, str], environ: Mapping[str, str]) -> None:
+        """`base`: the environment of every agent; `environ`: our own."""
+        self._directories = directories
+        self._base = base
+        self._units = Systemd(base, environ)
+
+    def has(self, name: str) -> bool:
+        """Whether there is a script of this name."""
+        return self._script(name) is not None
+
+    def hands_over(self, name: str) -> bool:
+        """Whether there is a script of this name that has systemd run its service."""
+        return self._handover(self._script(name)).hands_over
+
+    def has_own_unit(self, name: str) -> bool:
+        """Whether a script hands over to a unit that is not made of it, and so needs no `status` to be monitored."""
+        unit = self._units.file(unit_of(name))
+        return unit is not None and not unit.parent.name.startswith(GENERATED) and self.hands_over(name)
+
+    def run(self, operation: Operation, arguments: Sequence[str] = ()) -> Launch | Answer:
+        """How to run an operation; the script is called with `arguments` and the action. Raises AgentNotFound."""
+        agent = operation.agent
+        path, unit = self._script(agent.type), unit_of(agent.type)
+        action = "status" if operation.action == "monitor" else operation.action
+        if path is None:
+            if action in ("stop", "status") and is_name(unit) and (drop_in.is_there(unit) or drop_in.noted(unit)):
+                return self._units.launch(_OF_UNITS[action], unit)  # an update has taken the script of what runs
+            raise AgentNotFound(agent, f"not found in {', '.join(str(each) for each in self._directories)}")
+        if action == "meta-data":
+            return Answer(OcfExit.OK, metadata(agent.type, read_text(path), agent.standard))
+        if action not in (*_OF_UNITS, "reload", "restart"):
+            return Answer(OcfExit.UNIMPLEMENTED)
+        script, found = executable(agent, path), self._handover(path)
+        if found.asks and self._units.is_masked_by_package(unit):
+            # Debian's nfs-common, which stands in many a haresources: its group has to run without it.
+            return Answer(OcfExit.UNIMPLEMENTED if action == "status" else OcfExit.OK)
+        hands_over = found.hands_over and not arguments  # the libraries take the first argument for the action
+        if hands_over and action in _OF_UNITS and has_bus():
+            return self._units.launch(_OF_UNITS[action], unit, script)
+        environment = dict(self._base)
+        if found.asks and self._units.is_masked(unit):
+            if action not in ("stop", "status"):
+                raise AgentNotFound(agent, f"the script does nothing while {unit} is masked: `systemctl unmask {unit}`")
+            environment |= DESPITE_MASK
+        elif hands_over and action == "status":
+            environment |= BY_ITSELF
+        return Launch((script, *arguments, action), environment, standard=agent.standard)
+
+    def _handover(self, path: Path | None) -> Handover:
+        if path is None or not drop_in.UNITS.is_dir():
+            return Handover(asks=False, hands_over=False)
+        return handover(path, self._base)
+
+    def _script(self, name: str) -> Path | None:
+        found = (each / name for each in self._directories if is_name(name) and (each / name).is_file())
+        return next(found, None)
+
+
+class Lsb(Scripts):
     """Scripts that know no parameters, and are called with the action."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str]) -> None:
         """`base`: the environment of every agent; `environ`: our own."""
-        self._base = base
-        self._directories = init_directories(environ)
+        super().__init__(init_directories(environ), base, environ)
 
     def find(self, _provider: str = "") -> Iterator[AgentName]:
         """Give all scripts."""
         for directory in self._directories:
             yield from (AgentName("lsb", "", each) for each in executables(directory))
 
-    def has(self, name: str) -> bool:
-        """Whether there is a script of this name."""
-        return _script(name, self._directories) is not None
-
     def prepare(self, operation: Operation) -> Launch | Answer:
         """How to run it, or its answer. Raises AgentNotFound."""
-        return run_script(operation, self._directories, self._base)
+        return self.run(operation)
 
 
-def run_script(
-    operation: Operation, directories: Sequence[Path], environment: Mapping[str, str], arguments: Sequence[str] = ()
-) -> Launch | Answer:
-    """How to run an operation of a script, which is called with `arguments` and the action. Raises AgentNotFound."""
-    agent = operation.agent
-    path = _script(agent.type, directories)
-    if path is None:
-        raise AgentNotFound(agent, f"not found in {', '.join(str(each) for each in directories)}")
-    if operation.action == "meta-data":
-        return Answer(OcfExit.OK, metadata(agent.type, read_text(path), agent.standard))
-    action = "status" if operation.action == "monitor" else operation.action
-    if action not in ("start", "stop", "status", "reload", "restart"):
-        return Answer(OcfExit.UNIMPLEMENTED)
-    return Launch((executable(agent, path), *arguments, action), dict(environment), standard=agent.standard)
-
-
-def _script(name: str, directories: Sequence[Path]) -> Path | None:
-    found = (each / name for each in directories if is_name(name) and (each / name).is_file())
-    return next(found, None)
+def has_bus() -> bool:
+    """Whether this node has a system bus. Scripts reach systemd without one."""
+    return BUS.exists()

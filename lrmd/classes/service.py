@@ -34,9 +34,10 @@ class Service:
         return found.prepare(msgspec.structs.replace(operation, agent=agent))
 
     def _resolve(self, agent: AgentName) -> tuple[str, AgentClass]:
-        """What was started as a unit is one until it is stopped, even if a script of that name has come since."""
-        if not drop_in.is_there(unit_name(agent.type)) and self._lsb.has(agent.type):
+        """What was started as a unit is one until it is stopped, whatever files have come or gone since."""
+        runs_as_unit = drop_in.is_there(unit := unit_name(agent.type)) or bool(drop_in.noted(unit))
+        if self._lsb.hands_over(agent.type) if runs_as_unit else self._lsb.has(agent.type):
             return "lsb", self._lsb
-        if self._systemd.has(agent.type):
+        if runs_as_unit or self._systemd.has(agent.type):
             return "systemd", self._systemd
         raise AgentNotFound(agent, "neither an init script nor a systemd unit has this name")

@@ -6,18 +6,19 @@ the bus was away, and no other sender can pass for systemd.
 
 import contextlib
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any, cast
 
 from jeepney import DBusAddress, DBusErrorResponse, MatchRule, Message, Properties, message_bus, new_method_call
 from jeepney.io.blocking import DBusConnection, Proxy, open_dbus_connection
 from jeepney.wrappers import unwrap_msg
 
-from lrmd.systemd.states import UnitState
+from lrmd.systemd.states import NOTHING, UnitState
 
 _NAME = "org.freedesktop.systemd1"
 _MANAGER = DBusAddress("/org/freedesktop/systemd1", bus_name=_NAME, interface=f"{_NAME}.Manager")
 _UNIT = f"{_NAME}.Unit"
+_SERVICE = f"{_NAME}.Service"
 _WITH_RESULT = ("service", "socket", "mount", "automount", "timer", "path", "swap")
 """Kinds of units that say how they ended."""
 _AWAY = ("Disconnected", "NameHasNoOwner", "NoReply", "NoServer", "ServiceUnknown", "Timeout", "TimedOut")
@@ -65,13 +66,35 @@ class Systemd:
         """`loaded`, `not-found`, `masked`, `bad-setting`, `error`."""
         return str(self._get(path, _UNIT, "LoadState"))
 
+    def name(self, path: str) -> str:
+        """The unit's own name, by whichever it was loaded."""
+        return str(self._get(path, _UNIT, "Id"))
+
+    def source(self, path: str) -> str:
+        """The file that the unit was generated from; empty for most."""
+        return str(self._get(path, _UNIT, "SourcePath"))
+
+    def parts(self, path: str, unit: str) -> list[str]:
+        """The units that are stopped with a service which runs nothing itself; none for every other unit."""
+        if not unit.endswith(".service"):
+            return []
+        programs = cast("list[tuple[object, ...]]", self._get(path, _SERVICE, "ExecStart"))
+        if any(program[0] not in NOTHING for program in programs):
+            return []
+        return sorted({*self._names(path, "ConsistsOf"), *self._names(path, "BoundBy")})
+
+    def lasting(self, path: str, parts: Iterable[str]) -> list[str]:
+        """Those of its parts that are started with a unit and are meant to stay."""
+        started = {*self._names(path, "Wants"), *self._names(path, "Requires")}
+        return [each for each in parts if each in started and not self._ends_by_itself(each)]
+
     def is_outdated(self, path: str) -> bool:
         """Whether files that systemd knows of this unit have changed since it read them."""
         return bool(self._get(path, _UNIT, "NeedDaemonReload"))
 
     def drop_ins(self, path: str) -> list[str]:
         """The files with additions to the unit that systemd has read."""
-        return [str(file) for file in cast("list[object]", self._get(path, _UNIT, "DropInPaths"))]
+        return self._names(path, "DropInPaths")
 
     def is_being_changed(self, unit: str) -> bool:
         """Whether something is ordered for a unit and not done yet."""
@@ -84,6 +107,8 @@ class Systemd:
         has_job = self._has_job(path)
         active = str(self._get(path, _UNIT, "ActiveState"))
         sub = str(self._get(path, _UNIT, "SubState"))
+        if sub == "exited":
+            return UnitState(active, sub, has_job, is_remnant=not self._get(path, _SERVICE, "RemainAfterExit"))
         if has_job or active not in ("inactive", "failed"):
             return UnitState(active, sub, has_job)
         result = self._result(path, unit.rpartition(".")[2])
@@ -92,7 +117,7 @@ class Systemd:
         return UnitState(active, sub, has_job, result, is_met)
 
     def order(self, method: str, unit: str) -> str:
-        """Have a unit started or stopped (`StartUnit`, `StopUnit`), whatever else was ordered; returns the job."""
+        """Have a unit started or stopped (`StartUnit`, `StopUnit`, …), whatever else was ordered; returns the job."""
         return str(self._manage(method, "ss", unit, "replace")[0])
 
     def remember(self, unit: str) -> None:
@@ -107,11 +132,11 @@ class Systemd:
         """Have all unit files read again."""
         self._manage("Reload")
 
-    def follow(self, path: str) -> None:
-        """Have changes of a unit and ends of jobs told, for `wait` and `job_result`."""
+    def follow(self, paths: Iterable[str]) -> None:
+        """Have changes of units and ends of jobs told, for `wait` and `job_result`; once for a connection."""
         bus = Proxy(message_bus, self._connection, timeout=_REPLY_S)
         for queue, rule in (
-            (self._changes, _signal(path, "org.freedesktop.DBus.Properties", "PropertiesChanged")),
+            *((self._changes, _signal(each, "org.freedesktop.DBus.Properties", "PropertiesChanged")) for each in paths),
             (self._ends, _signal(_MANAGER.object_path, _MANAGER.interface, "JobRemoved")),
         ):
             self._connection.filter(rule, queue=queue)
@@ -127,6 +152,15 @@ class Systemd:
     def job_result(self, job: str) -> str:
         """How this job has ended: `done`, `canceled`, `timeout`, `failed`, `dependency` …; empty where nobody told."""
         return next((str(end.body[3]) for end in self._ends if end.body[1] == job), "")
+
+    def _names(self, path: str, name: str) -> list[str]:
+        return [str(each) for each in cast("list[object]", self._get(path, _UNIT, name))]
+
+    def _ends_by_itself(self, unit: str) -> bool:
+        if not unit.endswith(".service"):
+            return False
+        path = self.load(unit)
+        return self._get(path, _SERVICE, "Type") == "oneshot" and not self._get(path, _SERVICE, "RemainAfterExit")
 
     def _has_job(self, path: str) -> bool:
         return cast("tuple[int, str]", self._get(path, _UNIT, "Job"))[0] != 0

@@ -10,41 +10,69 @@ would wait for heartbeat, which waits for it. So the file goes first, and then s
 import contextlib
 import fcntl
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 BEFORE = "heartbeat.service"
 UNITS = Path("/run/systemd/system")
 NAME = "50-pacemaker.conf"
 
+_NOTE = "run-by-the-cluster"
+"""Beside the drop-in; systemd reads only what ends in .conf."""
 _TEXT = "[Unit]\nDescription=Run by the cluster: {}\nBefore={}\n"
 _OF_SERVICES = "\n[Service]\nRestart=no\n"
 
 
-def provide(unit: str) -> None:
+def provide(unit: str, before: str = BEFORE) -> None:
     """Write it, unless it is there. Raises OSError."""
-    path = path_of(unit)
-    text = _TEXT.format(unit.replace("%", "%%"), BEFORE) + (_OF_SERVICES if unit.endswith(".service") else "")
-    with contextlib.suppress(OSError):
-        if path.read_text(encoding="utf-8") == text:
-            return
-    path.parent.mkdir(mode=0o755, exist_ok=True)
-    new = path.with_suffix(".new")
-    new.write_text(text, encoding="utf-8")
-    new.chmod(0o644)
-    new.replace(path)
+    _write(path_of(unit), _order(unit, before) + (_OF_SERVICES if unit.endswith(".service") else ""))
+
+
+def is_ours(unit: str) -> bool:
+    """Whether it is there, and not Pacemaker's."""
+    return _read(path_of(unit)).startswith(_order(unit))
+
+
+def provide_for_found(unit: str) -> None:
+    """Write it for a unit that somebody else has started. Raises OSError.
+
+    The cluster may only be watching that one, and so `Restart=` stays as it is: on, unless Pacemaker has turned it off.
+    """
+    if is_there(unit):
+        provide(unit)
+    else:
+        _write(path_of(unit), _order(unit))
 
 
 def remove(unit: str) -> None:
     """Remove it, if it is there. Raises OSError."""
-    path = path_of(unit)
-    path.unlink(missing_ok=True)
-    with contextlib.suppress(OSError):  # not there, or something else is in it
-        path.parent.rmdir()
+    _remove(path_of(unit))
+
+
+def note(name: str, units: Sequence[str]) -> None:
+    """Keep which units run under a name, if that is not just the one of this name; none: forget it. Raises OSError.
+
+    An alias goes with `systemctl disable`, and a masked unit has no parts, while what was started runs on.
+    """
+    path = path_of(name).with_name(_NOTE)
+    if units and list(units) != [name]:
+        _write(path, "".join(f"{unit}\n" for unit in units))
+    else:
+        _remove(path)
+
+
+def noted(name: str) -> list[str]:
+    """What `note` has kept."""
+    return _read(path_of(name).with_name(_NOTE)).split()
+
+
+def units() -> list[str]:
+    """The names that have a drop-in or a note."""
+    return sorted({path.parent.stem for name in (NAME, _NOTE) for path in UNITS.glob(f"*.d/{name}")})
 
 
 def is_there(unit: str) -> bool:
-    """Whether the cluster has started this unit and not stopped it."""
+    """Whether the cluster has started this unit, or found it running, and not stopped it."""
     return path_of(unit).exists()
 
 
@@ -62,3 +90,30 @@ def one_at_a_time() -> Iterator[None]:
 def path_of(unit: str) -> Path:
     """Where it is, or would be."""
     return UNITS / f"{unit}.d" / NAME
+
+
+def _order(unit: str, before: str = BEFORE) -> str:
+    return _TEXT.format(unit.replace("%", "%%"), before)
+
+
+def _read(path: Path) -> str:
+    try:
+        return path.read_text(encoding="utf-8", errors="replace")
+    except OSError:
+        return ""
+
+
+def _write(path: Path, text: str) -> None:
+    if _read(path) == text:
+        return
+    path.parent.mkdir(mode=0o755, exist_ok=True)
+    new = path.with_suffix(".new")
+    new.write_text(text, encoding="utf-8")
+    new.chmod(0o644)
+    new.replace(path)
+
+
+def _remove(path: Path) -> None:
+    path.unlink(missing_ok=True)
+    with contextlib.suppress(OSError):  # not there, or something else is in it
+        path.parent.rmdir()

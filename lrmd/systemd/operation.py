@@ -1,4 +1,6 @@
-"""The program that starts, stops or monitors one unit, and ends when that is done: `ACTION UNIT`.
+"""The program that starts, stops or monitors one unit, and ends when that is done: `ACTION UNIT [SCRIPT]`.
+
+It judges by what runs: a unit that runs nothing itself by its parts, one without a process by its init script.
 
 Its exit codes are those of OCF agents, and it gives reasons as they do. The executor ends it when its time is over, and
 then it says what it was waiting for. What was ordered of systemd goes on; the stop that follows cancels it.
@@ -9,17 +11,32 @@ import signal
 import sys
 import time
 from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
 from typing import NoReturn
 
-from lrmd.systemd import drop_in
+from lrmd.classes.handover import INIT_D
+from lrmd.systemd import drop_in, init_script
 from lrmd.systemd.bus import BusAway, Refused, Systemd
-from lrmd.systemd.states import Verdict, monitored, started, stopped
+from lrmd.systemd.states import (
+    Said,
+    UnitState,
+    Verdict,
+    by_script,
+    monitored,
+    parts_monitored,
+    parts_started,
+    started,
+    stopped,
+)
 from ocf.agent import Exit
 
 _AGAIN_S = 0.2
 """Between attempts to reach the bus."""
 _STOP_AGAIN_S = 1.0
 """Between attempts to stop what runs again, or still."""
+_PID_FILE_S = 5.0
+"""How long a script may deny a service whose unit has started and has no process."""
 _NOT_THERE = ("NoSuchUnit", "LoadFailed", "InvalidName", "InvalidArgs")
 
 
@@ -27,11 +44,36 @@ class _TimeIsOver(BaseException):
     """The executor ends this process."""
 
 
+@dataclass(frozen=True, slots=True)
+class _Service:
+    """What a name stands for at this moment."""
+
+    unit: str
+    """By its own name."""
+    path: str
+    load_state: str
+    parts: Sequence[str]
+    """What is stopped with a unit that runs nothing itself."""
+    needed: Sequence[str]
+    """Those of the parts that have to run."""
+    script: str
+    """Its init script, where one is known."""
+    is_script: bool
+    """systemd has no unit for it but what it makes of the script."""
+
+    def ask_script(self, state: UnitState) -> Said:
+        """The script's word, where systemd's is not enough."""
+        if not self.is_script and not (self.script and state.is_empty and not self.needed):
+            return Said.NOTHING
+        return init_script.ask(self.script, is_masked=self.load_state == "masked")
+
+
 class _Operation:
     """One operation. The bus may go away at any time: it goes on where it was when the bus is back."""
 
-    def __init__(self, unit: str) -> None:
-        self._unit = unit
+    def __init__(self, name: str, script: str) -> None:
+        self._name = name
+        self._script = script
         self._job = ""
         """The start that was ordered."""
         self.waits_for = "systemd has not answered"
@@ -43,7 +85,7 @@ class _Operation:
         while True:
             try:
                 with contextlib.closing(Systemd()) as systemd:
-                    return do(systemd, systemd.load(self._unit))
+                    return do(systemd, self._service(systemd))
             except BusAway as error:
                 self.waits_for = f"the system bus can't be reached, over which systemd is asked: {error}"
                 time.sleep(_AGAIN_S)
@@ -52,96 +94,199 @@ class _Operation:
                     return Verdict(Exit.OK) if action == "stop" else Verdict(Exit.NOT_INSTALLED, str(error))
                 return Verdict(Exit.GENERIC, str(error))
 
-    def _monitor(self, systemd: Systemd, path: str) -> Verdict:
+    def _service(self, systemd: Systemd) -> _Service:
+        first, *noted = drop_in.noted(self._name) or [self._name]
+        path = systemd.load(first)
+        unit, load_state = systemd.name(path), systemd.load_state(path)
+        if load_state != "loaded":
+            is_script = bool(self._script) and load_state == "not-found"
+            return _Service(unit, path, load_state, noted, noted, self._script, is_script)
+        source = systemd.source(path)
+        is_script = Path(source).parent in INIT_D
+        parts = systemd.parts(path, unit)
+        needed = systemd.lasting(path, parts) if parts else []
+        return _Service(unit, path, load_state, parts, needed, source if is_script else self._script, is_script)
+
+    def _monitor(self, systemd: Systemd, service: _Service) -> Verdict:
         follows = False
-        while True:
-            state = systemd.state(path, self._unit)
-            if (verdict := monitored(state)) is not None:
-                return verdict
-            self.waits_for = f"the unit is {state}"
-            if not follows:
-                systemd.follow(path)  # and look once more: it may have changed before
-                follows = True
-                continue
-            systemd.wait()
-
-    def _start(self, systemd: Systemd, path: str) -> Verdict:
-        state = systemd.state(path, self._unit)
-        if not state.is_running and (refusal := self._unusable(systemd.load_state(path))) is not None:
-            return refusal
-        drop_in.provide(self._unit)
-        _have_read(systemd, path, self._unit)
-        systemd.follow(path)
-        systemd.remember(self._unit)
-        if not self._job:
-            if state.active == "failed":
-                systemd.forget_failure(self._unit)  # how often it may be started is the cluster's to decide
-            self._job = systemd.order("StartUnit", self._unit)
-        while True:
-            state = systemd.state(path, self._unit)
-            if (verdict := started(state, systemd.job_result(self._job))) is not None:
-                return verdict
-            self.waits_for = f"the unit is {state}"
-            systemd.wait()
-
-    def _stop(self, systemd: Systemd, path: str) -> Verdict:
-        drop_in.remove(self._unit)
-        systemd.follow(path)
-        ordered_at = -_STOP_AGAIN_S
-        while True:
-            state = systemd.state(path, self._unit)
-            if (verdict := stopped(state)) is not None:
-                # Reading all files takes a while, and many units are forgotten when they have stopped.
-                _have_read(systemd, path, self._unit)
-                return verdict
-            self.waits_for = f"the unit is {state}"
-            if systemd.is_being_changed(drop_in.BEFORE):
-                _have_read(systemd, path, self._unit)
-            is_ordered = state.has_job and ordered_at >= 0
-            if is_ordered or time.monotonic() - ordered_at < _STOP_AGAIN_S:
+        while (verdict := self._look(systemd, service)) is None:
+            if follows:
                 systemd.wait()
             else:
-                systemd.order("StopUnit", self._unit)
-                ordered_at = time.monotonic()
+                _follow(systemd, service)  # and look once more: it may have changed before
+                follows = True
+        if verdict.exit_code == Exit.OK:
+            with contextlib.suppress(OSError, Refused):  # it runs all the same
+                self._take_found(systemd, service)
+        return verdict
 
-    def _unusable(self, load_state: str) -> Verdict | None:
-        match load_state:
-            case "loaded":
-                return None
-            case "not-found":
-                return Verdict(Exit.NOT_INSTALLED, f"there is no unit {self._unit} on this node")
-            case "masked":
-                return Verdict(Exit.GENERIC, f"the unit is masked: `systemctl unmask {self._unit}` permits its start")
-            case other:
-                return Verdict(Exit.GENERIC, f"systemd can't use the unit's file ({other}): see `systemctl status`")
+    def _look(self, systemd: Systemd, service: _Service) -> Verdict | None:
+        """Whether it runs; None while the state does not last."""
+        if service.needed:
+            return parts_monitored(self._states(systemd, service.needed))
+        state = self._state(systemd, service)
+        verdict = monitored(state)
+        return verdict and (by_script(state, service.script, service.ask_script(state)) or verdict)
+
+    def _take_found(self, systemd: Systemd, service: _Service) -> None:
+        """Give what somebody else has started its place in the order of a shutdown."""
+        units = [service.unit, *service.needed]
+        missing = [each for each in units if not drop_in.is_ours(each)]
+        if not missing or service.load_state != "loaded":
+            return
+        if systemd.state(systemd.load(drop_in.BEFORE), drop_in.BEFORE).active in ("inactive", "failed"):
+            return  # somebody looks by hand
+        drop_in.note(self._name, units)
+        for unit in missing:
+            drop_in.provide_for_found(unit)
+        _have_read(systemd, units)
+
+    def _start(self, systemd: Systemd, service: _Service) -> Verdict:
+        if service.load_state == "not-found" and self._script:
+            with drop_in.one_at_a_time(), contextlib.suppress(Refused):
+                systemd.reload()  # which makes a unit of a script that is new
+            service = self._service(systemd)
+        runs = self._look(systemd, service) == Verdict(Exit.OK)
+        if (refusal := _unusable(service)) is not None:
+            return Verdict(Exit.OK) if runs else refusal
+        self._take(systemd, service)
+        # Reading its files has run the generators, which may find parts on a disk that was not there before.
+        service = self._service(systemd)
+        self._take(systemd, service)
+        _follow(systemd, service)
+        for unit in (service.unit, *service.needed):
+            systemd.remember(unit)
+        if not self._job:
+            states = self._states(systemd, [service.unit, *service.needed])
+            for unit in (unit for unit, state in states.items() if state.active == "failed"):
+                systemd.forget_failure(unit)  # how often it may be started is the cluster's to decide
+            is_dead = states[service.unit].is_running and not runs and not service.needed
+            self._job = systemd.order("RestartUnit" if is_dead else "StartUnit", service.unit)
+        while (verdict := self._started(systemd, service)) is None:
+            systemd.wait()
+        return self._confirmed(systemd, service) if verdict.exit_code == Exit.OK else verdict
+
+    def _take(self, systemd: Systemd, service: _Service) -> None:
+        units = [service.unit, *service.needed]
+        drop_in.note(self._name, units)
+        for unit in units:
+            drop_in.provide(unit)
+        _have_read(systemd, units)
+
+    def _started(self, systemd: Systemd, service: _Service) -> Verdict | None:
+        verdict = started(self._state(systemd, service), systemd.job_result(self._job))
+        if verdict != Verdict(Exit.OK) or not service.needed:
+            return verdict
+        return parts_started(self._states(systemd, service.needed))
+
+    def _confirmed(self, systemd: Systemd, service: _Service) -> Verdict:
+        """Wait until the script, too, says that it runs: a daemon may write its pid file after the start has ended."""
+        ended_at = time.monotonic()
+        while True:
+            state = self._state(systemd, service)
+            if not state.is_running:
+                return started(state, "") or Verdict(Exit.GENERIC, f"the unit is {state}")
+            denial = by_script(state, service.script, service.ask_script(state))
+            if denial is None:
+                return Verdict(Exit.OK)
+            if state.is_empty and time.monotonic() - ended_at > _PID_FILE_S:
+                return Verdict(Exit.GENERIC, denial.reason)
+            self.waits_for = denial.reason
+            systemd.wait()
+
+    def _stop(self, systemd: Systemd, service: _Service) -> Verdict:
+        units = list(dict.fromkeys([service.unit, *service.parts, *drop_in.noted(self._name)[1:]]))
+        for unit in (self._name, *drop_in.noted(self._name), *units):
+            drop_in.remove(unit)
+        _follow(systemd, service)
+        ordered_at: dict[str, float] = {}
+        while left := {unit: state for unit, state in self._states(systemd, units).items() if stopped(state) is None}:
+            if systemd.is_being_changed(drop_in.BEFORE):
+                _have_read(systemd, units)
+            long_ago = time.monotonic() - _STOP_AGAIN_S
+            due = [
+                unit
+                for unit, state in left.items()
+                if unit not in ordered_at or (not state.has_job and ordered_at[unit] <= long_ago)
+            ]
+            for unit in due:
+                _order_stop(systemd, unit)
+                ordered_at[unit] = time.monotonic()
+            if not due:
+                systemd.wait()
+        # Reading all files takes a while, and many units are forgotten when they have stopped.
+        _have_read(systemd, units)
+        if service.ask_script(UnitState("inactive")) is Said.RUNS:  # outside of its unit
+            self.waits_for = f"the unit has stopped, but by `{service.script} status` the service runs"
+            if not init_script.stop(service.script, is_masked=service.load_state == "masked"):
+                return Verdict(Exit.GENERIC, f"{self.waits_for}, and its `stop` has failed")
+        drop_in.note(self._name, ())
+        return Verdict(Exit.OK)
+
+    def _state(self, systemd: Systemd, service: _Service) -> UnitState:
+        state = systemd.state(service.path, service.unit)
+        self.waits_for = f"the unit is {state}"
+        return state
+
+    def _states(self, systemd: Systemd, units: Sequence[str]) -> dict[str, UnitState]:
+        states = {unit: systemd.state(systemd.load(unit), unit) for unit in units}
+        self.waits_for = ", ".join(
+            f"{'the unit' if unit == self._name else unit} is {state}" for unit, state in states.items()
+        )
+        return states
 
 
-def _have_read(systemd: Systemd, path: str, unit: str) -> None:
-    """Have the unit's files read again if they have changed; units that are started at once share one reading.
+def _follow(systemd: Systemd, service: _Service) -> None:
+    systemd.follow([service.path, *map(systemd.load, service.parts)])
+
+
+def _order_stop(systemd: Systemd, unit: str) -> None:
+    try:
+        systemd.order("StopUnit", unit)
+    except Refused as error:
+        if error.name != "NoSuchUnit":  # it has ended meanwhile, and others may be left
+            raise
+
+
+def _unusable(service: _Service) -> Verdict | None:
+    match service.load_state:
+        case "loaded":
+            return None
+        case "not-found":
+            return Verdict(Exit.NOT_INSTALLED, f"there is no unit {service.unit} on this node")
+        case "masked":
+            return Verdict(Exit.GENERIC, f"the unit is masked: `systemctl unmask {service.unit}` permits its start")
+        case other:
+            return Verdict(Exit.GENERIC, f"systemd can't use the unit's file ({other}): see `systemctl status`")
+
+
+def _have_read(systemd: Systemd, units: Sequence[str]) -> None:
+    """Have the units' files read again if they have changed; units that are started at once share one reading.
 
     systemd may refuse it, because it has done so too often or /run is full. That is no reason not to start or stop.
     """
-    if not _has_read(systemd, path, unit):
+    if not all(_has_read(systemd, unit) for unit in units):
         with drop_in.one_at_a_time(), contextlib.suppress(Refused):
-            if not _has_read(systemd, path, unit):
+            if not all(_has_read(systemd, unit) for unit in units):
                 systemd.reload()
 
 
-def _has_read(systemd: Systemd, path: str, unit: str) -> bool:
+def _has_read(systemd: Systemd, unit: str) -> bool:
     """Whether systemd goes by the unit's files as they are now.
 
     A drop-in in a new directory is news to it only when it loads a unit, and until then it denies that it is outdated.
     """
-    is_known = str(drop_in.path_of(unit)) in systemd.drop_ins(path)
+    path = systemd.load(unit)
+    is_known = any(Path(file).name == drop_in.NAME for file in systemd.drop_ins(path))
     return is_known == drop_in.is_there(unit) and not systemd.is_outdated(path)
 
 
 def main(argv: Sequence[str]) -> int:
     """Run the operation that the arguments name."""
-    _, action, unit = argv
+    _, action, unit, *script = argv
     signal.signal(signal.SIGTERM, _time_is_over)
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)  # the bus may go away while it is written to
-    operation = _Operation(unit)
+    operation = _Operation(unit, script[0] if script else "")
     try:
         verdict = operation.run(action)
     except _TimeIsOver:

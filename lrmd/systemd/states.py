@@ -4,9 +4,14 @@ Source: org.freedesktop.systemd1(5), "Properties" of units, "JobRemoved"; Pacema
 is which exit code.
 """
 
+from collections.abc import Mapping
 from dataclasses import dataclass
+from enum import Enum
 
 from ocf.agent import Exit
+
+NOTHING = ("/bin/true", "/usr/bin/true")
+"""What a service runs that is there for the sake of others alone, as Debian's postgresql.service is."""
 
 _RUNNING = ("active", "reloading", "refreshing")
 _CHANGING = ("activating", "deactivating")
@@ -33,6 +38,8 @@ class UnitState:
     result: str = ""
     """How it last ended: `exit-code`, `signal`, `timeout` …; `success`, or empty where the kind of unit has none."""
     is_condition_met: bool = True
+    is_remnant: bool = False
+    """Active without a process, which only a former file of the unit allowed: systemd does not look again."""
 
     def __str__(self) -> str:
         return f"{self.active} ({self.sub})" if self.sub else self.active
@@ -47,6 +54,21 @@ class UnitState:
         """Whether it is on its way to another state."""
         return self.active in _CHANGING
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether it is active without any process."""
+        return self.is_running and self.sub == "exited"
+
+
+class Said(Enum):
+    """What an init script says of its service."""
+
+    RUNS = "runs"
+    STOPPED = "does not run"
+    REMOVED = "is not installed"
+    """It ends at once with success, whatever it is asked, as scripts do whose package is removed."""
+    NOTHING = "may run or not"
+
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
@@ -60,6 +82,8 @@ def monitored(state: UnitState) -> Verdict | None:
     """What a monitor says; None while the state does not last."""
     if state.is_changing:
         return None
+    if state.is_remnant:
+        return Verdict(Exit.NOT_RUNNING, f"the unit is {state}, but nothing of it runs")
     if state.is_running:
         return Verdict(Exit.OK)
     return Verdict(Exit.NOT_RUNNING, f"the unit has failed{_how(state)}" if state.active == "failed" else "")
@@ -79,6 +103,43 @@ def stopped(state: UnitState) -> Verdict | None:
     if state.has_job or state.is_changing or state.is_running:
         return None
     return Verdict(Exit.OK)
+
+
+def parts_monitored(parts: Mapping[str, UnitState]) -> Verdict | None:
+    """What a monitor says of a unit that only stands for these; None while a state does not last."""
+    if any(state.is_changing for state in parts.values()):
+        return None
+    down = _down(parts)
+    if not down:
+        return Verdict(Exit.OK)
+    failed = [f"{unit} has failed{_how(state)}" for unit, state in down.items() if state.active == "failed"]
+    if any(state.is_running for state in parts.values()):
+        return Verdict(Exit.GENERIC, ", ".join(failed) or f"not running: {', '.join(down)}")
+    return Verdict(Exit.NOT_RUNNING, ", ".join(failed))
+
+
+def parts_started(parts: Mapping[str, UnitState]) -> Verdict | None:
+    """What came of the start of a unit that only stands for these; None while nothing has."""
+    if any(state.has_job or state.is_changing for state in parts.values()):
+        return None
+    reasons = [f"{unit}: {_why_not_started(state, '')}" for unit, state in _down(parts).items()]
+    return Verdict(Exit.GENERIC if reasons else Exit.OK, "; ".join(reasons))
+
+
+def by_script(state: UnitState, script: str, said: Said) -> Verdict | None:
+    """What a monitor says where the script contradicts its unit; None where it does not."""
+    if not state.is_running:
+        return Verdict(Exit.OK) if said is Said.RUNS else None
+    if said is Said.STOPPED or (said is Said.REMOVED and state.is_empty):
+        reason = f"the unit is {state}, but by `{script} status` the service {said.value}"
+        return Verdict(Exit.NOT_RUNNING if state.is_empty else Exit.GENERIC, reason)
+    return None
+
+
+def _down(parts: Mapping[str, UnitState]) -> dict[str, UnitState]:
+    """Those that should run and do not. One whose conditions leave it out need not, unless all are left out."""
+    needed = {unit: state for unit, state in parts.items() if state.is_condition_met} or parts
+    return {unit: state for unit, state in needed.items() if not state.is_running}
 
 
 def _why_not_started(state: UnitState, job_result: str) -> str:

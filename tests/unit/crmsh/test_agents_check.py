@@ -12,6 +12,7 @@ from crmsh.agents import agent_process, metadata
 from crmsh.agents.metadata import agent_types, providers_of, read_metadata
 from crmsh.configuration.agents_check import check_agents
 from crmsh.configuration.working_copy import WorkingCopy
+from lrmd.systemd import drop_in
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 
 AGENT = """\
@@ -137,6 +138,71 @@ def test_a_unit_that_goes_with_another_is_disabled_there(tmp_path: Path, monkeyp
         f"warning: primitive 'a': systemd starts db@main {disable}",
         f"warning: primitive 'b': systemd starts db {disable}",
         "warning: primitive 'b': db runs nothing itself, so that a failure is not noticed; what runs is db@main",
+    ]
+    (own / "db@.service").write_text("[Unit]\nPartOf=db.service\n[Service]\nExecStart=/usr/bin/db %i\n")
+    assert sentences(f"primitive b systemd:db {timely}") == [f"warning: primitive 'b': systemd starts db {disable}"]
+
+
+def with_units(directory: Path, monkeypatch: pytest.MonkeyPatch, units: dict[str, str]) -> None:
+    """A node that systemd runs; what begins with `->` is a link."""
+    monkeypatch.setenv("SYSTEMD_UNIT_PATH", str(directory))
+    monkeypatch.setattr(drop_in, "UNITS", directory)
+    for name, text in units.items():
+        (directory / name).parent.mkdir(exist_ok=True)
+        if text.startswith("->"):
+            (directory / name).symlink_to(directory / text.removeprefix("->"))
+        else:
+            (directory / name).write_text(text)
+
+
+WEB = {"web.service": "[Service]\n"}
+ENABLED = {"multi-user.target.wants/web.service": "->web.service"}
+SOCKET = {"web.socket": "[Socket]\n", "sockets.target.wants/web.socket": "->web.socket"}
+TIMER = {"daily.timer": "[Timer]\nUnit=www.service\n", "timers.target.wants/daily.timer": "->daily.timer"}
+APP = {"app.service": "[Service]\n", "multi-user.target.wants/app.service": "->app.service"}
+
+
+@pytest.mark.parametrize(
+    ("units", "name", "told"),
+    [
+        ({**WEB, **ENABLED, "www.service": "->web.service"}, "www", ["`systemctl disable web`"]),
+        (
+            {"web.service": "[Install]\nAlias=www.service\n", "www.service": "->web.service"},
+            "www",
+            ["only while it is enabled: configure systemd:web"],
+        ),
+        ({**WEB, **SOCKET}, "web", ["`systemctl disable --now web.socket`"]),
+        ({**WEB, **SOCKET, "web.socket": "[Socket]\nAccept=yes\n"}, "web", []),
+        ({**WEB, **SOCKET, "web.socket": "[Socket]\nService=other.service\n"}, "web", []),
+        ({**WEB, "web.socket": "[Socket]\n"}, "web", []),
+        ({**WEB, **TIMER, "www.service": "->web.service"}, "web", ["`systemctl disable --now daily.timer`"]),
+        ({**WEB, "web.path": "[Path]\n", "paths.target.wants/web.path": "->web.path"}, "web", ["web.path starts web"]),
+        (
+            {"web.service": "[Unit]\nRequires=web.socket\n", "web.socket": "[Socket]\n"},
+            "web",
+            ["put systemd:web.socket before it"],
+        ),
+        ({**WEB, **APP, "app.service.d/more.conf": "[Unit]\nWants=a.service web.service\n"}, "web", ["disable app`"]),
+        ({"web.service": "[Unit]\nWants=app.service\n", "app.service": "[Unit]\nWants=web.service\n"}, "web", []),
+    ],
+)
+def test_other_names_and_other_starters_of_a_unit_are_seen(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, units: dict[str, str], name: str, told: list[str]
+) -> None:
+    with_units(tmp_path, monkeypatch, units)
+    found = sentences(f"primitive a systemd:{name} op stop timeout=100s")
+    assert len(found) == len(told)
+    assert all(part in sentence for part, sentence in zip(told, found, strict=True))
+
+
+def test_the_enabled_unit_of_an_agent_s_package_is_warned_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    line = "primitive a ocf:pacekeeper:nginx op stop timeout=100s"
+    with_units(tmp_path, monkeypatch, {"nginx.service": "[Service]\n"})
+    assert sentences(line) == []
+    with_units(tmp_path, monkeypatch, {"multi-user.target.wants/nginx.service": "->nginx.service"})
+    assert sentences(line) == [
+        "warning: primitive 'a': systemd starts nginx with multi-user.target, beside the server that this agent runs: "
+        "`systemctl disable --now nginx` on every node"
     ]
 
 

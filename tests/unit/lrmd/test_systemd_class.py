@@ -4,13 +4,15 @@ from pathlib import Path
 
 import pytest
 
+from crmd.classic.files import status_reader_of
 from lrmd.agent_traits import describe
 from lrmd.agents import AgentFinder
+from lrmd.classes import handover, lsb
 from lrmd.classes.agent_class import AgentNotFound, Answer, Launch
 from lrmd.classes.systemd import unit_name
 from lrmd.messages import AgentName, OcfExit, Operation
-from lrmd.systemd import drop_in, operation
-from lrmd.systemd.states import UnitState, monitored, started, stopped
+from lrmd.systemd import drop_in, init_script, operation
+from lrmd.systemd.states import Said, UnitState, monitored, parts_monitored, parts_started, started, stopped
 from lrmd.warm_process import program
 from ocf.agent import Exit
 from tests.unit.lrmd.process import directories_below, script
@@ -19,9 +21,9 @@ from tests.unit.lrmd.process import directories_below, script
 @pytest.fixture
 def finder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AgentFinder:
     """Of a node that systemd runs, with units of its own and of the system."""
-    own, system, run = tmp_path / "etc", tmp_path / "lib", tmp_path / "units"
+    own, system, run = tmp_path / "etc", tmp_path / "lib/systemd/system", tmp_path / "units"
     for directory in (own, system, run):
-        directory.mkdir()
+        directory.mkdir(parents=True)
     monkeypatch.setattr(drop_in, "UNITS", run)
     (system / "web.service").write_text("[Unit]\nDescription = Serves <pages>\n[Service]\nExecStart=/bin/true\n")
     (system / "worker@.service").write_text("[Unit]\nDescription=Worker %i\n")
@@ -145,3 +147,113 @@ def test_why_a_unit_did_not_start_is_told(state: UnitState, job: str, why: str) 
     verdict = started(state, job)
     assert verdict is not None
     assert why in verdict.reason
+
+
+@pytest.fixture
+def init_d(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Of a node with a bus, and with a library that hands services to systemd."""
+    (tmp_path / "bus").touch()
+    monkeypatch.setattr(lsb, "BUS", tmp_path / "bus")
+    monkeypatch.setattr(handover, "INIT_D", (tmp_path / "init.d",))
+    monkeypatch.setattr(handover, "LIBRARIES", (handover.LIBRARIES[0]._replace(file=tmp_path),))
+    return tmp_path / "init.d"
+
+
+HANDS_OVER = ". /lib/lsb/init-functions\n"
+
+
+def launch(finder: AgentFinder, standard: str, kind: str, action: str) -> Launch:
+    found = ask(finder, standard, kind, action)
+    assert isinstance(found, Launch)
+    return found
+
+
+@pytest.mark.parametrize("standard", ["lsb", "service", "heartbeat"])
+def test_a_script_that_hands_its_service_over_is_its_unit(finder: AgentFinder, init_d: Path, standard: str) -> None:
+    (init_d.parent / "functions").write_text("library=/lib/lsb/init-functions\n. $library\n")
+    script(init_d / "web.sh", f". {init_d.parent}/functions\n")
+    for action in ("start", "monitor", "stop"):
+        assert launch(finder, standard, "web.sh", action).argv[1:] == (action, "web.service", str(init_d / "web.sh"))
+
+
+@pytest.mark.parametrize("text", ["", f"# {HANDS_OVER}", f"SYSTEMCTL_SKIP_REDIRECT=true\n{HANDS_OVER}"])
+def test_a_script_that_does_its_work_itself_is_called(finder: AgentFinder, init_d: Path, text: str) -> None:
+    script(init_d / "web", text)
+    assert launch(finder, "lsb", "web", "start").argv == (str(init_d / "web"), "start")
+
+
+def test_a_script_with_a_unit_of_its_own_needs_no_status_in_haresources(
+    finder: AgentFinder, init_d: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SYSTEMD_UNIT_PATH", str(init_d.parent / "lib/systemd/system"))
+    monkeypatch.setenv("PACEKEEPER_LSB_DIRS", str(init_d))
+    for name in ("web", "old"):
+        script(init_d / name, HANDS_OVER)
+    assert [status_reader_of(init_d.parent)(name) for name in ("web", "old")] == [True, False]
+
+
+def test_without_a_bus_a_script_says_itself_whether_it_runs(finder: AgentFinder, init_d: Path) -> None:
+    lsb.BUS.unlink()
+    script(init_d / "web", HANDS_OVER)
+    assert "SYSTEMCTL_SKIP_REDIRECT" in launch(finder, "lsb", "web", "monitor").environment
+    assert "SYSTEMCTL_SKIP_REDIRECT" not in launch(finder, "lsb", "web", "stop").environment
+
+
+def test_a_script_that_a_mask_silences_does_not_start(finder: AgentFinder, init_d: Path) -> None:
+    script(init_d / "hidden", f"SYSTEMCTL_SKIP_REDIRECT=1\n{HANDS_OVER}")
+    with pytest.raises(AgentNotFound, match="systemctl unmask hidden"):
+        ask(finder, "lsb", "hidden", "start")
+    assert "SYSTEMD_OFFLINE" in launch(finder, "lsb", "hidden", "stop").environment
+
+
+def test_a_script_whose_package_masks_the_unit_holds_up_no_group(finder: AgentFinder, init_d: Path) -> None:
+    (init_d.parent / "lib/systemd/system/common.service").symlink_to("/dev/null")
+    script(init_d / "common", HANDS_OVER)
+    answers = [ask(finder, "lsb", "common", action) for action in ("start", "monitor", "stop")]
+    assert answers == [Answer(OcfExit.OK), Answer(OcfExit.UNIMPLEMENTED), Answer(OcfExit.OK)]
+
+
+@pytest.mark.parametrize("standard", ["lsb", "service", "heartbeat"])
+def test_what_runs_is_stopped_although_its_files_have_gone(finder: AgentFinder, standard: str) -> None:
+    drop_in.provide("gone.service")
+    assert launch(finder, standard, "gone", "stop").argv[1:] == ("stop", "gone.service")
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ("case $1 in status) echo it is running; esac", Said.RUNS),
+        ("case $1 in status) exit 3; esac", Said.STOPPED),
+        ("case $1 in status) exit 4; esac", Said.NOTHING),
+        ("case $1 in status) echo it is stopped; esac", Said.NOTHING),
+        ("case $1 in start | stop) ;; *) exit 3; esac", Said.NOTHING),
+        ("test -x /nowhere || exit 0\ncase $1 in status) exit 3; esac", Said.REMOVED),
+        ("test -x /bin/sh || exit 0\ncase $1 in status) ;; *) exit 2; esac", Said.NOTHING),
+    ],
+)
+def test_only_what_a_script_says_plainly_counts(tmp_path: Path, text: str, said: Said) -> None:
+    script(tmp_path / "web", text)
+    assert init_script.ask(str(tmp_path / "web"), is_masked=False) is said
+
+
+@pytest.mark.parametrize(
+    ("states", "monitor", "start"),
+    [
+        (("active", "active"), Exit.OK, Exit.OK),
+        (("active", "failed"), Exit.GENERIC, Exit.GENERIC),
+        (("inactive", "failed"), Exit.NOT_RUNNING, Exit.GENERIC),
+        (("active", "activating"), None, None),
+    ],
+)
+def test_a_unit_that_stands_for_others_is_what_they_are(
+    states: tuple[str, str], monitor: Exit | None, start: Exit | None
+) -> None:
+    parts = {f"db@{number}.service": UnitState(state) for number, state in enumerate(states)}
+    verdicts = (parts_monitored(parts), parts_started(parts))
+    assert tuple(verdict and verdict.exit_code for verdict in verdicts) == (monitor, start)
+
+
+def test_a_unit_that_only_its_former_file_keeps_active_does_not_run_and_has_to_be_stopped() -> None:
+    state = UnitState("active", "exited", is_remnant=True)
+    assert getattr(monitored(state), "exit_code", None) == Exit.NOT_RUNNING
+    assert stopped(state) is None

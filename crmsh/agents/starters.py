@@ -1,0 +1,169 @@
+"""What has systemd start a unit without the cluster, and what a unit stands for, as this node's files say.
+
+Source: systemd.unit(5) for aliases and dependencies; systemd.socket(5), systemd.timer(5), systemd.path(5) and
+systemd.automount(5) for which unit these start.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cached_property
+from pathlib import Path
+from typing import NamedTuple
+
+from lrmd.classes.agent_class import entries, read_text
+from lrmd.classes.systemd import GENERATED, Systemd, unit_name
+from lrmd.systemd.states import NOTHING
+
+_LINKS = (".wants", ".requires", ".upholds")
+"""Kinds of directories with a link for each unit that is enabled."""
+_PULLS = ("Wants", "Requires", "BindsTo", "Upholds", "Sockets")
+_TRIGGERS = {".socket": "Service", ".timer": "Unit", ".path": "Unit", ".automount": ""}
+"""With the setting that names what they start, if that has not their own name."""
+_AT_EVERY_BOOT = ("sysinit.target", "basic.target", "multi-user.target")
+_OF_THE_CLUSTER = ("heartbeat.service", "pacemaker.service", "corosync.service")
+
+
+class Wanted(NamedTuple):
+    """Why a unit is started without being asked."""
+
+    unit: str
+    """The one that has to be disabled; the unit itself, or one that it goes with."""
+    by: str
+
+
+class Starters:
+    """The units of this node at one moment."""
+
+    def __init__(self, units: Systemd) -> None:
+        self._units = units
+        self._settings: dict[str, dict[str, list[str]]] = {}
+
+    def own_name(self, name: str) -> str:
+        """The complete name of the unit that is meant, where this is an alias too."""
+        unit = unit_name(name)
+        path = self._units.file(unit)
+        if path is None or not path.is_symlink() or (own := path.resolve()).suffix != path.suffix:
+            return unit
+        return own.name.replace("@.", f"@{Path(unit).stem.partition('@')[2]}.")
+
+    def goes_with_disabling(self, name: str) -> bool:
+        """Whether this is an alias that `systemctl enable` has made."""
+        return unit_name(name) in self._said(self.own_name(name), "Alias")
+
+    def wanted(self, name: str, seen: frozenset[str] = frozenset()) -> Wanted | None:
+        """What has this unit started without being asked, at boot mostly; None where nothing has."""
+        unit = self.own_name(name)
+        if unit in seen or unit in _OF_THE_CLUSTER or self._units.is_masked(unit):
+            return None
+        others = []
+        for place in self._links.get(unit, ()):
+            if not place.parent.name.startswith(GENERATED) or place.stem.endswith(".target"):
+                return Wanted(short(unit), place.stem)
+            others.append(place.stem)  # `disable` does not take that link away: this unit runs where the other does
+        others += [other for other in self._files if unit in self._said(other, *_PULLS)]
+        if target := next((other for other in others if other in _AT_EVERY_BOOT), None):
+            return Wanted(short(unit), target)
+        return next(filter(None, (self.wanted(other, seen | {unit}) for other in others)), None)
+
+    def triggers(self, name: str) -> list[str]:
+        """The sockets, timers, paths and automounts that start this unit while they are active."""
+        unit = self.own_name(name)
+        found = (each for each in self._files if Path(each).suffix in _TRIGGERS and not self._units.is_masked(each))
+        return [each for each in found if self._triggered(each) == unit]
+
+    def pulls(self, name: str) -> list[str]:
+        """The units that are started with this one."""
+        unit = self.own_name(name)
+        return sorted({*self._said(unit, *_PULLS), *(other for _, other in self.linked_to(unit))})
+
+    def loose_parts(self, name: str) -> list[str]:
+        """What a unit that runs nothing itself starts and does not stop; empty for every other unit."""
+        unit = self.own_name(name)
+        programs = self._said(unit, "ExecStart")
+        if not programs or any(program not in NOTHING for program in programs):
+            return []
+        return [
+            short(each)
+            for each in self.pulls(unit)
+            if each.endswith(".service") and unit not in self._said(each, "PartOf", "BindsTo")
+        ]
+
+    def ordered_before(self, unit: str) -> list[str]:
+        """The units that say of themselves that they come before this one."""
+        return [other for other in self._files if unit in self._said(other, "Before")]
+
+    def linked_to(self, unit: str) -> list[tuple[str, str]]:
+        """The units that are enabled for this one, each behind the kind of its link: `wants`, `requires`."""
+        places = ((place, other) for other, places in self._links.items() for place in places)
+        return [(place.suffix.removeprefix("."), other) for place, other in places if place.stem == unit]
+
+    def drop_ins(self, unit: str) -> list[Path]:
+        """The files with additions to a unit, in the order in which they count."""
+        found = {
+            path.name: path
+            for directory in reversed(self._units.directories)
+            if f"{unit}.d" in self._listed[directory]
+            for path in entries(directory / f"{unit}.d")
+            if path.suffix == ".conf"
+        }
+        return [found[name] for name in sorted(found)]
+
+    def _triggered(self, trigger: str) -> str:
+        path = Path(trigger)
+        if self._said(trigger, "Accept")[-1:] in (["yes"], ["true"], ["on"], ["1"]):
+            return ""  # an instance of a template for each connection
+        named = self._said(trigger, _TRIGGERS[path.suffix])
+        return self.own_name(named[-1] if named else path.stem + (".mount" if path.suffix == ".automount" else ""))
+
+    def _said(self, unit: str, *settings: str) -> list[str]:
+        """The words of these settings in the unit's file and its drop-ins."""
+        if unit not in self._settings:
+            self._settings[unit] = self._read(unit)
+        return [word for setting in settings for word in self._settings[unit].get(setting, ())]
+
+    def _read(self, unit: str) -> dict[str, list[str]]:
+        own = self._units.file(unit)
+        found: dict[str, list[str]] = {}
+        for path in (*([own] if own else []), *self.drop_ins(unit)):
+            for key, value in settings_in(path):
+                found[key] = [*found.get(key, ()), *value.split()] if value else []
+        return found
+
+    @cached_property
+    def _listed(self) -> dict[Path, set[str]]:
+        return {directory: {each.name for each in entries(directory)} for directory in self._units.directories}
+
+    @cached_property
+    def _files(self) -> list[str]:
+        """All units that have a file, or are enabled as instances of a template."""
+        names = {name for names in self._listed.values() for name in names if unit_name(name) == name}
+        return sorted(name for name in {*names, *self._links} if "@." not in name)
+
+    @cached_property
+    def _links(self) -> dict[str, list[Path]]:
+        """The directories that have a link for a unit, by its own name."""
+        found: dict[str, list[Path]] = {}
+        for place in self._places():
+            for link in entries(place):
+                if link.is_symlink():
+                    found.setdefault(self.own_name(link.name), []).append(place)
+        return found
+
+    def _places(self) -> Iterator[Path]:
+        for directory, names in self._listed.items():
+            yield from (directory / name for name in sorted(names) if name.endswith(_LINKS))
+
+
+def settings_in(path: Path) -> Iterator[tuple[str, str]]:
+    """The names and values in a unit's file, of whichever section."""
+    lines = (line for line in read_text(path).splitlines() if not line.lstrip().startswith(("#", ";")))
+    for line in "\n".join(lines).replace("\\\n", " ").splitlines():
+        key, equals, value = line.partition("=")
+        if equals:
+            yield key.strip(), value.strip()
+
+
+def short(unit: str) -> str:
+    """As people name it."""
+    return unit.removesuffix(".service")

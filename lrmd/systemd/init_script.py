@@ -1,0 +1,54 @@
+"""An init script's own word on its service, for units of which systemd can't tell whether anything runs.
+
+A unit that systemd makes of a script is active from its start to its stop, whatever becomes of the processes.
+
+Source: systemd-sysv-generator(8); Debian Policy, "Writing the scripts", for what a script does without its package.
+"""
+
+import os
+import re
+import subprocess
+from pathlib import Path
+
+from lrmd.class_codes import to_ocf
+from lrmd.classes.agent_class import read_text
+from lrmd.classes.handover import BY_ITSELF, DESPITE_MASK
+from lrmd.systemd.states import Said
+from ocf.agent import Exit
+
+_KNOWS_STATUS = re.compile(r"^[^#\n]*\bstatus\b|/init-d-script\b", re.MULTILINE)
+_MAY_END_EARLY = re.compile(r"\|\|\s*exit 0\b|/init-d-script\b")
+
+
+def ask(script: str, *, is_masked: bool) -> Said:
+    """What its `status` says. Many scripts are careless with that, and so only what is plain counts."""
+    text = read_text(Path(script))
+    if not os.access(script, os.X_OK) or not _KNOWS_STATUS.search(text):
+        return Said.NOTHING
+    code, output = _run(script, "status", is_masked)
+    if (code, output) == (0, "") and _MAY_END_EARLY.search(text) and _run(script, "usage", is_masked) == (0, ""):
+        return Said.REMOVED
+    by_code = to_ocf("lsb", "monitor", code, output)
+    if by_code == Exit.NOT_RUNNING:
+        return Said.STOPPED
+    return Said.RUNS if by_code == to_ocf("heartbeat", "monitor", code, output) == Exit.OK else Said.NOTHING
+
+
+def stop(script: str, *, is_masked: bool) -> bool:
+    """Have it stop what runs outside of its unit; whether it says that it has."""
+    return _run(script, "stop", is_masked)[0] == 0
+
+
+def _run(script: str, action: str, is_masked: bool) -> tuple[int, str]:
+    """Its exit code and all that it says; into a file, since what it leaves behind would keep a pipe open."""
+    with open(os.memfd_create("said"), "w+b") as said:
+        ended = subprocess.run(
+            ["/bin/sh", "-c", '"$0" "$1"', script, action],  # which also runs a script without `#!`
+            env={**os.environ, **(DESPITE_MASK if is_masked else BY_ITSELF)},
+            stdin=subprocess.DEVNULL,
+            stdout=said,
+            stderr=said,
+            check=False,
+        )
+        said.seek(0)
+        return ended.returncode, said.read().decode(errors="replace").strip()
