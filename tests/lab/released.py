@@ -13,7 +13,9 @@ from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
 RELEASED = "729425fa3c2e7d5a4962224b06687727aa30ea0c"
-"""The commit that counts as released."""
+"""The commit that was released first."""
+RELEASES = (RELEASED, "42f2854590005a9fc2f9ae8e6bc7e2f031c832cd")
+"""All that count as released, oldest first."""
 _STARTER = "#!{python} -I\nimport sys\nfrom {module} import {function}\nsys.exit({function}())\n"
 
 
@@ -39,16 +41,20 @@ def install(source: Path, target: Path) -> Path:
     venv.create(target, symlinks=True)
     packages = Path(sysconfig.get_path("purelib", vars={"base": str(target), "platbase": str(target)}))
     project = tomllib.loads((source / "pyproject.toml").read_text())
+    scripts, commands = project["project"].get("scripts"), target / "bin"
+    for each in Path(sysconfig.get_path("purelib")).iterdir():
+        ours = each.name.startswith("pacekeeper-") or (source / each.name).is_dir()
+        if not ours and (each.suffix != ".pth" or scripts is None):
+            (packages / each.name).symlink_to(each)
+    if scripts is None:
+        # Its setup.py makes the commands.
+        options = ["--quiet", "--no-index", "--no-deps", "--no-build-isolation", "--no-compile"]
+        subprocess.run([commands / "python", "-I", "-m", "pip", "install", *options, source], check=True)
+        return commands
     for pattern in project["tool"]["setuptools"]["packages"]["find"]["include"]:
         name = pattern.removesuffix("*")
         (source / name).rename(packages / name)
-    for each in Path(sysconfig.get_path("purelib")).iterdir():
-        ours = each.name.startswith("pacekeeper-") or (packages / each.name).exists()
-        if not ours and each.suffix != ".pth":
-            (packages / each.name).symlink_to(each)
-    scripts = project["project"]["scripts"]
     _describe(packages, project["project"]["version"], scripts)
-    commands = target / "bin"
     for name, place in scripts.items():
         module, _, function = place.partition(":")
         command = commands / name
@@ -66,10 +72,10 @@ def _describe(packages: Path, version: str, scripts: dict[str, str]) -> None:
     (about / "entry_points.txt").write_text(f"[console_scripts]\n{lines}")
 
 
-def make(directory: Path) -> Path:
-    """The released version's commands, made in an empty directory. Raises NotInHistory."""
+def make(directory: Path, commit: str = RELEASED) -> Path:
+    """A released version's commands, made in an empty directory. Raises NotInHistory."""
     source = directory / "source"
     source.mkdir()
-    take_out(RELEASED, source)
+    take_out(commit, source)
     assert sys.prefix != sys.base_prefix, "the lab's commands are those of a virtual environment"
     return install(source, directory / "released")

@@ -1,0 +1,136 @@
+"""PostgreSQL by Debian's PAF, set up as its own manual says: it replicates, fails over, and takes a node back."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from lab.namespaces.lab import Lab
+from lab.soak.site import binaries, lacking
+from tests.lab.conftest import KEYS, ha_cf
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1500)]
+
+AGENT = Path("/usr/lib/ocf/resource.d/heartbeat/pgsqlms")
+NAMES = ["node1", "node2", "node3"]
+ADDRESS = "172.16.20.100"
+DATA = "/var/lib/postgresql/ha/data"
+POSTGRES = """\
+listen_addresses = '*'
+unix_socket_directories = '/run/postgresql'
+wal_keep_size = 32MB
+wal_retrieve_retry_interval = 500ms
+shared_buffers = 16MB
+fsync = off  # nodes of the lab lose processes, not what the kernel holds
+"""
+CONFIGURATION = f"""\
+primitive power stonith:fence_lab params socket={{lab}}/power pcmk_host_list="{" ".join(NAMES)}"
+primitive pg ocf:heartbeat:pgsqlms params bindir={binaries()} pgdata={DATA} \\
+    op start timeout=180s op stop timeout=180s op promote timeout=180s op demote timeout=180s op notify timeout=180s \\
+    op monitor interval=10s timeout=120s role=Promoted op monitor interval=31s timeout=120s role=Unpromoted
+clone pgs pg meta promotable=true notify=true
+primitive ip IPaddr2 params ip={ADDRESS} cidr_netmask=16 nic=eth0
+colocation ip-with-pg inf: ip pgs:Promoted
+order ip-after-pg Mandatory: pgs:promote ip:start symmetrical=false
+order ip-until-demoted Mandatory: pgs:demote ip:stop symmetrical=false
+rsc_defaults resource-stickiness=10
+"""
+
+
+class Site:
+    """Three nodes with a database each."""
+
+    def __init__(self, lab: Lab) -> None:
+        self.lab = lab
+
+    def as_postgres(self, node: str, script: str) -> None:
+        self.lab[node].run(["install", "-d", "-o", "postgres", "/run/postgresql", str(Path(DATA).parent)])
+        self.lab[node].run(["runuser", "-u", "postgres", "--", "sh", "-ec", f"cd /; PATH={binaries()}:$PATH\n{script}"])
+
+    def make_primary(self, node: str) -> None:
+        allowed = "host all all 172.16.0.0/16 trust\\nhost replication all 172.16.0.0/16 trust\\n"
+        self.as_postgres(
+            node,
+            f"""initdb -D {DATA} -A trust --locale=C --wal-segsize=4 -N
+            printf %s "{POSTGRES}" >>{DATA}/postgresql.conf; printf '{allowed}' >>{DATA}/pg_hba.conf
+            {_follows(node)}; pg_ctl -D {DATA} -l /dev/null -w start""",
+        )
+
+    def make_standby(self, node: str, source: str) -> None:
+        copy = f"rm -rf {DATA}; pg_basebackup -c fast -N -h {source} -D {DATA}"
+        self.as_postgres(node, f"{copy}; {_follows(node)}; touch {DATA}/standby.signal")
+
+    def sql(self, node: str, statement: str) -> list[str]:
+        """The rows; none where the database does not answer."""
+        command = [f"{binaries()}/psql", "-U", "postgres", "-h", "/run/postgresql", "-qAtc", statement]
+        return self.lab[node].run(command, check=False).stdout.split()
+
+    def wait_replicating(self, *nodes: str) -> str:
+        """Until one of the nodes leads the others, with a score for each; which one."""
+
+        def leader() -> str:
+            streaming = "select application_name from pg_stat_replication where state = 'streaming'"
+            return next((node for node in nodes if {node, *self.sql(node, streaming)} == set(nodes)), "")
+
+        def is_scored(node: str) -> bool:
+            score = self.lab[nodes[0]].run(["crm_attribute", "-N", node, "-n", "master-pg", "-Gq"], check=False).stdout
+            return int(score or 0) > 0
+
+        self.lab.wait_for(f"{nodes} replicate", lambda: bool(leader()) and all(map(is_scored, nodes)))
+        self.lab[nodes[0]].run(["crm_resource", "--wait"])
+        return leader()
+
+    def write(self, leader: str, row: str, *nodes: str) -> None:
+        self.sql(leader, f"create table if not exists rows (name text); insert into rows values ('{row}')")
+        self.lab.wait_for(f"{nodes} have {row}", lambda: all(row in self.rows(node) for node in nodes))
+
+    def rows(self, node: str) -> list[str]:
+        return self.sql(node, "select name from rows")
+
+
+def _follows(node: str) -> str:
+    return f"""echo "primary_conninfo = 'host={ADDRESS} application_name={node}'" >{DATA}/postgresql.auto.conf"""
+
+
+@pytest.fixture
+def site() -> Iterator[Site]:
+    if (reason := lacking()) or not AGENT.exists():
+        pytest.skip(reason or "needs Debian's resource-agents-paf")
+    with Lab.create(NAMES) as lab:
+        lab.write_cluster_files(ha_cf(NAMES, initdead=60).replace("deadtime 1\n", "deadtime 10\n"), KEYS)
+        lab.boot()
+        site = Site(lab)
+        site.make_primary("node1")
+        for node in NAMES[1:]:
+            site.make_standby(node, "node1")
+        site.as_postgres("node1", f"pg_ctl -D {DATA} -w stop")
+        lab.start()
+        load, text = ["crm", "configure", "load", "update", "-"], CONFIGURATION.format(lab=lab.directory)
+        lab["node1"].run(["crm_resource", "--wait"])
+        lab["node1"].run(load, stdin=text)
+        yield site
+
+
+@pytest.mark.long(seconds=70, watches=("crmd/dc/private_changes.py", "crmsh/tools/resource_values.py"))
+def test_it_replicates_fails_over_and_comes_back(site: Site) -> None:
+    lab = site.lab
+    assert site.wait_replicating(*NAMES) == "node1"
+    site.write("node1", "first", *NAMES)
+
+    lab.power_cut("node1")
+    leader = site.wait_replicating("node2", "node3")
+    assert [name for *_, name in lab.fencings] == ["node1"]
+    site.write(leader, "second", "node2", "node3")
+    log = "".join(lab[node].file("/var/log/ha-log").read_text() for node in NAMES[1:])
+    assert "attribute lsn_location" not in log
+
+    # A primary that has crashed is copied anew; then it can be the primary again.
+    site.make_standby("node1", ADDRESS)
+    lab["node1"].start()
+    assert site.wait_replicating(*NAMES) == leader
+    lab[leader].run(["crm_resource", "--move", "--promoted", "-r", "pgs", "-N", "node1"])
+    lab.wait_for("node1 is promoted", lambda: site.sql("node1", "select pg_is_in_recovery()") == ["f"])
+    assert site.wait_replicating(*NAMES) == "node1"
+    site.write("node1", "third", *NAMES)
+    assert site.rows("node1") == ["first", "second", "third"]
+    assert "fail-count" not in lab["node1"].run(["cibadmin", "-Q"]).stdout

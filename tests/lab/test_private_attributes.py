@@ -1,0 +1,160 @@
+"""Private attributes and those until the next start, by tools and agents, also with released members."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from lab.namespaces.lab import Lab, available
+from tests.lab import released
+from tests.lab.conftest import KEYS, ha_cf
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
+
+NAMES = ["node1", "node2"]
+WATCHES = ("crmd/dc/private_changes.py", "crmd/serving/private_requests.py", "crmsh/tools/attrd_updater.py")
+DEBIANS_CRM = Path("/usr/sbin/crm")
+CIB = """<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config>
+<cluster_property_set id="o"><nvpair id="o-s" name="stonith-enabled" value="false"/></cluster_property_set></crm_config>
+<nodes><node id="1" uname="node1"/><node id="2" uname="node2"/></nodes><resources/><constraints/>
+</configuration><status/></cib>"""
+AGENT = """#!/bin/sh
+# Notes a position that never stands still before a promotion, and is promoted only where it finds that of every node.
+state=/run/position
+case $1 in
+meta-data) echo '<resource-agent name="Position"><parameters/><actions/></resource-agent>' ;;
+start) echo 0 >$state && crm_master -l reboot -v 10 ;;
+stop) rm -f $state ;;
+monitor) exit "$(cat $state || echo 7)" ;;
+demote) echo 0 >$state ;;
+notify)
+    [ "$OCF_RESKEY_CRM_meta_notify_type-$OCF_RESKEY_CRM_meta_notify_operation" != pre-promote ] ||
+        attrd_updater --private -n position -U "$(date +%s%N)" ;;
+promote)
+    for node in node1 node2; do attrd_updater --private -n position -N $node -Q || exit 1; done
+    echo 8 >$state ;;
+esac
+"""
+CLONE = """<clone id="dbs"><meta_attributes id="m"><nvpair id="m-p" name="promotable" value="true"/>
+<nvpair id="m-n" name="notify" value="true"/></meta_attributes>
+<primitive id="db" class="ocf" provider="lab" type="Position"><operations>
+<op id="db-n" name="notify" interval="0" timeout="120s"/><op id="db-s" name="start" interval="0" timeout="120s"/>
+<op id="db-p" name="promote" interval="0" timeout="120s"/></operations></primitive></clone>"""
+
+
+class Pair:
+    """Two nodes without fencing."""
+
+    def __init__(self, lab: Lab) -> None:
+        self.lab = lab
+
+    def do(self, node: str, line: str) -> str:
+        return self.lab[node].run(["sh", "-ec", line]).stdout.strip()
+
+    def code(self, node: str, line: str) -> int:
+        return self.lab[node].run(["sh", "-ec", line], check=False).returncode
+
+    def start(self, node: str, *, seen_by: str) -> None:
+        self.lab[node].start()
+        joined = f"""cibadmin -Q -A "//node_state[@uname='{node}'][@join='member']" """
+        for each in dict.fromkeys((node, seen_by)):
+            self.lab.wait_for(f"{each} has {node} as a member", lambda each=each: not self.code(each, joined))
+        self.do(seen_by, "crm_resource --wait")
+
+    def in_cib(self, node: str, name: str) -> bool:
+        return f'name="{name}"' in self.do(node, "cibadmin -Q")
+
+    def promote(self) -> None:
+        """The agent gets through at its first attempt."""
+        self.do("node1", f"cibadmin -C -o resources -X '{CLONE}'")
+        self.lab.wait_for("it is promoted", lambda: "Promoted" in self.do("node1", "crm_resource -W -r dbs 2>&1"))
+        log = self.do("node1", "cat /var/log/ha-log")
+        assert ("attribute position" in log, "fail-count" in self.do("node1", "cibadmin -Q")) == (False, False)
+
+
+@contextmanager
+def pair(agent: Path) -> Iterator[Pair]:
+    if reason := available():
+        pytest.skip(f"the lab can't run here: {reason}")
+    agent.write_text(AGENT)
+    with Lab.create(NAMES) as lab:
+        lab.write_cluster_files(ha_cf(NAMES, initdead=10).replace("deadtime 1\n", "deadtime 10\n"), KEYS)
+        lab.write_cib(CIB)
+        lab.install_script(agent, "/usr/lib/ocf/resource.d/lab/Position")
+        lab.boot()
+        yield Pair(lab)
+
+
+@pytest.mark.long(seconds=30, watches=WATCHES)
+def test_tools_and_agents_have_them_on_all_nodes_and_in_no_cib(tmp_path: Path) -> None:
+    with pair(tmp_path / "agent") as nodes:
+        nodes.lab.start()
+        nodes.do("node1", "crm_resource --wait")
+        nodes.promote()
+        nodes.do("node1", "attrd_updater -p -n lsn -B 'a \"b\" <c>' -d 1h; attrd_updater -p -n lsn -Y -d 5s")
+        nodes.do("node1", "attrd_updater -R -p -l forever -n lsn -N node2 -U 6; attrd_updater -n lsn -N 2 -U value++")
+        assert sorted(nodes.do("node1", "attrd_updater -R -Q -A -n lsn").splitlines()) == [
+            'name="lsn" host="node1" value="a "b" <c>"',
+            'name="lsn" host="node2" value="7"',
+        ]
+        assert [nodes.in_cib(node, name) for node in NAMES for name in ("lsn", "position")] == [False] * 4
+        nodes.do("node2", "attrd_updater -P '^ls' -D")
+        assert (nodes.code("node2", "attrd_updater -n lsn"), nodes.code("node2", "attrd_updater -n lsn -N node1")) == (
+            105,
+            0,
+        )
+
+        nodes.do("node2", "attrd_updater -p -n lsn -U 8; heartbeat stop")
+        nodes.start("node2", seen_by="node1")
+        assert nodes.do("node2", "attrd_updater -n lsn -A -q") == 'a "b" <c>'
+
+
+@pytest.mark.long(seconds=45, watches=WATCHES)
+@pytest.mark.parametrize("commit", released.RELEASES, ids=lambda commit: commit[:8])
+def test_they_are_in_the_cib_just_as_long_as_a_released_member_is_there(tmp_path: Path, commit: str) -> None:
+    try:
+        commands = released.make(tmp_path, commit)
+    except released.NotInHistory as error:
+        pytest.skip(f"the released version is not in this checkout's history: {error}")
+    with pair(tmp_path / "agent") as nodes:
+        nodes.lab["node2"].commands = commands
+        nodes.start("node1", seen_by="node1")
+        nodes.do("node1", "attrd_updater -p -n lsn -U 1")
+        assert not nodes.in_cib("node1", "lsn")
+
+        nodes.start("node2", seen_by="node1")
+        assert nodes.do("node2", "attrd_updater -p -n lsn -N node1 -Q -q") == "1"
+        assert nodes.in_cib("node1", "lsn")
+        nodes.promote()
+
+        nodes.do("node2", "attrd_updater -p -n lsn -N node1 -U 2; heartbeat stop")
+        nodes.lab.wait_for("they have left the CIB", lambda: not nodes.in_cib("node1", "lsn"))
+        assert nodes.do("node1", "attrd_updater -n lsn -Q -q") == "2"
+
+        # under a released DC
+        nodes.do("node1", "cibadmin -D -A '//clone'; crm_resource --wait")
+        nodes.start("node2", seen_by="node1")
+        nodes.do("node1", "heartbeat stop")
+        nodes.start("node1", seen_by="node2")
+        assert (nodes.do("node1", "crmadmin -D -q"), nodes.code("node1", "attrd_updater -n lsn -Q")) == ("node2", 105)
+        nodes.do("node1", "attrd_updater -p -n lsn -U 3")
+        nodes.lab.wait_for("the DC reads it", lambda: not nodes.code("node2", "attrd_updater -n lsn -N node1 -Q"))
+        nodes.do("node2", "heartbeat stop")
+        nodes.lab.wait_for("it has left the CIB", lambda: not nodes.in_cib("node1", "lsn"))
+        assert nodes.do("node1", "attrd_updater -n lsn -Q -q") == "3"
+
+
+@pytest.mark.long(seconds=25, watches=("cib/typed/transient.py", "crmd/dc/register.py"))
+@pytest.mark.skipif(not DEBIANS_CRM.exists(), reason="needs Debian's crmsh")
+def test_a_standby_until_the_reboot_by_debians_crmsh_ends_there_and_can_be_deleted(tmp_path: Path) -> None:
+    with pair(tmp_path / "agent") as nodes:
+        nodes.lab.start()
+        nodes.do("node1", "crm_resource --wait")
+        for end in ("heartbeat stop", "crm_attribute -N node2 -l reboot -n standby -D"):
+            nodes.do("node1", f"{DEBIANS_CRM} node standby node2 reboot")
+            assert "standby" in nodes.do("node1", "crm_mon -1")
+            nodes.do("node2", end)
+            if end == "heartbeat stop":
+                nodes.start("node2", seen_by="node1")
+            assert not nodes.in_cib("node2", "standby")
