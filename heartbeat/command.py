@@ -504,7 +504,10 @@ def _permitted(answer: Answer | NotPermitted) -> Answer:
 
 def _may_not_ask(directories: NodeDirectories) -> bool:
     path = directories.heartbeat_socket
-    return path.exists() and not os.access(path, os.R_OK | os.W_OK)
+    try:
+        return path.exists() and not os.access(path, os.R_OK | os.W_OK)
+    except PermissionError:  # its directory
+        return True
 
 
 if __name__ == "__main__":
