@@ -92,6 +92,8 @@ printf '[Unit]\\nDescription=What resource agents need\\n' >"$3/resource-agents-
 _RESTARTS = """\
 # Restarting the cluster moves all services of this node away: that is for people to decide.
 $nrconf{override_rc}{qr(^heartbeat)} = 0;
+# So does a restart of these. Services that were taken over from Pacemaker still run in its unit.
+$nrconf{override_rc}{qr(^(pacemaker|corosync|sbd)\\.service)} = 0;
 """
 
 
