@@ -7,6 +7,7 @@ from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
 from cib.catalogue.resource_meta import CLONE_META, DEVICE_META, GROUP_META, RESOURCE_META
 from crmsh.configuration.cluster_options import options_text
 from crmsh.levels.option_pages import option_page
+from crmsh.tools import crm_resource
 from docs.make_options import PAGE
 from tests.unit.options.carried_out import CARRIED_OUT
 from tests.unit.options.decided import DECIDED
@@ -46,9 +47,12 @@ def test_each_word_of_a_choice_is_tried():
 
 
 @pytest.mark.parametrize(("place", "name"), IGNORED)
-def test_what_is_ignored_says_so_where_it_is_looked_up(place, name):
+def test_what_is_ignored_says_so_where_it_is_looked_up(place, name, capsys):
     said = f"without effect here: {CATALOGUE[place, name].ignored}"
     assert any(line.startswith(f"| `{name}` ") and said in line for line in PAGE.read_text().splitlines())
     assert said in option_page(name)
     if place == "cluster":
         assert said in options_text(everything=True).split(f"* {name}: ")[1].split("\n\n")[0]
+    else:
+        assert crm_resource.main(["--list-options=primitive"]) == 0
+        assert said in capsys.readouterr().out.split(f"* {name}: ")[1].splitlines()[1]
