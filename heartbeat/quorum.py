@@ -46,8 +46,10 @@ class QuorumCore:
         return self._complete
 
     def count_by(self, nodes: tuple[str, ...]) -> None:
-        """The node list changed."""
+        """The node list changed. A member that gets its vote now is a partner, as if it had come with it."""
         self._nodes = nodes
+        if self._view is not None and self._has_majority(self._view):
+            self._partners.update(self._other_voters(self._view))
 
     def new_life(self) -> None:
         """This node begins a new life: it knows of no partner, as if the machine had been started just now."""

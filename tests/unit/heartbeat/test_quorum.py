@@ -60,6 +60,16 @@ def test_a_member_that_is_not_in_the_node_list_has_no_vote() -> None:
     assert (now(quorum).quorate, now(quorum).votes) == (False, 1)
 
 
+@pytest.mark.parametrize("is_member", [True, False])
+def test_the_first_node_survives_the_one_that_joined_it_and_no_other(is_member: bool) -> None:
+    """`crm cluster join`: the second node is in the view before it has its vote."""
+    quorum = QuorumCore("a", ("a",), initdead_ms=3000, waits_for_all=True)
+    quorum.installed(view(1, "a", "b" if is_member else "x"), ())
+    quorum.count_by(("a", "b"))
+    quorum.installed(view(2, "a"), ())
+    assert (now(quorum).quorate, now(quorum).config_writes) == (is_member, is_member)
+
+
 def test_no_view_no_quorum() -> None:
     assert not now(core("a"), LATE).quorate
 
