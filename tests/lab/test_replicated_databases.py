@@ -1,172 +1,183 @@
-"""PostgreSQL and Redis that replicate, by Debian's agents: promotion moves, and what was acknowledged is there."""
+"""docs/user/databases.md, typed as it stands: promotion moves, and what was acknowledged is there."""
 
-import re
-import shutil
 import sys
 from collections.abc import Iterator
-from pathlib import Path
+from contextlib import contextmanager
 
 import pytest
 
-from lab.namespaces.lab import Lab
+from lab.namespaces.lab import CLIENT_ADDRESS
 from lab.soak.client import noted
 from lab.soak.site import binaries, lacking
-from tests.lab.conftest import KEYS, ha_cf
+from tests.lab.debian_site import Site, cluster
+from tests.manual import Block, block, inline
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
+WATCHED = ("docs/user/databases.md", "crmsh/actions/replication.py")
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
-NAMES = ["node1", "node2"]
-ADDRESS = "172.16.20.100"
-HOME = "/var/lib/postgresql/ha"
-AGENT = Path("/usr/lib/ocf/resource.d/heartbeat/redis")
-POSTGRES = """\
-listen_addresses = '*'
-unix_socket_directories = '/run/postgresql'
-wal_keep_size = 64MB
-max_wal_size = 32MB
-min_wal_size = 16MB
-shared_buffers = 16MB
-fsync = off  # nodes of the lab lose processes, not what the kernel holds
-"""
-PAGE = Path(__file__).parents[2] / "docs/user/databases.md"
-"""What it tells people to enter is what is tested."""
-FENCING = """\
-rsc_defaults resource-stickiness=10
-primitive power stonith:fence_lab params socket={}/power pcmk_host_list="node1 node2"
-"""
+OTHER = {"node1": "node2", "node2": "node1"}
 
 
-def lines_to_enter() -> tuple[str, str, str]:
-    """The page's configuration of PostgreSQL, how to repair it, and the configuration of Redis."""
-    text = PAGE.read_text(encoding="utf-8").replace("/postgresql/15/", f"/postgresql/{_version()}/")
-    postgresql, repair, redis = (block.group() for block in re.finditer(r"(?:^    .*\n)+", text, re.MULTILINE))
-    return postgresql, repair, redis
+def promoted(site: Site, clone: str, *, but_on: str = "") -> str:
+    """Wait until one instance is, and not on that node."""
+    found: list[str] = []
+
+    def is_one() -> bool:
+        lines = site.ask(f"crm_resource --locate -r {clone}", OTHER.get(but_on, "")).splitlines()
+        found[:] = [line.split()[-2] for line in lines if line.endswith(" Promoted")]
+        return len(found) == 1 and found != [but_on]
+
+    site.wait(f"{clone} is promoted", is_one)
+    return found[0]
 
 
-def _version() -> str:
-    found = binaries()
-    return found.parent.name if found else ""
+class Rows:
+    """A client that writes rows all the time."""
 
+    def __init__(self, site: Site) -> None:
+        self._site = site
+        self._acknowledged = site.lab.directory / "acknowledged"
+        self._acknowledged.touch()
 
-class Site:
-    """Two nodes with both, and a client that writes rows all the time."""
-
-    def __init__(self, lab: Lab) -> None:
-        self.lab = lab
-        self.acknowledged = lab.directory / "acknowledged"
-        self.acknowledged.touch()
-
-    def prepare(self) -> None:
-        """Make one database, and a copy of it on the other node."""
-        first, copy = self.lab["node1"], self.lab.directory / "copy.tar"
-        for node in self.lab.nodes.values():
-            node.run(["install", "-d", "-o", "postgres", "-g", "postgres", "-m", "700", HOME])
-            node.run(["sed", "-i", "s/^bind .*/bind 0.0.0.0/; s/^protected-mode .*/protected-mode no/;"
-                      "s/^appendonly .*/appendonly yes/", "/etc/redis/redis.conf"])  # fmt: skip
-        make = [f"{binaries()}/initdb", "-D", f"{HOME}/data", "-A", "trust", "--locale=C", "--wal-segsize=4", "-N"]
-        first.run(["runuser", "-u", "postgres", "--", *make])
-        first.run(["tee", "-a", f"{HOME}/data/postgresql.conf"], stdin=POSTGRES)
-        allowed = "host all all 172.16.0.0/16 trust\nhost replication all 172.16.0.0/16 trust\n"
-        first.run(["tee", "-a", f"{HOME}/data/pg_hba.conf"], stdin=allowed)
-        first.run(["tar", "-C", HOME, "-cf", str(copy), "data"])
-        self.lab["node2"].run(["tar", "-C", HOME, "-xpf", str(copy)])
-
-    def say(self, name: str, *command: str) -> str:
-        """What a command answers on a node; empty where it fails."""
-        return self.lab[name].run(command, check=False).stdout.strip()
-
-    def promoted(self, clone: str) -> str:
-        """The node that runs a clone as promoted; empty while there is not exactly one."""
-        locate = ("crm_resource", "--locate", "--resource", clone)
-        # who was reset is on again, and runs no cluster software
-        told = [self.say(each.name, *locate) for each in self.lab.nodes.values() if each.is_on]
-        lines = next((text.splitlines() for text in told if text), [])
-        found = [line.split()[-2] for line in lines if line.endswith(" Promoted")]
-        return found[0] if len(found) == 1 else ""
-
-    def wait_promoted(self, clone: str, *, not_on: str = "") -> str:
-        self.lab.wait_for(f"{clone} is promoted", lambda: self.promoted(clone) not in ("", not_on))
-        return self.promoted(clone)
-
-    def wait_replicated(self) -> None:
-        """Until the loss of a node costs nothing."""
-        db, cache = self.wait_promoted("dbs"), self.wait_promoted("caches")
-        query = ["crm_attribute", "-l", "reboot", "-n", "db-status", "-G", "-q", "-N", _other(db)]
-        self.lab.wait_for("the database is replicated", lambda: self.say(db, *query) == "HS:sync")
-        self.lab.wait_for("the cache is", lambda: "connected_slaves:1" in self.say(cache, "redis-cli", "info"))
-        self.lab[db].run(["crm_resource", "--wait"])  # the start of a follower ends later, and fails without its leader
-
-    def wait_written(self) -> None:
-        """Until the client has had one more row acknowledged."""
-        before = len(noted(self.acknowledged))
-        self.lab.wait_for("rows are written", lambda: len(noted(self.acknowledged)) > before)
-
-    def client_command(self, what: str) -> list[str]:
+    def _command(self, what: str) -> list[str]:
         isolated = ["-I"] if sys.flags.isolated else []
-        return [sys.executable, *isolated, "-m", "lab.soak.client", what, ADDRESS, str(self.acknowledged)]
+        return [sys.executable, *isolated, "-m", "lab.soak.client", what, "172.16.20.100", str(self._acknowledged)]
 
-    def lost(self) -> list[str]:
-        """Acknowledged rows that are not there."""
-        return self.lab.client.run(self.client_command("missing")).stdout.split()
+    @contextmanager
+    def written(self) -> Iterator[None]:
+        self._site.lab.client.boot()
+        client = self._site.lab.client.spawn(self._command("insert"))
+        try:
+            yield
+        finally:
+            self._site.lab.client.kill()
+            client.communicate()
 
-    def copy_anew(self, name: str) -> None:
-        """What a person does for a node whose database was the promoted one and ended without a demotion."""
-        self.lab[name].run(["sh", "-ec", lines_to_enter()[1].replace("node1", name)])
+    def go_on_and_are_all_there(self) -> None:
+        before = len(noted(self._acknowledged))
+        self._site.wait("rows are written", lambda: len(noted(self._acknowledged)) > before)
+        assert self._site.lab.client.run(self._command("missing")).stdout.split() == []
 
 
-def _other(name: str) -> str:
-    return NAMES[1 - NAMES.index(name)]
+def of_this_debian(lines: Block) -> Block:
+    return lines.replacing({"/usr/lib/postgresql/15/bin": str(binaries())})
 
 
-@pytest.fixture
-def site() -> Iterator[Site]:
-    reason = lacking()
-    if reason or not AGENT.exists() or shutil.which("redis-server") is None:
-        pytest.skip(reason or "needs Debian's resource-agents and redis-server")
-    clients = []
-    with Lab.create(NAMES) as lab:
-        lab.write_cluster_files(ha_cf(NAMES), KEYS)
-        lab.boot()
-        lab.client.boot()
-        site = Site(lab)
-        site.prepare()
-        lab.start()
-        postgresql, _, redis = lines_to_enter()
-        text = FENCING.format(lab.directory) + postgresql + redis
-        load = ["crm", "configure", "load", "update", "-"]
-        lab.wait_for("it is configured", lambda: not lab["node1"].run(load, stdin=text, check=False).returncode)
-        clients.append(lab.client.spawn(site.client_command("insert")))
+@pytest.mark.long(seconds=170, watches=WATCHED)
+@pytest.mark.skipif(bool(lacking()), reason=lacking() or "-")
+def test_postgresql_loses_no_row_by_a_power_cut_or_a_reboot() -> None:
+    def replicates(leader: str) -> None:
+        site.says(f"crm_attribute -l reboot -n db-status -G -q -N {OTHER[leader]}", "HS:sync", on=leader)
+        site.settle(leader)
+        assert "does not follow" not in site.ask("crm cluster health", leader)
+
+    def copy_anew(name: str) -> None:
+        site.says("crm_mon -1", "My data may be inconsistent", on=OTHER[name])
+        site.settle(OTHER[name])  # the agent writes to the directory until it is stopped
+        site.do(block("databases.md", "copy the data anew").replacing({"node1": name}), name)
+        replicates(OTHER[name])
+
+    with cluster(packages=["postgresql-common", "resource-agents"]) as site:
+        site.says("pg_lsclusters", "online")
+        site.everywhere(block("databases.md", "the instances follow each other"))
+        site.do(of_this_debian(block("databases.md", "Make the database on node1")), "node1")
+        site.do(f"echo host all all {CLIENT_ADDRESS}/32 trust >>/var/lib/postgresql/ha/data/pg_hba.conf", "node1")
+        site.do(block("databases.md", "Copy it on each of the other nodes"), "node2")
+        site.do(of_this_debian(block("databases.md", "Stop it on node1")), "node1")
+        assert "WARNING" not in site.configure(of_this_debian(block("databases.md", "Then give it to the cluster")))
+        rows = Rows(site)
+        with rows.written():
+            first = promoted(site, "dbs")
+            replicates(first)
+            rows.go_on_and_are_all_there()
+
+            site.power_cut(first)
+            second = promoted(site, "dbs", but_on=first)
+            rows.go_on_and_are_all_there()
+            copy_anew(first)
+
+            site.reboot(second)
+            assert promoted(site, "dbs", but_on=second) == first
+            rows.go_on_and_are_all_there()
+            copy_anew(second)
+
+            site.do("kill -9 $(ps -C postgres -o pid=) || :", first)  # one that serves a client may end before its turn
+            assert promoted(site, "dbs", but_on=first) == second
+            rows.go_on_and_are_all_there()
+        assert [name for _, _, name in site.lab.fencings] == [first]
+        assert "ready to accept" in site.do("cat /var/log/postgresql/ha.log", second)
+
+
+@contextmanager
+def redis_pair() -> Iterator[Site]:
+    with cluster(packages=["redis-server", "resource-agents"]) as site:
+        site.says("systemctl is-active redis-server", "active\n")
+        site.everywhere(block("databases.md", "the one that is promoted first overwrites the others"))
         yield site
-    for client in clients:  # they have ended with their machine
-        client.communicate()
 
 
-def test_promotion_moves_and_what_was_acknowledged_is_there(site: Site) -> None:
-    lab = site.lab
-    site.wait_replicated()
-    site.wait_written()
-    cache = site.promoted("caches")
-    assert site.say(cache, "redis-cli", "set", "key", "value") == "OK"
-    assert site.say(cache, "redis-cli", "wait", "1", "0") == "1"
+def give_to_the_cluster(site: Site) -> str:
+    assert "WARNING" not in site.configure(block("databases.md", "Then give Redis to the cluster"))
+    return promoted(site, "caches")
 
-    # their processes die
-    db = site.promoted("dbs")
-    for node, program in (db, "postgres"), (cache, "redis-server"):
-        # One that serves a client may end before its turn comes.
-        lab[node].run(["sh", "-c", f"kill -9 $(ps -C {program} -o pid=)"], check=False)
-    assert site.wait_promoted("dbs", not_on=db) == _other(db)
-    assert site.wait_promoted("caches", not_on=cache) == _other(cache)
-    site.wait_written()
-    assert site.lost() == []
-    assert site.say(_other(cache), "redis-cli", "get", "key") == "value"
-    assert lab.fencings == []
 
-    # they are repaired, and then the node that has taken over dies
-    site.copy_anew(db)
-    lab[cache].run(["crm", "resource", "cleanup", "caches"])
-    site.wait_replicated()
-    lab.power_cut(_other(db))
-    assert site.wait_promoted("dbs", not_on=_other(db)) == db
-    site.wait_written()
-    assert site.lost() == []
-    assert site.say(site.wait_promoted("caches"), "redis-cli", "get", "key") == "value"
+def write(site: Site, client: str, value: str) -> None:
+    """When both nodes say that it is replicated, and until the other instance has it."""
+    for name in site.names:
+        site.says("crm cluster health", "well   cache is replicated from", on=name)
+    site.settle()
+    assert site.do(client, stdin=f"SET orders {value}\nWAIT 1 0\n").split() == ["OK", "1"]
+
+
+@pytest.mark.long(seconds=150, watches=WATCHED)
+def test_redis_with_a_password_keeps_its_data_by_a_power_cut_a_reboot_and_a_night_without_power() -> None:
+    client = "REDISCLI_AUTH=a-long-secret redis-cli -h 172.16.20.101"
+    with redis_pair() as site:
+        site.everywhere(block("databases.md", "Give it a password"))
+        first = give_to_the_cluster(site)
+        write(site, client, "before-the-cut")
+
+        site.power_cut(first)
+        second = promoted(site, "caches", but_on=first)
+        site.says(f"{client} GET orders", "before-the-cut", on=second)
+        write(site, client, "before-the-reboot")
+
+        site.reboot(second)
+        site.says(f"{client} GET orders", "before-the-reboot", on=first)
+        write(site, client, "for-both")
+
+        # The node that would be chosen among equals has the older data.
+        site.power_off("node1")
+        promoted(site, "caches", but_on="node1")
+        site.says(f"{client} SET orders newest", "OK")
+        site.power_off("node2")
+        site.boot()
+        assert promoted(site, "caches") == "node2"
+        site.says(f"{client} GET orders", "newest")
+        assert [name for _, _, name in site.lab.fencings] == [first]
+
+
+@pytest.mark.long(seconds=130, watches=WATCHED)
+def test_redis_without_a_password_says_that_it_does_not_replicate_until_it_does() -> None:
+    client = "redis-cli -h 172.16.20.101"
+    with redis_pair() as site:
+        give_to_the_cluster(site)
+        for name in site.names:
+            site.says("crm cluster health; echo ends with $?", "wrong  cache is not replicated", "ends with 1", on=name)
+
+        site.everywhere(block("databases.md", "do without one"))
+        site.do("crm -w resource stop caches; crm resource cleanup caches; crm resource start caches")
+        first = promoted(site, "caches")
+        write(site, client, "before-the-cut")
+        site.power_cut(first)
+        second = promoted(site, "caches", but_on=first)
+        site.says(f"{client} GET orders", "before-the-cut", on=second)
+        write(site, client, "before-the-stop")
+
+        # The node that was promoted last does not come back.
+        site.do("crm -w resource stop caches")
+        site.power_off(second)
+        site.do("crm -w resource start caches")
+        assert "Promoted" not in site.ask("crm_resource --locate -r caches").split()
+        site.do(inline("databases.md", "crm_attribute -n cache_REPL_INFO").replace("node2", first))
+        site.says(f"{client} GET orders", "before-the-stop")
