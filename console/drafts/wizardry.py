@@ -21,6 +21,7 @@ from crmsh.language.xml import descendants
 from crmsh.wizards.definition import Slot, UnknownWizard, Wizard, load, names, slots
 from crmsh.wizards.describing import default_in_words, title_of_category
 from crmsh.wizards.filling import Refused, fill, is_wanted, problem_of
+from crmsh.wizards.finding import with_found
 from crmsh.wizards.placing import place
 from crmsh.wizards.values import KINDS
 from ipc import exit_codes
@@ -75,7 +76,7 @@ def wizard_parts(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str])
     for include, all_ in groupby(slots(wizard), key=lambda slot: slot.part):
         title = load(include.wizard).summary if include is not None else ""
         fields = [_field(slot, given, nodes) for slot in all_]
-        is_open = include is None or include.required or any(field.value for field in fields)
+        is_open = include is None or include.required or include.if_missing or any(field.value for field in fields)
         parts.append(Part(title, fields, []) if is_open else Part(title, [], fields))
     return parts
 
@@ -100,7 +101,7 @@ def place_wizard(copy: WorkingCopy, wizard: Wizard, given: Mapping[str, str]) ->
     known = {slot.name for slot in slots(wizard)}
     values = {name: text.strip() for name, text in given.items() if name in known}
     try:
-        place(copy, fill(wizard, values, copy.node_names()))
+        place(copy, fill(wizard, with_found(wizard.name, values), copy.node_names()))
     except Refused as error:
         raise Failure(exit_codes.DATA_ERROR, error.problems[0], error.problems[1:]) from None
 

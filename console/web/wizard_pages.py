@@ -30,6 +30,7 @@ from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError, did_you_mean
 from crmsh.ground.failure import Failure
 from crmsh.language.objects import Agent
+from crmsh.wizards.describing import preparations
 from ipc import exit_codes
 
 WIZARDS = "/wizards"
@@ -73,6 +74,7 @@ class WizardPages:
             wizard.description,
             lambda copy, given: wizard_parts(wizard, given, copy.node_names()),
             lambda copy, given: place_wizard(copy, wizard, given),
+            lambda: preparations(wizard, {}),
         )
 
     async def _fencing(self, request: Request) -> Response:
@@ -110,6 +112,7 @@ class WizardPages:
         about: str,
         form: Callable[[WorkingCopy, dict[str, str]], list[Part]],
         place: Callable[[WorkingCopy, dict[str, str]], None],
+        before: Callable[[], list[tuple[str, str]]] = list,
     ) -> Response:
         """Show a form, or take in what it was filled with. Whatever is wrong, what was typed stays."""
         given = await form_of(request) if request.method == "POST" else {}
@@ -135,7 +138,7 @@ class WizardPages:
                     why = reasons(error)
             return self._room.page(
                 request, picture, "wizard.html", 422 if given else 200, title=title, about=about, parts=parts, why=why,
-                wrong=is_wrong, once=once or secrets.token_hex(8), draft=name, nodes=copy.node_names(),
+                wrong=is_wrong, once=once or secrets.token_hex(8), draft=name, nodes=copy.node_names(), before=before(),
             )  # fmt: skip
 
         return await self._room.run(request, make)

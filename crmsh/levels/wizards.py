@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from crmsh.actions.sbd import patience_of_disks
 from crmsh.configuration.sections import kind_of, object_id
 from crmsh.configuration.show import changed_objects, text_of
 from crmsh.ground.options import named_values
@@ -20,6 +19,7 @@ from crmsh.shell.trial import effects
 from crmsh.wizards.definition import Slot, UnknownWizard, Wizard, load, names, slots
 from crmsh.wizards.describing import as_entry, as_value, list_text, page_text
 from crmsh.wizards.filling import Refused, fill, is_wanted, problem_of
+from crmsh.wizards.finding import with_found
 from crmsh.wizards.placing import place
 
 _LONGEST_DIALOG = 5
@@ -34,8 +34,12 @@ def list_wizards(session: Session, arguments: list[str]) -> None:
 
 
 def show(session: Session, arguments: list[str]) -> None:
-    """What a wizard is for and what it asks for."""
-    session.out(page_text(find_wizard(arguments[0])))
+    """What a wizard is for, what it asks for, and how nodes are prepared."""
+    name, *words = arguments
+    if len(words) == 1 and "=" not in words[0]:  # crmsh's `all`: nothing is left out anyway
+        words = []
+    with refused(name):
+        session.out(page_text(find_wizard(name), named_values(words)))
 
 
 def find_wizard(name: str) -> Wizard:
@@ -49,10 +53,11 @@ def find_wizard(name: str) -> Wizard:
 def prepare(session: Session, wizard: Wizard, given: dict[str, str]) -> str:
     """Put what the wizard makes into a new working copy; returns its text. Raises CommandError, LanguageError."""
     session.drop_copy()
-    if wizard.name == "sbd" and not given.get("power_timeout"):
-        given = {**given, "power_timeout": str(patience_of_disks(given.get("devices", "").split(",")))}
     with refused(wizard.name):
-        place(session.copy, fill(wizard, given, session.copy.node_names()))
+        filled = fill(wizard, with_found(wizard.name, given), session.copy.node_names())
+        place(session.copy, filled)
+    for doubt in filled.doubts():
+        session.warning(doubt)
     return text_of(session.copy, changed_objects(session.copy), session.style)
 
 
@@ -98,6 +103,8 @@ def run(session: Session, arguments: list[str]) -> None:
             raise CommandError("nothing was configured: put the errors right, or use force")
         if session.interactive and not session.dry_run:
             session.out(f"{text}{_effects(session)}")
+            if wizard.preparations:
+                session.info(f"the nodes have to be prepared: 'crm script show {wizard.name}' says how")
             if not session.confirm("Configure this?"):
                 session.info("nothing was configured")
                 return
@@ -114,20 +121,26 @@ def _made(session: Session) -> str:
 
 
 def _ask_for_missing(session: Session, wizard: Wizard, given: dict[str, str]) -> dict[str, str]:
-    """Ask a person, where there is one, for each parameter that must be given and was not."""
+    """Ask a person, where there is one, for each parameter that must be given and was not, and for usual parts."""
     missing = [s for s in slots(wizard) if s.required and is_wanted(s, given) and not given.get(s.name)]
     if not missing or not has_person(session):
         return given
     session.info(f"{wizard.summary}. An empty answer ends the wizard.")
-    answers = {slot.name: _answer(session, slot) for slot in missing}
-    return {**given, **answers}
+    answers = {**given, **{slot.name: _answer(session, slot) for slot in missing}}
+    for part in wizard.includes:
+        asked = [s for s in slots(wizard) if s.part is part and s.required and not is_wanted(s, answers)]
+        if part.if_missing and asked and (first := _answer(session, asked[0], may_be_empty=True)):
+            answers |= {asked[0].name: first, **{slot.name: _answer(session, slot) for slot in asked[1:]}}
+    return answers
 
 
-def _answer(session: Session, slot: Slot) -> str:
+def _answer(session: Session, slot: Slot, *, may_be_empty: bool = False) -> str:
     assert session.ask is not None
     example = f", as {slot.parameter.example}" if slot.parameter.example else ""
     for _ in range(_LONGEST_DIALOG):
-        text = session.ask(f"{slot.parameter.summary}{example}: ").strip()
+        text = session.ask(f"{slot.parameter.summary}{example}{' (empty: none)' if may_be_empty else ''}: ").strip()
+        if not text and may_be_empty:
+            return ""
         if not text:
             break
         problem = problem_of(slot, text, session.copy.node_names())
@@ -222,8 +235,9 @@ LEVEL = Level(
     commands=commands(
         Command("list", list_wizards, "list [all|names]", "the wizards", maximum=1, arguments=("all|names",),
                 example="list"),
-        Command("show", show, "show NAME", "what a wizard is for and what it asks for", minimum=1, maximum=2,
-                arguments=("wizard",), example="show virtual-ip"),
+        Command("show", show, "show NAME [PARAMETER=VALUE…]",
+                "what a wizard is for, what it asks for, and how nodes are prepared", minimum=1,
+                complete=complete_parameters, example="show virtual-ip"),
         Command("verify", verify, "verify NAME [PARAMETER=VALUE…]",
                 "what would be configured, what is wrong with it, what the cluster would do", minimum=1,
                 complete=complete_parameters, example="verify virtual-ip id=vip ip=192.0.2.10"),

@@ -5,7 +5,7 @@ from __future__ import annotations
 import tomllib
 from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from msgspec import Struct
 
@@ -32,6 +32,8 @@ class Parameter(Struct, frozen=True):
     """A template, in which the parameters before this one can stand."""
     required: bool = False
     """Whether it must be given, since there is nothing to take in its place."""
+    in_example: bool = False
+    """Whether the wizard's example gives it although it has a default, which does not fit Debian."""
 
 
 class Include(Struct, frozen=True):
@@ -44,6 +46,16 @@ class Include(Struct, frozen=True):
     required: bool = False
     defaults: tuple[tuple[str, str], ...] = ()
     """For parameters of the other wizard, as templates with the parameters of this one."""
+    if_missing: str = ""
+    """What follows without it, where it is not required and yet usual: then people are asked for it, or warned."""
+
+
+class Preparation(Struct, frozen=True):
+    """What people do on the nodes before. `commands` is a template, with the values of `configuration`."""
+
+    nodes: Literal["each", "one"]
+    purpose: str
+    commands: str
 
 
 class Wizard(Struct, frozen=True):
@@ -56,6 +68,9 @@ class Wizard(Struct, frozen=True):
     parameters: tuple[Parameter, ...]
     includes: tuple[Include, ...]
     configuration: str
+    packages: tuple[str, ...] = ()
+    """Those of Debian that each node needs."""
+    preparations: tuple[Preparation, ...] = ()
 
 
 class Slot(Struct, frozen=True):
@@ -70,6 +85,11 @@ class Slot(Struct, frozen=True):
     def required(self) -> bool:
         """Whether it must be given, once its part of the wizard is wanted."""
         return self.parameter.required and not self.default
+
+    @property
+    def is_usual(self) -> bool:
+        """Whether its part of the wizard is there unless people have a reason."""
+        return self.part is None or self.part.required or bool(self.part.if_missing)
 
 
 def names() -> list[str]:
@@ -91,11 +111,14 @@ def load(name: str) -> Wizard:
         tuple(Parameter(**item) for item in table["parameters"]),
         tuple(_include(item) for item in table.get("includes", ())),
         table["configuration"],
+        tuple(table.get("packages", ())),
+        tuple(Preparation(**item) for item in table.get("preparations", ())),
     )
 
 
 def _include(item: dict[str, Any]) -> Include:
-    return Include(item["wizard"], item.get("required", False), tuple(item.get("defaults", {}).items()))
+    defaults = tuple(item.get("defaults", {}).items())
+    return Include(item["wizard"], item.get("required", False), defaults, item.get("if_missing", ""))
 
 
 def slots(wizard: Wizard) -> list[Slot]:

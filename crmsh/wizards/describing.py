@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import re
+import shlex
+from collections.abc import Mapping
 from itertools import groupby
 from typing import Any
 
 from crmsh.wizards.definition import Parameter, Slot, Wizard, load, names, slots
+from crmsh.wizards.filling import fill, is_wanted
+from crmsh.wizards.finding import with_found
 from crmsh.wizards.values import KINDS
 
 _NAME_WIDTH = 16
@@ -23,8 +27,11 @@ def list_text() -> str:
     return "\n".join(lines[:-1])
 
 
-def page_text(wizard: Wizard) -> str:
-    """What a wizard is for and what it asks for."""
+def page_text(wizard: Wizard, given: Mapping[str, str]) -> str:
+    """What a wizard is for, what it asks for, and how nodes are prepared: for the examples, with what is given.
+
+    Raises Refused.
+    """
     lines = [f"{wizard.name} ({title_of_category(wizard.category)})", wizard.summary, "", wizard.description, ""]
     part = None
     for slot in slots(wizard):
@@ -34,12 +41,25 @@ def page_text(wizard: Wizard) -> str:
             wanted = "" if part.required else ", where one of these is given"
             lines += ["", f"{load(part.wizard).summary}{wanted}:", ""]
         lines += _slot_lines(slot)
-    examples = [f"{slot.name}={slot.parameter.example}" for slot in slots(wizard) if _is_needed(slot)]
-    return "\n".join([*lines, "", f"Example: {' '.join(['crm script run', wizard.name, *examples])}"])
+    for title, commands in preparations(wizard, given):
+        lines += ["", f"{title}:", *commands.splitlines()]  # not indented: a here-document has to end at the margin
+    words = [f"{name}={text}" for name, text in examples(wizard, given).items()]
+    return "\n".join([*lines, "", f"Example: {shlex.join(['crm', 'script', 'run', wizard.name, *words])}"])
 
 
-def _is_needed(slot: Slot) -> bool:
-    return slot.required and (slot.part is None or slot.part.required)
+def examples(wizard: Wizard, given: Mapping[str, str]) -> dict[str, str]:
+    """What is given, and the examples for what a usual run needs besides."""
+    wanted = [slot for slot in slots(wizard) if slot.is_usual or is_wanted(slot, given)]
+    needed = [slot for slot in wanted if slot.required or slot.parameter.in_example]
+    return {**{slot.name: slot.parameter.example for slot in needed}, **given}
+
+
+def preparations(wizard: Wizard, given: Mapping[str, str]) -> list[tuple[str, str]]:
+    """What people do on the nodes before: where and for what, and the commands. Raises Refused."""
+    filled = fill(wizard, with_found(wizard.name, examples(wizard, given)))
+    steps = [(f"Before, on {each.nodes} node, {each.purpose}", each.commands) for each in filled.preparations()]
+    installing = ("Before, on each node, with Debian", f"apt install {' '.join(wizard.packages)}")
+    return [installing, *steps] if wizard.packages else steps
 
 
 def _slot_lines(slot: Slot) -> list[str]:
@@ -76,7 +96,8 @@ def as_value(wizard: Wizard) -> dict[str, Any]:
         part, defaults = load(include.wizard), dict(include.defaults)
         parameters = [(each, defaults.get(each.name, each.default)) for each in part.parameters]
         steps.append(_step(part.name, part.summary, include.required, parameters))
-    return {**as_entry(wizard), "steps": steps}
+    before = [{"title": title, "commands": commands} for title, commands in preparations(wizard, {})]
+    return {**as_entry(wizard), "preparations": before, "steps": steps}
 
 
 def _step(name: str, summary: str, required: bool, parameters: list[tuple[Parameter, str]]) -> dict[str, Any]:

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from msgspec.structs import replace
+
 from cib.values.scalars import is_true
 from crmsh.ground.errors import did_you_mean
-from crmsh.wizards.definition import Slot, Wizard, load, slots
-from crmsh.wizards.rendering import render_lines, render_value
+from crmsh.wizards.definition import Preparation, Slot, Wizard, load, slots
+from crmsh.wizards.rendering import render_commands, render_lines, render_value
 from crmsh.wizards.values import KINDS, is_valid
 
 Value = str | bool
@@ -39,8 +41,23 @@ class Filled:
             for name, values in self._parts.items()
             if any(values.values())
         ]
-        variables = {name.replace("-", "_"): values for name, values in self._parts.items()}
-        return "".join([*texts, render_lines(self.wizard.configuration, {**self._own, **variables})])
+        return "".join([*texts, render_lines(self.wizard.configuration, self._variables())])
+
+    def preparations(self) -> list[Preparation]:
+        """What people do on the nodes before, with the commands for these values."""
+        filled = [
+            replace(each, commands=render_commands(each.commands, self._variables()).strip())
+            for each in self.wizard.preparations
+        ]
+        return [each for each in filled if each.commands]
+
+    def doubts(self) -> list[str]:
+        """A sentence for each usual part that was left out."""
+        left_out = [part for part in self.wizard.includes if not any(self._parts[part.wizard].values())]
+        return [part.if_missing for part in left_out if part.if_missing]
+
+    def _variables(self) -> dict[str, Value | Values]:
+        return {**self._own, **{name.replace("-", "_"): values for name, values in self._parts.items()}}
 
 
 def is_wanted(slot: Slot, given: Mapping[str, str]) -> bool:

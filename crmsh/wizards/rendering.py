@@ -1,11 +1,12 @@
 """Templates of wizards: the only module that knows jinja2.
 
-What is put into a line of the configuration is quoted where it has to be, so that a value stays one word.
+What is put into a line of the configuration or a command is quoted where it has to be, so that a value stays one word.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import shlex
+from collections.abc import Callable, Mapping
 from functools import cache
 from typing import Any
 
@@ -26,6 +27,10 @@ def _quoted(value: object) -> str:
     return text if isinstance(value, _Words) or not text else quote(text)
 
 
+def _for_shell(value: object) -> str:
+    return shlex.quote(str(value))
+
+
 @pass_context
 def _given(context: Context, *names: str) -> _Words:
     """`a=1 b=2`: those of the parameters that have a value."""
@@ -33,7 +38,7 @@ def _given(context: Context, *names: str) -> _Words:
 
 
 @cache
-def _environment(*, of_lines: bool) -> Environment:
+def _environment(finalize: Callable[[object], str] | None) -> Environment:
     # The output is configuration text, not HTML.
     environment = Environment(
         undefined=StrictUndefined,
@@ -41,7 +46,7 @@ def _environment(*, of_lines: bool) -> Environment:
         lstrip_blocks=True,
         keep_trailing_newline=True,
         autoescape=False,
-        finalize=_quoted if of_lines else None,
+        finalize=finalize,
     )
     environment.globals["given"] = _given
     return environment
@@ -49,9 +54,14 @@ def _environment(*, of_lines: bool) -> Environment:
 
 def render_lines(template: str, values: Mapping[str, Any]) -> str:
     """Lines of the configuration."""
-    return _environment(of_lines=True).from_string(template).render(values)
+    return _environment(_quoted).from_string(template).render(values)
+
+
+def render_commands(template: str, values: Mapping[str, Any]) -> str:
+    """Lines for a shell."""
+    return _environment(_for_shell).from_string(template).render(values)
 
 
 def render_value(template: str, values: Mapping[str, Any]) -> str:
     """The value of one parameter, made of others."""
-    return _environment(of_lines=False).from_string(template).render(values) if "{" in template else template
+    return _environment(None).from_string(template).render(values) if "{" in template else template

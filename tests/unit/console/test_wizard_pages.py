@@ -76,3 +76,9 @@ def test_a_wizard_adds_to_a_draft_and_pressing_twice_adds_once(tmp_path: Path) -
     told = editor.presses(SEE, id="vip", ip="192.0.2.7")
     assert told.startswith("Change web, vip")
     assert editor.sends_again() == told
+
+
+def test_a_wizard_says_how_the_nodes_are_prepared(tmp_path: Path) -> None:
+    editor = Editor(tmp_path / "cib.xml", WELL)
+    editor.opens("/wizards/apache")
+    assert "<pre>systemctl disable --now apache2</pre>" in editor.page

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -18,7 +19,9 @@ from crmsh.levels.framework import Session
 from crmsh.levels.root import LEVEL
 from crmsh.levels.wizards import run as run_wizard
 from crmsh.shell.completion import complete_line
+from crmsh.wizards import finding
 from crmsh.wizards.definition import load, names, slots
+from crmsh.wizards.describing import preparations
 from crmsh.wizards.filling import Refused, fill
 from crmsh.wizards.placing import place
 from crmsh.wizards.values import KINDS, is_valid
@@ -188,3 +191,72 @@ def test_wizards_their_parameters_and_values_are_completed(cib: Path) -> None:
     assert candidates("script run virtual-ip id=a ")[0] == "ip="
     assert "id=" not in candidates("script run virtual-ip id=a ")
     assert candidates("script verify web-ha node=") == ["node=alpha", "node=beta"]
+
+
+def test_a_page_has_the_preparations_for_the_values_that_are_given(cib: Path) -> None:
+    said = run(cib, "script show service unit=shop@main id=shop").out
+    assert "\nsystemctl disable --now shop@main\n" in said
+    assert said.endswith("Example: crm script run service id=shop unit=shop@main virtual-ip:ip=192.0.2.10\n")
+    assert run(cib, "script show service all").out == run(cib, "script show service").out
+    assert "did you mean 'unit'" in run(cib, "script show service unti=shop").err
+
+
+def test_a_value_stays_one_word_in_a_preparation() -> None:
+    unit = "a b; echo 'c' $HOME"
+    ((_, command),) = preparations(load("service"), {"unit": unit})
+    printing = f'systemctl() {{ printf "%s\\n" "$@"; }}; {command}'
+    words = subprocess.run(["sh", "-c", printing], capture_output=True, text=True, check=True).stdout.splitlines()
+    assert words == ["disable", "--now", unit]
+
+
+def test_nfs_clients_are_told_from_the_address_once_it_is_there(cib: Path) -> None:
+    run(cib, "script run nfsserver directory=/srv/nfs clientspec=* virtual-ip:ip=192.0.2.30")
+    shown = run(cib, "configure show").out
+    assert "group g-nfs nfs nfs-export nfs-vip nfs-notify" in shown
+    assert all(word in shown for word in ("nfs_no_notify=true", "source_host=192.0.2.30", "scope=192.0.2.30"))
+
+
+def test_the_database_asks_for_its_disk_and_warns_without_one(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    questions, text = dialog(cib, ["/var/db/data", "192.0.2.30", "", "n"], "postgresql")
+    assert questions[2].endswith("as /dev/sdb1 (empty: none): ")
+    assert "each node has a database of its own" in capsys.readouterr().err
+    _, text = dialog(cib, ["/var/db/data", "192.0.2.30", "/dev/sdc", "xfs", "y"], "postgresql")
+    assert all(f'value="{value}"' in text for value in ("/dev/sdc", "xfs"))
+    assert "of its own" not in capsys.readouterr().err
+
+
+DEBIAN = {
+    "usr/lib/postgresql/9.6/bin/pg_ctl": "",
+    "usr/lib/postgresql/13/bin/pg_ctl": "",
+    "usr/lib/postgresql/15/bin/pg_ctl": "",
+    "etc/postgresql/13/shop/postgresql.conf": (
+        "data_directory = '/srv/shop'  # here\n#port = 1\nport = 5433\nunix_socket_directories = '/run/shop, /tmp'\n"
+    ),
+    "srv/old/PG_VERSION": "9.6\n",
+}
+
+
+@pytest.mark.parametrize(
+    ("files", "given", "found"),
+    [
+        (DEBIAN, {"pgdata": "/srv/shop/"}, {
+            "config": "/etc/postgresql/13/shop/postgresql.conf", "pgctl": "/usr/lib/postgresql/13/bin/pg_ctl",
+            "pgport": "5433", "socketdir": "/run/shop", "logfile": "/var/log/postgresql/postgresql-13-shop.log"}),
+        (DEBIAN, {"pgdata": "/srv/old", "logfile": "/l", "pgctl": ""}, {
+            "pgctl": "/usr/lib/postgresql/9.6/bin/pg_ctl", "socketdir": "/var/run/postgresql"}),
+        (DEBIAN, {"pgdata": "/var/db/data"}, {
+            "pgctl": "/usr/lib/postgresql/15/bin/pg_ctl", "socketdir": "/var/run/postgresql",
+            "logfile": "/var/log/postgresql/postgresql-data.log"}),
+        (DEBIAN, {"pgdata": "/opt/data", "pgctl": "/opt/bin/pg_ctl"}, {}),
+        ({"usr/bin/pg_ctl": ""}, {"pgdata": "/var/lib/pgsql/data"}, {}),
+    ],
+    ids=["a cluster of Debian's", "by its data", "its disk is elsewhere", "built by hand", "another distribution"],
+)  # fmt: skip
+def test_what_the_database_needs_is_found_on_the_machine(
+    files: dict[str, str], given: dict[str, str], found: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    monkeypatch.setattr(finding, "ROOT", tmp_path)
+    assert finding.with_found("postgresql", given) == given | found
