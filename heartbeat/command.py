@@ -42,6 +42,8 @@ SHARE_OF_NODE = 27 / 28
 TELL_EVERY_S = 5.0
 CONFIGURATION = ("ha.cf", "authkeys", "haresources")
 BIND_VARIABLE = "PACEKEEPER_BIND"
+KEEP_VARIABLE = "PACEKEEPER_KEEP"
+"""Names more variables that the daemon keeps for agents, with blanks between them."""
 KEPT_VARIABLES = ("PATH", "LANG", "LC_ALL", "TZ", "HOME", "USER", "LOGNAME", "OCF_ROOT", "NOTIFY_SOCKET")
 """What of the caller's environment the daemon keeps, beside PACEKEEPER_*: a service must not depend on a shell."""
 
@@ -249,10 +251,11 @@ def _daemon(options: argparse.Namespace, directories: NodeDirectories) -> tuple[
     command = [*command, "--node", _node(options)]
     if options.bind:
         command += ["--bind", options.bind]
+    wanted = (*KEPT_VARIABLES, *os.environ.get(KEEP_VARIABLE, "").split())
     kept = {
         name: value
         for name, value in os.environ.items()
-        if name in KEPT_VARIABLES or (name.startswith("PACEKEEPER_") and name != BIND_VARIABLE)
+        if name in wanted or (name.startswith("PACEKEEPER_") and name != BIND_VARIABLE)
     }
     return command, {**kept, **environment, **directories.environment()}
 
