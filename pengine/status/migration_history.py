@@ -213,7 +213,7 @@ def _note_unproven(cluster: Cluster, resource: Resource, journey: _Journey) -> N
 
 
 def _note_lost_target(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
-    if journey.target is not None and journey.target.unclean and journey.target_is_known and not journey.answered:
+    if journey.target is not None and journey.target.unclean and not journey.answered:
         cluster.possible_arrivals.append((resource, journey.source.name_lower, journey.target))
 
 
@@ -223,7 +223,7 @@ def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: No
     here, there = _entries(cluster, resource, source), _entries(cluster, resource, target.name_lower)
     sent = any(
         _is_step(each, "migrate_to", source, target.name_lower)
-        and (not _changes_after(here, each) or _is_announcement_of(_last_word(there), each))
+        and (not _changes_after(here, each) or (bool(there) and _is_announcement_of(_last_word(there), each)))
         for each in here
     )
     if sent and resource.managed and cluster.options.fencing_enabled and not target.maintenance:
