@@ -3,6 +3,7 @@
 import os
 import shutil
 import sys
+import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -209,8 +210,9 @@ class Site:
         node = self[name]
         given = ("/etc/hosts", "/etc/hostname", "/usr/sbin/fence_lab", "/usr/lib/ocf/resource.d/lab/Logged")
         by_the_lab = {path: (node.file(path).read_bytes(), node.file(path).stat().st_mode) for path in given}
+        old_disk = Path(tempfile.mkdtemp(dir=node.directory))  # removing it would leave the others time to reset it
         for folder in ("own", "work", "units"):
-            shutil.rmtree(node.directory / folder)
+            (node.directory / folder).rename(old_disk / folder)
         for path, (content, mode) in by_the_lab.items():
             node.file(path).parent.mkdir(parents=True, exist_ok=True)
             node.file(path).write_bytes(content)
