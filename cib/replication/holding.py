@@ -24,7 +24,7 @@ class ReplicaSettings(msgspec.Struct, frozen=True):
 
     node: str
     incarnation: int
-    """Greater than that of every earlier replica of this node."""
+    """Greater than that of every earlier replica of this node since its boot; see `Outbox.go_past`."""
     deadline_ms: int = 30_000
     """How long a client's write may take before it is told that its outcome is unknown (Pacemaker's tools wait so)."""
     resend_ms: int = 2_000

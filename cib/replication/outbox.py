@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import msgspec
+from msgspec.structs import replace
 
 from cib.replica_messages import Forward
 from cib.replication.events import ClientWrite
@@ -30,6 +31,7 @@ class Outbox:
         self._deadline_ms = deadline_ms
         self._next = 1
         self._waiting: dict[int, Waiting] = {}
+        self._has_sent = False
 
     @property
     def is_full(self) -> bool:
@@ -52,6 +54,19 @@ class Outbox:
         )
         self._waiting[number] = Waiting(write.id, forward, Milliseconds(now + self._deadline_ms))
         return forward
+
+    def go_past(self, known: int | None) -> None:
+        """Before writes are sent to a new DC: be a later life than the one that the cluster knows of this node.
+
+        An incarnation is a time since the boot, so after the next boot it may be smaller, or the same. The DC would
+        drop such writes as those of a life that is over, or take them for ones that it has carried out.
+        """
+        if known is not None and (known > self._incarnation or (known == self._incarnation and not self._has_sent)):
+            self._incarnation = known + 1
+            for number, waiting in self._waiting.items():
+                forward = replace(waiting.forward, id=WriteId(self._node, self._incarnation, number))
+                self._waiting[number] = replace(waiting, forward=forward)
+        self._has_sent = True
 
     def settle(self, write: WriteId) -> Waiting | None:
         """Take out a write that ended; None where nobody waits for it any more."""

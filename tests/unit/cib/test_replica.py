@@ -2,6 +2,8 @@
 
 from collections import deque
 
+import pytest
+
 from cib.replication.acknowledgement import vote_change_problem
 from cib.replication.events import ClientWrite, RoleChanged
 from cib.replication.sequencer import COMMIT_TIMER, GATHER_TIMER
@@ -188,6 +190,25 @@ def test_each_of_the_changes_that_went_together_is_known_after_a_restart_of_all(
     cluster.form("n2", "n1", "n3")
     cluster.run(for_ms=5_000)
     assert [cluster["n3"].outcomes[write].rc for write in together] == [0, 0, 0]
+
+
+@pytest.mark.parametrize("dc", ["n1", "n2"])
+@pytest.mark.parametrize("after_boot", [5, 1000], ids=["earlier", "in the same millisecond"])
+def test_a_node_writes_after_a_boot_however_soon_its_controller_starts(dc: str, after_boot: int) -> None:
+    cluster = started("n1", "n2", "n3")
+    for life, incarnation in enumerate((1000, after_boot, after_boot)):
+        cluster["n2"].incarnation = incarnation - 1
+        cluster.crash("n2")
+        cluster.form("n1", "n3")
+        cluster.write("n1", resource(f"meanwhile{life}"))
+        cluster.run()
+        writes = [cluster.write("n2", resource(f"early{life}"))]
+        cluster.form(dc, *sorted({"n1", "n2", "n3"} - {dc}))
+        cluster.run()
+        writes.append(cluster.write("n2", resource(f"late{life}")))
+        cluster.run()
+        assert [cluster["n2"].outcomes[write].rc for write in writes] == [0, 0]
+        assert all(has(cluster["n3"], f"{name}{life}") for name in ("early", "late"))
 
 
 def test_an_attribute_of_the_document_itself_outlives_a_restart_of_all() -> None:
