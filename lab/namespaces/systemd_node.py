@@ -129,7 +129,8 @@ class SystemdNode(Node):
                 link = self.directory / "units" / name
                 if (_ENABLED_BY_PACKAGES / name).exists() and not link.is_symlink():
                     link.parent.mkdir(parents=True, exist_ok=True)
-                    link.symlink_to(file)
+                    also = file.with_name(name.name)  # a unit enables others with it; an alias has no file
+                    link.symlink_to(also if also.exists() else file)
 
     def file(self, path: str) -> Path:
         """As of any node."""
