@@ -27,9 +27,12 @@ from crmsh.language.xml import REFERENCES, Element, children, clone, descendants
 class Following:
     """Made before a `configuration` is changed; `catch_up` is for afterwards."""
 
-    def __init__(self, root: Element, *, may_add: bool = True) -> None:
-        """`may_add`: whether constraints may be made, which a text that is to be the whole configuration forbids."""
-        self._root, self._may_add = root, may_add
+    def __init__(self, root: Element, *, may_add: bool = True, equips: bool = False) -> None:
+        """`may_add`: whether constraints may be made, which a text that is to be the whole configuration forbids.
+
+        `equips`: whether who leaves a container gets copies of its constraints. A text has said what he is to have.
+        """
+        self._root, self._may_add, self._equips = root, may_add, equips
         self._before = self._after = Nesting(root)
         self._named = {
             (each.get("id", ""), reference.name) for each in self._referring() for reference in references_of(each)
@@ -116,7 +119,7 @@ class Following:
     # --- a member leaves a container that stays, or joins a group
 
     def _let_leave(self, container: str) -> None:
-        """Who leaves takes along what he depends on. What depends on the container stays with that."""
+        """Who leaves takes along what he depends on, or is told that he loses it. What depends on the rest stays."""
         before, after = self._before, self._after
         gone = [name for name in before.primitives(container) if name in after]
         gone = [name for name in gone if container not in after.containers(name)]
@@ -126,7 +129,7 @@ class Following:
         for name in self._successors(gone):
             for element in self._naming(container, [*constraints_of(self._root), *permissions_of(self._root)]):
                 made = _inherited(element, container, name)
-                if made is not None and not after.containers(name):
+                if made is not None and self._equips:
                     self._add(made, element, name)
                 elif not self._naming(name, [element]):
                     self._said.append(f"{_title(element)} stays with {container}: it does not hold for {name} any more")

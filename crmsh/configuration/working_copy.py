@@ -198,9 +198,9 @@ class WorkingCopy:
             raise
 
     @contextmanager
-    def following(self, *, may_add: bool = True) -> Iterator[None]:
+    def following(self, *, may_add: bool = True, equips: bool = False) -> Iterator[None]:
         """Around a change that may put resources into containers or take them out: what refers to them follows."""
-        following = Following(self.root, may_add=may_add)
+        following = Following(self.root, may_add=may_add, equips=equips)
         yield
         self.notices += following.catch_up()
 
@@ -391,7 +391,7 @@ class WorkingCopy:
                     raise LanguageError("modgroup", f"'{neighbour}' is not in group '{group}' ({', '.join(members)})")
                 place = members.index(neighbour) + (where == "after")
             members.insert(place, member)
-        with self.whole(), self.following():
+        with self.whole(), self.following(equips=True):
             found = find_by_id(self.root, group)
             assert found is not None
             set_members(self, found, tuple(members))
