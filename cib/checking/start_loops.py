@@ -198,4 +198,5 @@ def described(loop: list[Wait]) -> str:
     names = ", ".join(dict.fromkeys(wait.resource for wait in loop))
     causes = [wait.cause for wait in loop if wait.cause is not None]
     whys = dict.fromkeys(f"{'group ' * (each.tag == 'group')}{each.get('id')}" for each in causes)
-    return f"{names} wait for each other, so that none of them starts ({', '.join(whys)}); remove one of these orders"
+    waits = "wait for each other, so that none of them starts" if "," in names else "waits for itself, and never starts"
+    return f"{names} {waits} ({', '.join(whys)}); remove one of these orders"

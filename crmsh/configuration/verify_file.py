@@ -15,8 +15,8 @@ from pengine.unpack import unpack
 
 ATTENTION = frozenset(
     {
-        "constraint.void", "meta.value", "node.duplicate", "node.unclean", "option.deprecated", "requires.fencing",
-        "schema.none", "upgrade",
+        "constraint.role", "constraint.void", "meta.value", "node.duplicate", "node.unclean", "option.deprecated",
+        "requires.fencing", "schema.none", "upgrade",
     }
 )  # fmt: skip
 """Warnings for which a configuration is unsound: those of Pacemaker's `crm_verify`, and a constraint without effect."""

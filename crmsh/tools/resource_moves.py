@@ -26,8 +26,15 @@ def _end(call: Call) -> str:
     return end
 
 
-def _role(call: Call) -> str:
-    return "Promoted" if call.given.has("promoted") else "Started"
+def _role(call: Call, copy: WorkingCopy, name: str) -> str:
+    """Raises ActionError where a constraint for the role would have no effect."""
+    if not call.given.has("promoted"):
+        return "Started"
+    nesting = Nesting(copy.root)
+    whole = nesting[nesting.outermost(name)] if name in nesting else None
+    if whole is not None and whole.tag in ("primitive", "group"):
+        raise ActionError(exit_codes.INVALID_PARAMETER, f"--promoted: '{name}' is in no clone, and is never promoted")
+    return "Promoted"
 
 
 def _where(backend: Backend, name: str) -> list[str]:
@@ -50,7 +57,7 @@ def move(call: Call, backend: Backend) -> int:
     if _where(backend, name) == [node] and not call.given.has("force"):
         raise ActionError(exit_codes.EXISTS, f"{name} is already active on {node}")
     end = _end(call)
-    edit(backend, lambda copy: prefer(copy, name, node, _role(call), end), call.given.has("force"))
+    edit(backend, lambda copy: prefer(copy, name, node, _role(call, copy, name), end), call.given.has("force"))
     _tell_of_the_whole(call, backend, name)
     return exit_codes.OK
 
@@ -83,7 +90,9 @@ def _ban_from_here(call: Call, backend: Backend, name: str) -> int:
 
 def _ban_from(call: Call, backend: Backend, name: str, node: str) -> int:
     end = _end(call)
-    identifier = edit(backend, lambda copy: ban(copy, name, node, _role(call), end), call.given.has("force"))
+    identifier = edit(
+        backend, lambda copy: ban(copy, name, node, _role(call, copy, name), end), call.given.has("force")
+    )
     _tell_of_the_whole(call, backend, name)
     if not call.given.has("quiet"):
         call.say(

@@ -196,10 +196,12 @@ def test_of_a_chain_he_takes_what_comes_before_also_into_a_group_of_his_own(cib:
     assert shown(cib) == {"order chain Mandatory: c g d", "order chain-b Mandatory: c b"}
 
 
-def test_a_file_that_is_all_gets_no_constraint_added(cib: Path, tmp_path: Path) -> None:
+@pytest.mark.parametrize("way", ["load push", "load update", "filter"])
+def test_a_text_that_takes_a_member_out_is_told_what_he_loses(cib: Path, tmp_path: Path, way: str) -> None:
     configure(cib, "group g a b", "rsc_ticket site T: g")
     (tmp_path / "text").write_text(run(cib, "configure show").out.replace("group g a b", "group g a"))
-    assert "rsc_ticket site does not hold for b any more" in configure(cib, f"load push {tmp_path}/text").err
+    ran = configure(cib, f"filter 'cat {tmp_path}/text'" if way == "filter" else f"{way} {tmp_path}/text")
+    assert "rsc_ticket site stays with g: it does not hold for b any more" in ran.err
     assert shown(cib) == {"rsc_ticket site T: g"}
 
 
@@ -292,6 +294,13 @@ def test_a_ban_of_what_is_in_a_clone_holds_and_says_so(
     assert "will start p:0 on n1" not in plan_of(cib.read_bytes())
     assert crm_resource.main(["--clear", "-r", name]) == 0
     assert shown(cib) == set()
+
+
+def test_a_role_that_a_resource_never_has_is_void(cib: Path) -> None:
+    assert crm_resource.main(["--ban", "--promoted", "-r", "a", "-N", "n1"]) == 2
+    configure(cib, "ms cl a", "location l cl role=Promoted -inf: n1", "commit")
+    assert "'a' is never promoted" in configure(cib, "delete cl").err
+    assert crm_verify.main(["-x", str(cib)]) == 78
 
 
 def test_what_a_move_left_is_cleared_under_the_new_name(cib: Path) -> None:
