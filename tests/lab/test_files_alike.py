@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from functools import partial
+from pathlib import Path
 
 import pytest
 
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import INTERFACE, Node
+from tests.lab import released
 from tests.lab.conftest import KEYS
 from tests.lab.test_first_cluster import crm, is_online
 
@@ -22,19 +24,26 @@ def told(node: Node, line: str) -> str:
     return done.stdout + done.stderr
 
 
+def start(lab: Lab) -> str:
+    """A cluster with a line for each node's address; returns these lines."""
+    names, first = " ".join(lab.nodes), lab["node1"]
+    links = "".join(f"ucast {INTERFACE} {node.address}\n" for node in lab.nodes.values())
+    lab.write_cluster_files(f"keepalive 1\ndeadtime 15\ninitdead 60\n{links}auto_failback on\nnode {names}\n", KEYS)
+    lab.boot()
+    lab.start()
+    lab.wait_for("all are there", partial(is_online, first, names))
+    crm(first, "configure property stonith-enabled=false")
+    return links
+
+
 @pytest.mark.long(seconds=60, watches=("heartbeat/alike.py", "heartbeat/ha_cf_nodes.py", "crmsh/joining/standing.py"))
 def test_what_differs_is_told_and_what_is_gone_leaves_no_line() -> None:
     if reason := available():
         pytest.skip(f"the lab can't run here: {reason}")
     with Lab.create(NAMES) as lab:
         first, second, third, fourth = lab.nodes.values()
-        links = "".join(f"ucast {INTERFACE} {node.address}\n" for node in lab.nodes.values())
-        text = f"keepalive 1\ndeadtime 15\ninitdead 60\n{links}auto_failback on\nnode {' '.join(NAMES)}\n"
-        lab.write_cluster_files(text, KEYS)
-        lab.boot()
-        lab.start()
-        lab.wait_for("all are there", partial(is_online, first, " ".join(NAMES)))
-        crm(first, "configure property stonith-enabled=false")
+        links = start(lab)
+        assert first.run(["heartbeat", "stop", "--node", "node2"], check=False).returncode == 2
 
         third.run(["sed", "-i", "s/^deadtime.*/deadtime 30/", HA_CF])
         sentence = "node3 has another deadtime than node1, node2 and node4 (30s, not 15s)"
@@ -63,3 +72,23 @@ def test_what_differs_is_told_and_what_is_gone_leaves_no_line() -> None:
         assert left in told(first, "crm cluster check")
         crm(first, "cluster remove -F node2")
         assert second.address not in first.file(HA_CF).read_text()
+
+
+@pytest.mark.long(seconds=45, watches=("heartbeat/file_changes.py",))
+def test_a_member_of_the_last_release_is_asked_and_told_with_the_others(tmp_path: Path) -> None:
+    if reason := available():
+        pytest.skip(f"the lab can't run here: {reason}")
+    try:
+        commands = released.make(tmp_path, released.RELEASES[-1])
+    except released.NotInHistory as error:
+        pytest.skip(f"the released version is not in this checkout's history: {error}")
+    with Lab.create(NAMES[:3]) as lab:
+        first, old, third = lab.nodes.values()
+        old.commands = commands
+        start(lab)
+        assert "as far as known: node2 told none" in told(first, "crm cluster check")
+        assert "well   all nodes were looked at" in told(old, "crm cluster check")
+        crm(first, "cluster remove -F node3")
+        assert "node3" not in old.file(HA_CF).read_text()
+        assert third.address not in first.file(HA_CF).read_text()
+        assert f"ha.cf on node2 has a ucast line for {third.address}" in told(first, "crm cluster check")

@@ -83,7 +83,7 @@ def test_a_trial_leaves_the_cluster_as_it_is(node: Node) -> None:
         "node fence node2", "node standby node2 reboot", "configure upgrade force",
     )  # fmt: skip
     tools = (
-        "hb_standby", "hb_delnode node2", "pacemakerd -S", "cibsecret -C delete page fake",
+        "attrd_updater -n x -U 1", "hb_standby", "hb_delnode node2", "pacemakerd -S", "cibsecret -C delete page fake",
         "crm_resource --force-stop -r page", "crm_resource --restart -r page", "crm_attribute -l reboot -n x -v 1",
     )  # fmt: skip
     for way in ("crm -F --dry-run", "crm -F -c trial", "CIB_file=/var/copy.xml crm -F"):
