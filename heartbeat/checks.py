@@ -15,6 +15,7 @@ from heartbeat.classic_lines import NOTHING_NAMED, ForImport
 from heartbeat.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
 from heartbeat.links import check_links
 from heartbeat.links_config import describe
+from ipc.blocking import BlockingConnection, DaemonUnreachable
 from ipc.directories import NodeDirectories
 from ipc.module_command import module_command
 from ipc.problems import Problem, has_errors, render
@@ -113,7 +114,9 @@ def check_all(directories: NodeDirectories, node: str) -> Checked:
 
 
 def _compare_with_members(directories: NodeDirectories, node: str, config: HaConfig) -> list[Problem]:
-    if not os.path.exists(directories.crmd_socket):
+    try:
+        BlockingConnection(directories.crmd_socket).close()
+    except DaemonUnreachable:  # its socket may be left of the last run
         return []
     path = directories.config / "ha.cf"
     command, environment = module_command("crmsh.tools.members_settings")

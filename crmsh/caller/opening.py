@@ -9,6 +9,7 @@ from crmsh.backend import Backend, FileBackend, LiveBackend
 from crmsh.caller.shadow_copies import shadow_path
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
+from ipc.blocking import BlockingConnection, DaemonUnreachable
 from ipc.directories import NodeDirectories
 
 
@@ -49,12 +50,20 @@ def refuse_beside_the_node(backend: Backend, what: str) -> None:
     """
     if backend.live:
         return
-    directories = NodeDirectories.from_environment()
     is_shadow = os.path.exists(shadow_path(backend.name))
-    if is_shadow or os.path.exists(directories.heartbeat_socket):
+    if is_shadow or _node_runs():
         where = f"the {'shadow copy' if is_shadow else 'file'} {backend.name}"
         text = f"{what} acts on the machines of the cluster, but the commands work on {where}: nothing was done"
         raise Failure(exit_codes.UNSAFE, text)
+
+
+def _node_runs() -> bool:
+    """Its socket may be left of the last run; who may not use it has to take it for alive."""
+    try:
+        BlockingConnection(NodeDirectories.from_environment().heartbeat_socket).close()
+    except DaemonUnreachable as error:
+        return isinstance(error.__cause__, (PermissionError, BlockingIOError, TimeoutError))
+    return True
 
 
 def live_backend(timeout_s: float = 0, user: str | None = None) -> LiveBackend:

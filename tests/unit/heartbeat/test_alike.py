@@ -1,5 +1,6 @@
 """What ha.cf has to say alike on all nodes, and what a node that is gone leaves in it."""
 
+import socket
 from pathlib import Path
 
 import msgspec
@@ -8,10 +9,12 @@ import pytest
 from crmd.messages import NodeFiles
 from crmsh.joining.standing import compare, unclaimed
 from heartbeat.alike import alike_values, differences, settings_of
+from heartbeat.checks import check_all
 from heartbeat.config_comparison import compare_config
 from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow
 from heartbeat.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.ha_cf_nodes import with_node, without_node
+from ipc.directories import NodeDirectories
 
 NODES = ("n1", "n2", "n3")
 USUAL = "keepalive 1\nwarntime 2\ndeadtime 5\ninitdead 60\nauto_failback on\nnode n1 n2 n3\nbcast eth0\n"
@@ -89,3 +92,15 @@ def test_the_last_line_of_a_link_stays_for_the_next_node() -> None:
     alone = without_node(text, "n2", ["10.0.0.2"], {"eth0": "10.0.0.1"})
     assert alone == "node n1\nucast eth0 10.0.0.1  # the other\n"
     assert with_node(alone, "n4", [("eth0", "10.0.0.4")]).endswith("ucast eth0 10.0.0.4\n")
+
+
+def test_a_socket_that_is_left_of_the_last_run_is_nobody_to_ask(tmp_path: Path) -> None:
+    directories = NodeDirectories(*[tmp_path] * 4)
+    (tmp_path / "ha.cf").write_text(USUAL.replace("bcast eth0", "ucast lo 127.0.0.1"))
+    (tmp_path / "authkeys").write_text("auth 1\n1 sha256 secret\n")
+    (tmp_path / "authkeys").chmod(0o600)
+    with socket.socket(socket.AF_UNIX) as left:
+        left.bind(str(directories.crmd_socket))
+    checked = check_all(directories, "n1")
+    assert checked.config is not None
+    assert not any("compared" in line for line in checked.lines)
