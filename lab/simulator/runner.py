@@ -26,6 +26,7 @@ MUST_BE_REACHED = (
     "refused stale orders",
     "works apart",
     "journeys with mishaps",
+    "services started by hand",
 )
 """A run of many seeds that reaches none of one of these has tested nothing of it."""
 
