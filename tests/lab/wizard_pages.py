@@ -1,0 +1,32 @@
+"""What `crm script show` tells people to do for a wizard, as it stands there."""
+
+import re
+import shlex
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from crmsh.wizards.definition import load, slots
+from crmsh.wizards.describing import page_text
+
+
+@dataclass(frozen=True)
+class Page:
+    packages: list[str]
+    steps: list[tuple[str, str]]
+    """On `each` node or on `one`, these commands."""
+    command: str
+
+
+def page(name: str, *also: str, instead: Mapping[str, str] | None = None) -> Page:
+    """With the examples of the parameters `also`, too. `instead`: the lab's values for examples that it can't have.
+
+    Tests call it with a literal name, so that tests/unit/crmsh/test_wizards.py can tell which wizards are run.
+    """
+    wizard = load(name)
+    text = page_text(wizard, {slot.name: slot.parameter.example for slot in slots(wizard) if slot.name in also})
+    for example, value in (instead or {}).items():
+        assert example in text, example
+        text = text.replace(example, value)
+    steps = re.findall(r"^Before, on (each|one) node, .*:\n((?:.+\n)+)", text, re.MULTILINE)
+    packages = shlex.split(steps.pop(0)[1].removeprefix("apt install")) if wizard.packages else []
+    return Page(packages, steps, text.rpartition("\nExample: ")[2])
