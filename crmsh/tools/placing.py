@@ -6,7 +6,11 @@ from collections.abc import Callable
 from pathlib import Path
 
 from crmsh.caller.frame import Call, Tool, run
+from crmsh.joining import service
 from crmsh.placing import machine
+from crmsh.placing.installation import package_home
+from crmsh.placing.system_files import CONSOLE
+from heartbeat.by_systemd import SYSTEMD
 from ipc import exit_codes
 
 INSTALL = Tool(
@@ -20,7 +24,7 @@ Starts and enables nothing. Names that other packages have stay theirs until 'pa
 )
 UNINSTALL = Tool(
     "pacekeeper uninstall",
-    "undo 'pacekeeper install'; configuration, state, logs and accounts stay",
+    "stop the node, and undo 'pacekeeper install'; configuration, state, logs and accounts stay",
     (),
     formats=("text",),
 )
@@ -68,8 +72,18 @@ def _install(call: Call) -> int:
 
 
 def _uninstall(_call: Call) -> int:
+    if package_home() is None:  # a package's own scripts have done it
+        _stop_all()
     machine.uninstall()
     return exit_codes.OK
+
+
+def _stop_all() -> None:
+    """Without its unit a node would not leave in order at a shutdown. Raises Failure."""
+    service.run_program([*service.own_command("heartbeat.command"), "stop"], seconds=service.STOP_S_MAX)
+    beside = [name for name in (CONSOLE, "heartbeat-arbiter.service") if Path("/etc/systemd/system", name).is_file()]
+    if beside and SYSTEMD.is_dir():
+        service.run_program(["systemctl", "disable", "--now", *beside])
 
 
 def _tell(call: Call, change: Callable[[], list[Path]], what: str) -> int:
