@@ -1,134 +1,108 @@
-"""README's way: two machines with nothing of ours, a cluster, a service, and a power cut that it survives."""
+"""README's way, and docs/user/installation.md: from two machines with nothing of ours to a cluster, and back."""
 
-from __future__ import annotations
-
-import os
-import re
 import subprocess
 import sys
 import tomllib
-from collections.abc import Iterator
-from pathlib import Path
+from concurrent.futures import ThreadPoolExecutor
 
-import pexpect
 import pytest
 
-from lab.namespaces.lab import Lab
-from lab.namespaces.node import Node
-from lab.namespaces.systemd_node import BARE, SystemdNode, unavailable
+from tests.lab import debian_package
+from tests.lab.debian_site import Site, join_line, machines
+from tests.lab.manual_service import ADDRESS, install_by_apt, serves, survives_a_power_cut_and_a_reboot
+from tests.manual import Block, block, inline
 from tests.run import ROOT
 from tests.seeds import FULL
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.timeout(900),
-    pytest.mark.skipif(bool(unavailable()), reason=unavailable() or "-"),
-]
+WATCHED = ("README.md", "docs/user/installation.md", "debian/", "crmsh/placing/", "setup.py", "pyproject.toml")
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
-ADDRESS = "172.16.20.50"
-RUNS = re.compile(r"vip\t\(ocf:pacekeeper:IPaddr2\):\t Started (\w+)")
-SOURCES = next(line[9:-1] for line in (ROOT / "run").read_text().splitlines() if line.startswith('sources="')).split()
-OPT = {
-    "opt.service": "[Unit]\nDefaultDependencies=no\n"
-    "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/mount --bind /var/opt /opt\n",
-    "basic.target.d/opt.conf": "[Unit]\nRequires=opt.service\nAfter=opt.service\n",
-}
-"""A node's /opt is the machine's, and can't be written to. Its own is there after a power cut, too."""
-PIP = """
-mkdir /var/checkout && cd "{root}" && cp -r {sources} /var/checkout
-cd /var/checkout
-export PIP_NO_INDEX=1 PIP_FIND_LINKS=/lab/wheels
-"""
-"""A machine without a way to other networks, with the checkout and with what an index would have."""
+SOURCES = next(line[9:-1] for line in (ROOT / "run").read_text().splitlines() if line.startswith('sources="'))
+OURS = "ls -d /usr/sbin/pacekeeper /etc/logrotate.d/ha-pacekeeper /*/systemd/system/pacekeeper*; dpkg-divert --list"
 
 
-def readme(after: str) -> list[str]:
-    """The lines to type that come first after a text of the README."""
-    text = (ROOT / "README.md").read_text().partition(after)[2]
-    block = next(part for part in text.split("\n\n") if part.startswith("    "))
-    return [line.strip().split("  ")[0] for line in block.splitlines()]
+def in_checkout(site: Site, lines: Block, name: str) -> None:
+    """On a machine without a way to other networks, which has the checkout and what an index would have."""
+    site.do(f'mkdir -p checkout; cd "{ROOT}"; cp -r {SOURCES} /root/checkout', name)
+    site.do("\n".join(["cd checkout", "export PIP_NO_INDEX=1 PIP_FIND_LINKS=/lab/wheels", *lines.commands]), name)
 
 
-@pytest.fixture
-def lab() -> Iterator[Lab]:
-    """Two machines with systemd."""
-    with Lab.create(["node1", "node2"], SystemdNode) as lab:
-        for node in lab.nodes.values():
-            assert isinstance(node, SystemdNode)
-            node.install_units({**BARE, **OPT})
-            node.commands = Path("/usr/sbin")
-        lab.boot()
-        for node in lab.nodes.values():
-            assert isinstance(node, SystemdNode)
-            lab.wait_for("it has booted", node.has_booted)
-        yield lab
+def install_by_package(site: Site, name: str) -> None:
+    make, install = block("installation.md", "## Debian 12").commands
+    assert (make, install) == (inline("README.md", "./run package"), inline("README.md", "apt install"))
+    install_by_apt(site, install, debian_package.current(), name)
 
 
-def install_by_package(lab: Lab, node: Node) -> None:
-    build = [sys.executable, "-I", str(ROOT / "debian/build.py"), str(lab.directory)]
-    path = Path(subprocess.run(build, capture_output=True, text=True, check=True).stdout.strip())
-    node.run(["rm", "-f", "/var/lib/man-db/auto-update"])  # its index of pages takes longer than all of this
-    node.run(
-        ["sh", "-ec", f"cd /lab; DEBIAN_FRONTEND=noninteractive apt install -y --no-install-recommends ./{path.name}"]
-    )
-
-
-def install_by_pip(lab: Lab, node: Node) -> None:
-    wheels = lab.directory / "wheels"
+def install_by_pip(site: Site, name: str) -> None:
+    needed = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
     pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check"]
-    subprocess.run([*pip, "download", "--dest", wheels, "setuptools>=70.1", *needed()], check=True)
-    lines = readme("Elsewhere, with Python 3.11:")
-    node.run(["sh", "-ec", PIP.format(root=ROOT, sources=" ".join(SOURCES)) + "\n".join(lines)])
+    subprocess.run([*pip, "download", "--dest", site.lab.directory / "wheels", "setuptools>=70.1", *needed], check=True)
+    lines = block("installation.md", "## Other systems")
+    assert lines.commands == block("README.md", "Elsewhere, with Python").commands
+    in_checkout(site, lines, name)
 
 
-def needed() -> list[str]:
-    """What our package needs, as an index would be asked for it."""
-    return tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
+def remove_package(site: Site, name: str) -> None:
+    site.do(inline("installation.md", "apt remove"), name)
+    site.do("test -e /var/lib/pacekeeper/cib/cib.xml", name)
+    site.do(f"{inline('installation.md', 'apt purge')} pacekeeper", name)
+    site.do("test ! -e /var/lib/pacekeeper; test ! -e /usr/lib/pacekeeper; test -e /etc/ha.d/authkeys", name)
 
 
-WAYS = {"package": install_by_package, "pip": install_by_pip}
+def remove_what_pip_installed(site: Site, name: str) -> None:
+    site.do(inline("installation.md", "pacekeeper uninstall"), name)
 
 
-def typed(node: Node, line: str, answer: str = "") -> str:
-    """What a line prints on a terminal, where every question gets the same answer; empty: the Enter key alone."""
-    command = node.command(["sh", "-c", line])
-    terminal = pexpect.spawn(command[0], command[1:], env={**os.environ, **node.environment()}, encoding="utf-8")
-    terminal.send(f"{answer}\r" * 4)
-    terminal.expect(pexpect.EOF, timeout=300)
-    terminal.close()
-    assert terminal.exitstatus == 0, terminal.before
-    return terminal.before
+INSTALL = {"package": install_by_package, "pip": install_by_pip}
+REMOVE = {"package": remove_package, "pip": remove_what_pip_installed}
 
 
+@pytest.mark.long(seconds=230, watches=WATCHED)
 @pytest.mark.parametrize(
-    ("first", "second"), [("package", "pip"), *([("package", "package"), ("pip", "pip")] if FULL else [])]
+    ("first", "second"), [("package", "pip"), *([("pip", "package")] if FULL else [])], ids=lambda way: way
 )
-def test_two_bare_machines_become_a_cluster_that_survives_a_power_cut(lab: Lab, first: str, second: str) -> None:
-    node1, node2 = lab.nodes.values()
-    WAYS[first](lab, node1)
-    WAYS[second](lab, node2)
+def test_two_bare_machines_become_a_cluster_that_survives_a_power_cut_and_are_bare_again(
+    first: str, second: str
+) -> None:
+    ways = {"node1": first, "node2": second}
+    with machines() as site:
+        before = site.ask(OURS)
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda name: INSTALL[ways[name]](site, name), ways))
+        for name in ways:
+            said = site.ask("systemctl is-active heartbeat; systemctl is-enabled heartbeat", name)
+            assert said.split() == ["inactive", "disabled"]
 
-    # Debian's crmsh is on these machines, and has the name until they are nodes.
-    (init,) = readme("On the first machine, as root:")
-    said = typed(node1, f"pacekeeper {init}")
-    (join,) = (line.strip() for line in said.splitlines() if line.strip().startswith("crm cluster join "))
-    typed(node2, f"pacekeeper {join}")
-    for line in readme("Then, on any node:"):
-        if "fence-setup" in line:
-            typed(node1, f"{line} fence_lab socket=/lab/power", "y")
-        else:
-            typed(node1, line.replace("10.0.0.50", ADDRESS))
+        # Debian's crmsh is on these machines, and has the name until they are nodes.
+        init, place, take_back = block("installation.md", "`cluster leave` undoes it").commands
+        assert [init] == [f"pacekeeper {line}" for line in block("README.md", "On the first machine, as root").commands]
+        for line, is_ours in ((place, True), (take_back, False)):
+            site.do(line, "node2")
+            assert ("Pacekeeper" in site.ask("crm_mon --version", "node2")) == is_ours
+        join = join_line(site.typed(init, "node1"))
+        assert join.split()[:3] == block("README.md", "Type that line on the second machine").text.split()[:3]
+        site.typed(f"pacekeeper {join}", "node2")
+        site.be_patient()
+        for line in block("README.md", "Then, on any node").replacing({"10.0.0.50": ADDRESS}).commands:
+            site.typed(f"{line} fence_lab socket=/lab/power" if "fence-setup" in line else line, "node1", ["y"])
 
-    def runs(*, but_on: str = "") -> str:
-        """Where the service runs, if that is another node."""
-        found = RUNS.search(node1.run(["crm_mon", "-1"], check=False).stdout if node1.is_on else "")
-        return "" if found is None or found[1] == but_on else found[1]
+        by_pip = next(name for name, way in ways.items() if way == "pip")
+        site.do("heartbeat stop", by_pip)
+        in_checkout(site, block("upgrade.md", "After an installation by pip"), by_pip)
+        site.do("heartbeat start", by_pip)
+        survives_a_power_cut_and_a_reboot(site)
 
-    lab.wait_for("it runs", lambda: bool(runs()))
-    lost = runs()
-    lab.power_cut(lost)
-    lab.wait_for("the other node has taken over", lambda: bool(runs(but_on=lost)))
-    assert ADDRESS in lab[runs()].run(["ip", "address"]).stdout
-    lab.wait_for(
-        "both are there", lambda: "Online: [ node1 node2 ]" in node2.run(["crm_mon", "-1"], check=False).stdout
-    )
+        # The service moves away from the first that goes, and ends with the last.
+        fenced = len(site.lab.fencings)
+        going = serves(site)
+        (staying,) = set(ways) - {going}
+        REMOVE[ways[going]](site, going)
+        assert serves(site, but_on=going, on=staying) == staying
+        REMOVE[ways[staying]](site, staying)
+        assert not site[staying].has_address(ADDRESS)
+        for name in ways:
+            site.reboot(name)
+            site.ask("systemctl is-system-running --wait", name)
+            assert site.ask("systemctl is-active heartbeat", name) == "inactive\n"
+            assert site.ask(OURS, name) == before
+        assert len(site.lab.fencings) == fenced
