@@ -32,6 +32,8 @@ class Corosync(Struct, frozen=True):
     quorum_device: str
     """Its model; empty: none."""
     key_file: str
+    of_votes: tuple[str, ...] = ()
+    """The settings that count votes in another way than one for each node."""
 
 
 class _Section(Struct):
@@ -72,7 +74,14 @@ def read_corosync_conf(text: str, source: str) -> Corosync:
             "",
         ),
         key_file=root.get("totem", "keyfile", "/etc/corosync/authkey"),
+        of_votes=tuple(dict.fromkeys(_of_votes(root))),
     )
+
+
+def _of_votes(root: _Section) -> Iterator[str]:
+    yield from (name for name in ("last_man_standing", "auto_tie_breaker") if root.get("quorum", name, "0") != "0")
+    for listed in root.below("nodelist"):
+        yield from ("quorum_votes" for node in listed.below("node") if node.values.get("quorum_votes", "1") != "1")
 
 
 def _sections(text: str, source: str) -> _Section:

@@ -17,12 +17,13 @@ from contextlib import suppress
 
 import msgspec
 
+from cib.document import Document
 from cib.operations import apply_requests
 from cib.typed.initial import empty_document
 from crmd.classic.files import HaCfUnusable, read_plan
 from crmd.classic.importing import ImportRefused, requests
 from crmd.classic.plan import Plan, Preference
-from crmsh.adopting import heartbeat_here
+from crmsh.adopting import heartbeat_here, unit_settings
 from crmsh.adopting.our_files import our_cib
 from crmsh.ground.failure import Failure
 from crmsh.ground.whole_files import write_whole
@@ -173,6 +174,7 @@ def adopt(classic: Classic, directories: NodeDirectories, tell: Tell) -> None:
     new = [File("config", name, content, _FILES[name]) for name, content in files.items()]
     if not classic.is_begun:
         new.append(File("state", "cib/cib.xml", first_cib(classic.plan), 0o600))
+    settings = unit_settings.of_heartbeat(Document.from_bytes(first_cib(classic.plan)))
     is_ours = False  # whom the unit `heartbeat` starts and stops
     try:
         entrance.put(new)
@@ -180,6 +182,7 @@ def adopt(classic: Classic, directories: NodeDirectories, tell: Tell) -> None:
         tell("ending Heartbeat; the services go on")
         heartbeat_here.end(runs_services=classic.runs(here=True))
         is_ours = True
+        unit_settings.carry(settings)
         machine.claim()
         tell("starting Pacekeeper")
         service.enable()
@@ -188,6 +191,7 @@ def adopt(classic: Classic, directories: NodeDirectories, tell: Tell) -> None:
         tell("that failed: Heartbeat is started again")
         if is_ours:
             service.stop()
+            _leave_systemd()
             service.enable(wanted=False)
             machine.release()
         entrance.take_back()
@@ -195,6 +199,11 @@ def adopt(classic: Classic, directories: NodeDirectories, tell: Tell) -> None:
         raise
     for kept in entrance.keep():
         shutil.rmtree(kept)  # the same files are in their places
+
+
+def _leave_systemd() -> None:
+    unit_settings.drop()
+    unit_settings.leave_units()
 
 
 def first_cib(plan: Plan) -> bytes:
@@ -224,6 +233,7 @@ def give_back(directories: NodeDirectories, *, runs_services: bool, tell: Tell) 
     notes = _kept(directories)
     tell("stopping Pacekeeper; the services go on")
     service.stop()
+    _leave_systemd()
     put_away(directories)
     for name, content in notes.files.items():
         write_whole(directories.config / name, content, _FILES[name])

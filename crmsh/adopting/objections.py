@@ -17,8 +17,6 @@ _ON_COROSYNC = {
     "clvm": "clustered LVM",
     "clvmd": "clustered LVM",
     "o2cb": "the lock manager of OCFS2",
-    "booth": "booth",
-    "booth-site": "booth",
 }
 """Types of agents -> what they start. All of these talk to Corosync, and end with it."""
 _FILESYSTEMS = {"gfs2": "GFS2", "ocfs2": "OCFS2"}

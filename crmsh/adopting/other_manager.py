@@ -34,6 +34,12 @@ def replace_configuration(document: Document) -> None:
     _tool("cibadmin", "--replace", "--scope", "configuration", "--xml-pipe", given=document.to_bytes().decode())
 
 
+def merge_status(status: bytes) -> None:
+    """Add this to the status, if it is anything. Raises Failure."""
+    if status:
+        _tool("cibadmin", "--modify", "--scope", "status", "--xml-pipe", given=status.decode())
+
+
 def set_option(name: str, value: str) -> None:
     """Let an option of the cluster have a value. Raises Failure."""
     _tool("crm_attribute", "--type", _CONFIGURATION, "--name", name, "--update", value)

@@ -1,9 +1,11 @@
-"""The files of our cluster, made of those of Corosync and Pacemaker. Pure.
+"""The files of our cluster, made of those of Corosync and Pacemaker.
 
 Every node makes the same ones by itself: from a configuration that all have, and from a key that all have.
 """
 
 from __future__ import annotations
+
+from collections.abc import Callable, Sequence
 
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
@@ -17,6 +19,7 @@ from cib.typed.status_view import transient_attributes
 from cib.values.other_manager_mark import OTHER_MANAGER, to_text
 from crmsh.adopting.corosync_conf import Corosync
 from crmsh.ground.failure import Failure
+from crmsh.joining.machine import addresses_of
 from crmsh.joining.messages import Interface
 from crmsh.joining.new_cluster import DEADTIME_S, authkeys, ha_cf
 from ipc import exit_codes
@@ -65,29 +68,48 @@ def our_authkeys(key: bytes, cluster_name: str) -> str:
     return authkeys(HKDF(algorithm=SHA256(), length=_KEY_BYTES, salt=None, info=info).derive(key))
 
 
-def our_ha_cf(corosync: Corosync, names: dict[str, str], here: str, interfaces: tuple[Interface, ...]) -> str:
+def our_ha_cf(
+    corosync: Corosync,
+    names: dict[str, str],
+    here: str,
+    interfaces: tuple[Interface, ...],
+    resolve: Callable[[str], Sequence[str]] = addresses_of,
+) -> str:
     """ha.cf with all nodes, and a link for each of Corosync's. Raises Failure.
 
-    `names` are those of the nodes by their ids, `here` is this one's; all addresses are IPv4.
+    `names` are those of the nodes by their ids, `here` is this one's. `resolve` gives the IPv4 addresses of what
+    corosync.conf has for one, which may be a host's name.
     """
-    own = next((node for node in corosync.nodes if names.get(node.id) == here), None)
+    called = {node: names.get(node.id) or node.name or node.addresses[0] for node in corosync.nodes}
+    own = next((node for node in corosync.nodes if called[node] == here), None)
     if own is None:
         raise Failure(exit_codes.CONFIG, f"corosync.conf has no address of {here}, by which the others find it")
     by_address = {interface.address: interface for interface in interfaces}
     links = []
     for address in own.addresses:
-        if address not in by_address:
+        link = next((by_address[each] for each in resolve(address) if each in by_address), None)
+        if link is None:
             known = ", ".join(by_address) or "none"
             raise Failure(
                 exit_codes.CONFIG,
                 f"this machine has no IPv4 address {address}, but corosync.conf says so (it has {known})",
             )
-        links.append(by_address[address])
+        links.append(link)
     # Whoever gave Corosync more time has a network that needs it.
     deadtime_s = max(DEADTIME_S, -(-corosync.token_ms // 1000))
     lines = ha_cf(here, links, deadtime_s=deadtime_s, writer="crm cluster adopt").splitlines()
     for node in corosync.nodes:
         if node is not own:
-            lines += [f"ucast {link.device} {address}" for link, address in zip(links, node.addresses, strict=False)]
-            lines.append(f"node {names.get(node.id, node.name)}")
+            addresses = (_of_another(called[node], each, resolve(each)) for each in node.addresses)
+            lines += [f"ucast {link.device} {address}" for link, address in zip(links, addresses, strict=False)]
+            lines.append(f"node {called[node]}")
     return "\n".join([*lines, ""])
+
+
+def _of_another(node: str, written: str, found: Sequence[str]) -> str:
+    """The address by which another node is reached. Raises Failure."""
+    address = next((each for each in found if not each.startswith("127.")), None)
+    if address is None:
+        text = f"corosync.conf has '{written}' for {node}: expected an IPv4 address, or a name that has one here"
+        raise Failure(exit_codes.CONFIG, text)
+    return address

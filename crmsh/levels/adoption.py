@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import os
+import time
 
+from cib.configuration import nodes
 from cib.document import Document
 from crmsh.actions.editing import set_property
-from crmsh.adopting import changing, from_heartbeat, heartbeat_here
+from crmsh.adopting import changing, from_heartbeat, handed_tickets, heartbeat_here, stashed
 from crmsh.adopting.changing import Theirs
 from crmsh.adopting.our_files import our_cib
+from crmsh.backend import BackendError
+from crmsh.configuration.units_check import check_units
 from crmsh.configuration.verify import verify_cib
 from crmsh.levels import classic_adoption
 from crmsh.levels.framework import CommandError, Session
@@ -18,6 +22,8 @@ from crmsh.levels.waiting import wait_until_idle
 from ipc.directories import NodeDirectories
 
 BACK = "--back"
+_JOINS_S_MAX = 180.0
+_LOOK_S = 0.5
 _DIFFERENT = """\
 what is different from then on:
   the nodes speak by /etc/ha.d/ha.cf (UDP port 694) in the place of corosync.conf
@@ -49,8 +55,9 @@ def adopt(session: Session, arguments: list[str]) -> None:
     has_person(session)
     if not session.confirm("Let this machine go over to Pacekeeper now? Its services run on"):
         raise CommandError("nothing was done: say yes, or use -y")
-    told(lambda: changing.adopt(theirs, NodeDirectories.from_environment(), session.info))
+    left = told(lambda: changing.adopt(theirs, NodeDirectories.from_environment(), session.info))
     wait_until_it_answers(session)
+    _bring_tickets(session, left)
     session.info(f"{_here()} has come over")
     if theirs.others:
         session.info(
@@ -59,6 +66,25 @@ def adopt(session: Session, arguments: list[str]) -> None:
         )
     else:
         session.info("all nodes have come: look at 'crm status', then let the cluster work by 'crm maintenance off'")
+
+
+def _bring_tickets(session: Session, left: Document) -> None:
+    """As soon as this node has the cluster's CIB. Raises CommandError, which says what to do by hand."""
+    until, why = time.monotonic() + _JOINS_S_MAX, "this node has not joined the others"
+    while handed_tickets.marks(left):
+        try:
+            ours = Document.from_bytes(session.backend.read())
+            if nodes(ours):
+                if requests := handed_tickets.merging(handed_tickets.bringing(left, ours)):
+                    session.backend.apply(requests)
+                return
+        except BackendError as error:
+            why = error.text
+        if time.monotonic() > until:
+            grants = tuple(f"  crm site ticket grant {name}" for name in handed_tickets.granted(left))
+            text = f"{_here()} has come over, but not its tickets ({why}): look at them before the maintenance ends"
+            raise CommandError(text, grants)
+        time.sleep(_LOOK_S)
 
 
 def _here() -> str:
@@ -80,18 +106,40 @@ def _tell_what_changes(session: Session, theirs: Theirs) -> None:
         "constraints": len(root.findall("configuration/constraints/*")),
     }
     session.out("taken over as they are: " + ", ".join(f"{count} {what}" for what, count in counts.items()))
-    for each in reports:
-        session.warning(each.sentence())
+    for what, names in {
+        "secrets of this node": [*theirs.secrets],
+        "tickets that are granted": handed_tickets.granted(theirs.document),
+        "for the unit heartbeat": theirs.settings.lines(),
+    }.items():
+        if names:
+            session.out(f"{what}: {', '.join(names)}")
+    doubts = [each.sentence() for each in (*reports, *check_units(root))]
+    doubts += [*stashed.missing(theirs.document, theirs.secrets), *theirs.settings.left]
+    doubts += [
+        f"corosync.conf: {name} does not come along: each node has one vote" for name in theirs.corosync.of_votes
+    ]
+    for sentence in doubts:
+        session.warning(sentence)
     session.out(_DIFFERENT)
 
 
 def _give_back(session: Session) -> None:
+    against = told(lambda: list(changing.against_going_back(NodeDirectories.from_environment())))
+    if against:
+        lines = tuple(f"  {each.text}: {each.remedy}" for each in against)
+        raise CommandError("this node can't go back to Pacemaker; nothing was changed", lines)
+    if session.dry_run:
+        session.out(f"{_here()} would go back to Corosync and Pacemaker, while its services run on")
+        set_property(session.backend, "maintenance-mode", "true")
+        return
     has_person(session)
     if not session.confirm("Let this machine go back to Corosync and Pacemaker? Its services run on"):
         raise CommandError("nothing was done: say yes, or use -y")
     set_property(session.backend, "maintenance-mode", "true")
     wait_until_idle(session)
     ours = Document.from_bytes(session.backend.read())
+    if requests := handed_tickets.merging(handed_tickets.marking(handed_tickets.marks(ours))):
+        session.backend.apply(requests)
     told(lambda: changing.give_back(ours, NodeDirectories.from_environment(), session.info))
     session.info(f"{_here()} belongs to Pacemaker again. When all nodes do, end its maintenance mode:")
     session.info("  crm_attribute --type crm_config --name maintenance-mode --update false")

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import os
 
+from cib.document import Document
+from cib.typed.status_view import node_states
 from crmd.classic.importing import describe
 from crmsh.actions.editing import set_property
 from crmsh.adopting import from_heartbeat
+from crmsh.configuration.units_check import check_units
 from crmsh.levels.framework import CommandError, Session
 from crmsh.levels.person import has_person
 from crmsh.levels.steps import refuse, told, wait_until_it_answers
@@ -30,6 +33,8 @@ def adopt(session: Session) -> None:
         for warning in classic.plan.warnings:
             session.warning(warning)
         session.out(_DIFFERENT)
+    for report in check_units(Document.from_bytes(from_heartbeat.first_cib(classic.plan)).root):
+        session.warning(report.sentence())
     if session.dry_run:
         return
     has_person(session)
@@ -59,7 +64,11 @@ def _refuse_alone(session: Session, classic: from_heartbeat.Classic) -> None:
 def give_back(session: Session) -> None:
     """Return this machine to Heartbeat while its services run."""
     here = os.uname().nodename
-    cib, members = session.read_cib(), session.backend.client().state().members
+    cib = session.read_cib()
+    if session.dry_run:
+        members = [state.uname for state in node_states(Document.from_bytes(session.backend.read())) if state.in_ccm]
+    else:
+        members = list(session.backend.client().state().members)
     busy = [name for name in members if running_on(cib, name)]
     if others := [name for name in busy if name != here]:
         text = f"services run on {', '.join(others)}, and Heartbeat here would start them as well"
@@ -69,6 +78,10 @@ def give_back(session: Session) -> None:
     left = [name for name in members if name != here]
     if left and from_heartbeat.will_fence(directories):
         session.warning(f"ha.cf has stonith lines: Heartbeat here resets {', '.join(left)}, which it does not hear")
+    if session.dry_run:
+        session.out(f"{here} would go back to Heartbeat and to the files that it had, while its services run on")
+        set_property(session.backend, "maintenance-mode", "true")
+        return
     has_person(session)
     if not session.confirm("Let this machine go back to Heartbeat, with the files that it had? Its services run on"):
         raise CommandError("nothing was done: say yes, or use -y")

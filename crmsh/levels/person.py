@@ -6,6 +6,7 @@ import sys
 from functools import wraps
 
 from crmsh.levels.framework import YES, CommandError, Run, Session
+from crmsh.shell.trial import Trial
 
 FORCE = ("-F", "--force")
 
@@ -35,5 +36,6 @@ def with_answers(run: Run) -> Run:
 
 def refuse_file(session: Session) -> None:
     """What changes this machine has no meaning for who works on a file. Raises CommandError."""
-    if not session.backend.live:
-        raise CommandError(f"this is about the machine, but the commands work on the file {session.backend.name}")
+    backend = session.backend
+    if not (backend.is_of_cluster if isinstance(backend, Trial) else backend.live):
+        raise CommandError(f"this is about the machine, but the commands work on the file {backend.name}")

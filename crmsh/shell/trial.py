@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cached_property
 
 from cib.document import Document
 from cib.errors import CibError
@@ -25,22 +26,28 @@ class Trial:
     live = False
 
     def __init__(self, backend: Backend) -> None:
-        """Raises BackendError where there is nothing to read."""
+        """Nothing is read before it is needed: some commands are for a machine that has no cluster yet."""
         self.name = backend.name
-        self.before = self.after = backend.read()
+        self.is_of_cluster = backend.live
+        self._backend = backend
+        self._after: bytes | None = None
+
+    @cached_property
+    def _before(self) -> bytes:
+        return self._backend.read()
 
     def read(self) -> bytes:
-        """The document with all that was tried."""
-        return self.after
+        """The document with all that was tried. Raises BackendError where there is nothing to read."""
+        return self._before if self._after is None else self._after
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
         """As the cluster would, here only. Raises BackendError."""
         try:
-            document = Document.from_bytes(self.after, f"the CIB of {self.name}")
+            document = Document.from_bytes(self.read(), f"the CIB of {self.name}")
             applied = apply_requests(document, requests, validator=validate)
         except CibError as error:
             raise BackendError(error.rc, error.text, error.details) from error
-        self.after = document.to_bytes()
+        self._after = document.to_bytes()
         return applied.results
 
     def client(self) -> Client:
@@ -51,10 +58,18 @@ class Trial:
 
     def lines(self) -> list[str]:
         """What would be another configuration than now, and what the cluster would do then that it would not do now."""
-        if self.before == self.after:
+        if self._after is None and not self._has_cib():
+            return ["nothing was changed"]
+        if self._after is None or self._before == self._after:
             return ["nothing would change"]
-        changes = configuration_differences(self.before, self.after, ("now", "then"), CONTEXT)
-        return [*changes, *effects(self.before, self.after)]
+        changes = configuration_differences(self._before, self._after, ("now", "then"), CONTEXT)
+        return [*changes, *effects(self._before, self._after)]
+
+    def _has_cib(self) -> bool:
+        try:
+            return bool(self._before)
+        except BackendError:
+            return False
 
 
 def effects(before: bytes, after: bytes) -> list[str]:

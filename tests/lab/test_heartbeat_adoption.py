@@ -1,4 +1,4 @@
-"""From the classic Heartbeat to our cluster and back, while a client asks for the page all the time."""
+"""docs/user/from-heartbeat.md: from the classic Heartbeat to our cluster and back, under a client."""
 
 from __future__ import annotations
 
@@ -7,81 +7,101 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.lab import Lab
-from lab.namespaces.systemd_node import BARE, SystemdNode, unavailable
-from tests.lab.test_adoption import ADDRESS, ADOPT, page_is_never_away
+from tests.lab.adopted_site import ADDRESS, agree_to, outlives_a_power_cut_and_a_reboot, page_is_never_away
+from tests.lab.debian_site import Site, machines
+from tests.manual import block
 
-MISSING = [name for name in ("libexec/heartbeat/heartbeat", "sbin/nginx") if not Path("/usr", name).exists()]
+NEEDED = ("libexec/heartbeat/heartbeat", "sbin/nginx", "bin/pg_lsclusters")
+MISSING = [name for name in NEEDED if not Path("/usr", name).exists()]
+WATCHES = ("crmsh/adopting/", "crmsh/levels/classic_adoption.py", "docs/user/from-heartbeat.md")
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.timeout(600),
-    pytest.mark.skipif(bool(MISSING or unavailable()), reason=unavailable() or f"not installed: {', '.join(MISSING)}"),
+    pytest.mark.timeout(1200),
+    pytest.mark.skipif(bool(MISSING), reason=f"not installed: {', '.join(MISSING)}"),
 ]
 
 HA_CF = """\
 logfile /var/log/ha-log
-keepalive 200ms
-warntime 1
-deadtime 3
-initdead 5
+keepalive 1
+warntime 5
+deadtime 10
+initdead 20
 ucast eth0 {0}
 ucast eth0 {1}
 auto_failback off
 node node1 node2
 """
-FILES = {"authkeys": "auth 1\n1 sha1 a-secret-of-the-lab\n", "haresources": f"node1 {ADDRESS}/16 nginx\n"}
-THEIR_WORD = ["/usr/bin/cl_status", "rscstatus"]
+FILES = {"authkeys": "auth 1\n1 sha1 a-secret-of-the-lab\n", "haresources": f"node1 {ADDRESS}/16 postgresql nginx\n"}
+PROCESSES = "cat /run/nginx.pid /run/postgresql/*.pid"
+DATABASE = "runuser -u postgres -- psql -Atc 'select 6 * 7000'"
 
 
 @pytest.fixture
-def lab() -> Iterator[Lab]:
-    """Two nodes with Debian's Heartbeat; node1 runs the service."""
-    with Lab.create(["node1", "node2"], SystemdNode) as lab:
-        for node in lab.nodes.values():
-            assert isinstance(node, SystemdNode)
-            node.install_units(BARE)
-            directory = node.file("/etc/ha.d")
-            directory.mkdir(parents=True)
-            text = HA_CF.format(*(each.address for each in lab.nodes.values()))
-            for name, content in {"ha.cf": text, **FILES}.items():
-                (directory / name).write_text(content)
-                (directory / name).chmod(0o600)
-        lab.boot()
-        for node in lab.nodes.values():
-            assert isinstance(node, SystemdNode)
-            lab.wait_for("it has booted", node.has_booted)
-            node.run(["systemctl", "enable", "--now", "heartbeat"])
-        holds(lab, "node1", "local")
-        yield lab
+def site() -> Iterator[Site]:
+    """Two nodes with Debian's Heartbeat, and our package beside it; node1 runs the services."""
+    with machines() as site:
+        text = HA_CF.format(*(site[name].address for name in site.names))
+        for name, content in {"ha.cf": text, **FILES}.items():
+            for node in site.names:
+                site.do(f"cat >/etc/ha.d/{name}; chmod 600 /etc/ha.d/{name}", node, stdin=content)
+        site.everywhere("systemctl enable --now heartbeat")
+        site.install()
+        holds(site, "node1", "local")
+        site.says(DATABASE, "42000")
+        site.says("systemctl show nginx -p SubState", "running")
+        yield site
 
 
-def holds(lab: Lab, name: str, what: str) -> None:
+def holds(site: Site, name: str, what: str) -> None:
     """Wait until Heartbeat on a node says which services it runs."""
-    lab.wait_for(f"{name} has {what}", lambda: lab[name].run(THEIR_WORD, check=False).stdout.strip() == what)
+    site.wait(f"{name} has {what}", lambda: site.ask("/usr/bin/cl_status rscstatus", name).strip() == what)
 
 
-def test_a_cluster_of_heartbeat_comes_over_and_goes_back_under_a_client(lab: Lab) -> None:
-    with page_is_never_away(lab):
-        server = ["cat", "/run/nginx.pid"]
-        before = lab["node1"].run(server).stdout
+def come_over(site: Site) -> None:
+    for name in ("node2", "node1"):
+        agree_to(site, block("from-heartbeat.md", "first on the node that runs nothing:").commands, name)
+    site.wait_online()
+    site.do(block("from-heartbeat.md", "In the end, on any node:"))
+    site.settle()
+    assert site.do("crm_mon -1").count("Started node1") == 3
 
+
+@pytest.mark.long(seconds=200, watches=WATCHES)
+def test_a_cluster_of_heartbeat_comes_over_and_goes_back_under_a_client(site: Site) -> None:
+    with page_is_never_away(site):
+        before = site.do(PROCESSES)
+        trial = block("from-heartbeat.md", "what is in the way:")
+        assert "postgresql" in site.do(trial, "node2")
         # The node with the services can't go first: the other one would take them over.
-        refused = lab["node1"].run([*ADOPT, "-y"], check=False)
-        assert "node2 would take them over: begin on node2" in refused.stderr
-        for name in ("node2", "node1"):
-            lab[name].run([*ADOPT, "-y"])
-        seen = ["crm_mon", "-1"]
-        lab.wait_for("both are there", lambda: "Online: [ node1 node2 ]" in lab["node1"].run(seen).stdout)
-        lab["node1"].run(["crm", "maintenance", "off"])
-        lab["node1"].run(["crm", "cluster", "wait_for_startup"])
-        assert lab["node1"].run(seen).stdout.count("Started node1") == 2
-        assert lab["node1"].run(server).stdout == before
+        assert "node2 would take them over: begin on node2" in site.ask(trial.commands[0], "node1")
+        come_over(site)
 
-        refused = lab["node2"].run([*ADOPT, "--back", "-y"], check=False)
-        assert "begin on node1" in refused.stderr
+        back = block("from-heartbeat.md", "## Going back").commands
+        assert "begin on node1" in site.ask(f"{back[0]} -y", "node2")
+        assert "would go back" in site.do(f"{back[0]} --dry-run", "node1")
         for name in ("node1", "node2"):
-            lab[name].run([*ADOPT, "--back", "-y"])
-        holds(lab, "node2", "none")
-        assert lab["node1"].run(["systemctl", "is-enabled", "heartbeat"]).stdout == "enabled\n"
+            agree_to(site, back, name)
+        holds(site, "node2", "none")
+        assert site.do("systemctl is-enabled heartbeat") == "enabled\n"
+        assert "heartbeat.service" not in site.do("systemctl show nginx postgresql 'postgresql@*' -p Before")
 
-        assert lab["node1"].run(server).stdout == before
+        holds(site, "node1", "all")
+        come_over(site)
+        assert site.do(PROCESSES) == before
+    outlives_a_power_cut_and_a_reboot(site, "nginx")
+
+
+@pytest.mark.long(seconds=110, watches=WATCHES)
+def test_a_cluster_of_heartbeat_comes_over_at_once(site: Site) -> None:
+    site.everywhere(block("from-heartbeat.md", "wrong in them or ignored:"))
+    site.everywhere(block("from-heartbeat.md", "Stop the old Heartbeat"))
+    site.everywhere(block("from-heartbeat.md", "Only then, on all nodes:"))
+    site.wait_online()
+    serving = site.wait_running("nginx")
+    site.settle()
+    site.do("systemctl kill --signal=KILL 'postgresql@*'", serving)
+    site.says("crm_mon -1", "has failed")
+    site.says(DATABASE, "42000", on=serving)
+    site.do("crm resource cleanup")
+    site.settle()
+    outlives_a_power_cut_and_a_reboot(site, "nginx")

@@ -1,24 +1,32 @@
 """What is made of the files of Corosync and Pacemaker, and what is refused."""
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from cib.configuration import nodes
 from cib.document import Document
+from cib.operations import apply_requests
 from cib.values.other_manager_mark import OTHER_MANAGER, from_text
-from crmsh.adopting import changing
+from crmsh.adopting import changing, handed_tickets, stashed, unit_settings
 from crmsh.adopting.changing import their_configuration
 from crmsh.adopting.corosync_conf import read_corosync_conf
 from crmsh.adopting.objections import objections
 from crmsh.adopting.our_files import our_authkeys, our_cib, our_ha_cf
+from crmsh.backend import BackendError
 from crmsh.configuration.verify import verify_cib
 from crmsh.ground.failure import Failure
 from crmsh.joining.messages import File, Interface
 from crmsh.joining.node_files import FROM_PACEMAKER
+from crmsh.levels.person import refuse_file
+from crmsh.shell.trial import Trial
+from crmsh.tickets import change, tickets
 from heartbeat.ha_cf import parse_ha_cf
 from heartbeat.links_config import Ucast
 from ipc.directories import NodeDirectories
+from ipc.secret_files import read_secret
+from lrmd.systemd import drop_in
 
 CONF = """\
 # as pcs writes it
@@ -148,6 +156,9 @@ def test_a_change_that_fails_leaves_pacemaker_at_work_as_before(tmp_path, monkey
     monkeypatch.setattr(changing.other_manager, "enabled", lambda: ("pacemaker",))
     monkeypatch.setattr(changing, "_files", lambda *_: [File("config", "ha.cf", b"node a\n", 0o644)])
     monkeypatch.setattr(changing.machine, "release", list)
+    monkeypatch.setattr(changing.other_manager, "read_cib", theirs)
+    monkeypatch.setattr(unit_settings, "CARRIED", tmp_path / "carried/adopted.conf")
+    monkeypatch.setattr(drop_in, "UNITS", tmp_path)
 
     def fail() -> None:
         raise Failure(1, "there is no room")
@@ -166,3 +177,120 @@ def test_a_change_that_fails_leaves_pacemaker_at_work_as_before(tmp_path, monkey
         ("forget_option", changing.BEGUN),
         ("set_option", "maintenance-mode", "false"),
     ]
+
+
+def test_booth_is_not_refused():
+    configuration = theirs(DB.format("booth-site", "")).section("configuration")
+    assert list(objections(read_corosync_conf(CONF, "corosync.conf"), configuration, "a", frozenset())) == []
+
+
+def test_names_of_hosts_become_the_addresses_that_are_no_loopback():
+    conf = read_corosync_conf(CONF.replace("10.0.0.1", "a").replace("10.0.0.2", "b"), "corosync.conf")
+    hosts = {"a": ("127.0.1.1", "10.0.0.1"), "b": ("10.0.0.2",)}
+    assert "ucast eth0 10.0.0.2\n" in our_ha_cf(conf, {}, "a", LINKS, lambda name: hosts.get(name, (name,)))
+    hosts["b"] = ()
+    with pytest.raises(Failure, match="has 'b' for b: expected an IPv4 address"):
+        our_ha_cf(conf, {}, "a", LINKS, lambda name: hosts.get(name, (name,)))
+
+
+def test_other_ways_to_count_votes_are_known():
+    conf = CONF.replace("nodeid: 2", "nodeid: 2\nquorum_votes: 2").replace(
+        "provider:", "auto_tie_breaker: 1\nprovider:"
+    )
+    assert read_corosync_conf(conf, "corosync.conf").of_votes == ("auto_tie_breaker", "quorum_votes")
+
+
+def test_secrets_come_as_pacemaker_reads_them_and_go_back_signed(tmp_path, monkeypatch):
+    monkeypatch.setattr(stashed, "OF_PACEMAKER", tmp_path / "theirs")
+    directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
+    stashed.give_back({"db/password": b"abc"})
+    assert (tmp_path / "theirs/db/password.sign").read_text() == "900150983cd24fb0d6963f7d28e17f72\n"
+    assert (tmp_path / "theirs/db/password").stat().st_mode & 0o077 == 0
+    (tmp_path / "theirs/db/password").write_text(" a b \nmore\n")
+    changing.Entrance(directories).put(stashed.our_files(stashed.of_pacemaker()))
+    assert read_secret(directories, "db", "password") == " a b"
+    assert stashed.of_ours(directories) == {"db/password": b" a b"}
+    assert len(list(stashed.against_going_back({"a/b": b"two\nlines", "a/c": b"blank ", "a/d": b"well"}))) == 2
+    needs = '<instance_attributes id="i"><nvpair id="n" name="key" value="lrm://"/></instance_attributes>'
+    (told,) = stashed.missing(theirs(DB.format("Dummy", needs)), stashed.of_pacemaker())
+    assert "no value for key of db" in told
+
+
+def test_a_ticket_is_brought_again_only_where_it_has_changed():
+    old, new = theirs(), theirs()
+
+    def switch(document, name, granted):
+        apply_requests(document, [change(document.root, name, {"granted": granted}, [])])
+
+    def a_node_comes():
+        left = old.copy()
+        apply_requests(old, handed_tickets.merging(handed_tickets.marking(handed_tickets.marks(left))))
+        apply_requests(new, handed_tickets.merging(handed_tickets.bringing(left, new)))
+
+    for name in ("A", "B", "C"):
+        switch(old, name, "true")
+    a_node_comes()
+    assert handed_tickets.granted(new) == ["A", "B", "C"]
+    switch(old, "A", "false")
+    switch(new, "B", "false")
+    a_node_comes()
+    assert handed_tickets.granted(new) == ["C"]
+    assert handed_tickets.HANDED not in tickets(new.root)["A"].attributes
+
+
+@pytest.fixture
+def unit_files(tmp_path, monkeypatch):
+    monkeypatch.setenv("SYSTEMD_UNIT_PATH", str(tmp_path))
+    monkeypatch.setattr(drop_in, "UNITS", tmp_path)
+    monkeypatch.setattr(unit_settings, "ENVIRONMENTS", (tmp_path / "default",))
+    return tmp_path
+
+
+WEB = '<primitive id="web" class="systemd" type="web"/><primitive id="old" class="lsb" type="old"/>'
+
+
+def test_what_was_said_of_pacemaker_s_unit_holds_for_ours_or_is_named(unit_files):
+    for name, text in {
+        "pacemaker.service.d/sap.conf": (
+            "[Unit]\nDescription=x\n# After=no.service\nAfter=sap.service web.service \\\n corosync.service\n"
+            "[Service]\nLimitNOFILE=9\nTimeoutStopSec=1h\nExecStartPre=/usr/sbin/corosync-cfgtool -s\n"
+        ),
+        "corosync.service.d/disks.conf": "[Unit]\nRequiresMountsFor=/srv\n",
+        "multipathd.service": "[Unit]\nBefore=pacemaker.service\n",
+        "web.service": "[Unit]\nBefore=pacemaker.service\n",
+        "default": "# PCMK_debug=no\nPCMK_node_start_state=standby\nhttps_proxy=x\n",
+    }.items():
+        (unit_files / name).parent.mkdir(exist_ok=True)
+        (unit_files / name).write_text(text)
+    found = unit_settings.of_pacemaker(theirs(WEB))
+    assert found.unit == ("RequiresMountsFor=/srv", "After=sap.service", "After=multipathd.service")
+    assert found.service == (
+        "LimitNOFILE=9",
+        f"EnvironmentFile=-{unit_files}/default",
+        'Environment="PACEKEEPER_KEEP=https_proxy"',
+    )
+    assert [each.split()[1] for each in found.left] == ["TimeoutStopSec=", "ExecStartPre=", "PCMK_node_start_state"]
+
+
+def test_units_go_back_without_an_order_that_their_manager_does_not_know(unit_files):
+    for unit in ("web.service", "old.service"):
+        drop_in.provide(unit)
+    unit_settings.leave_units(to_pacemaker=theirs(WEB))
+    assert drop_in.units() == ["web.service"]
+    assert "Before=pacemaker.service" in drop_in.path_of("web.service").read_text()
+    unit_settings.leave_units()
+    assert drop_in.units() == []
+
+
+def test_a_trial_needs_no_cluster_until_it_reads():
+    class NoCluster:
+        name, live = "live", True
+
+        def read(self):
+            raise BackendError(102, "cannot reach the cluster on this node")
+
+    trial = Trial(NoCluster())
+    refuse_file(SimpleNamespace(backend=trial))
+    assert trial.lines() == ["nothing was changed"]
+    with pytest.raises(BackendError, match="cannot reach"):
+        trial.read()
