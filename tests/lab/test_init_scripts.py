@@ -119,7 +119,7 @@ def test_a_service_of_debian_that_is_killed_is_recovered_and_one_that_is_masked_
 
 
 @pytest.mark.long(seconds=15, watches=WATCHES)
-@pytest.mark.parametrize("name", ["nginx"])
+@pytest.mark.parametrize("name", ["nginx", "apache"])
 def test_a_unit_that_an_update_has_renamed_is_judged_by_its_script(machine: Machine, name: str) -> None:
     unit = UNITS[name]
     add(machine, name, f"systemd:{unit}")
