@@ -1,128 +1,174 @@
-"""From Corosync and Pacemaker to our cluster and back, while a client asks for the page all the time."""
+"""docs/user/from-pacemaker.md: from Corosync and Pacemaker to our cluster and back, under a client."""
 
-import sys
-from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
-from lab.namespaces.lab import Lab
-from lab.namespaces.systemd_node import BARE, SystemdNode, unavailable
-from lab.outage import Recording, outage_after
-from lab.probe import boottime_ms
-from tests.run import ROOT
+from tests.lab.adopted_site import ADDRESS, agree_to, outlives_a_power_cut_and_a_reboot, page_is_never_away
+from tests.lab.debian_site import Site, machines
+from tests.manual import block
 
-MISSING = [name for name in ("corosync", "pacemakerd", "nginx") if not Path("/usr/sbin", name).exists()]
+NEEDED = ("sbin/corosync", "sbin/pacemakerd", "sbin/nginx", "bin/redis-server")
+MISSING = [name for name in NEEDED if not Path("/usr", name).exists()]
+WATCHES = ("crmsh/adopting/", "crmsh/levels/adoption.py", "docs/user/from-pacemaker.md")
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.timeout(600),
-    pytest.mark.skipif(bool(MISSING or unavailable()), reason=unavailable() or f"not installed: {', '.join(MISSING)}"),
+    pytest.mark.timeout(1200),
+    pytest.mark.skipif(bool(MISSING), reason=f"not installed: {', '.join(MISSING)}"),
 ]
 
-NAMES = ["node1", "node2"]
-ADDRESS = "172.16.20.80"
-CONFIGURATION = f"""\
+COROSYNC_CONF = """\
+totem {
+  version: 2
+  cluster_name: shop
+  transport: knet
+  token: 12000
+  crypto_cipher: aes256
+  crypto_hash: sha256
+}
+nodelist {
+  node {
+    ring0_addr: node1
+    name: node1
+    nodeid: 1
+  }
+  node {
+    ring0_addr: node2
+    name: node2
+    nodeid: 2
+  }
+}
+quorum {
+  provider: corosync_votequorum
+  two_node: 1
+}
+"""
+"""As `pcs cluster setup shop node1 node2` has it, with the names of the hosts."""
+CIB = """\
 <cib validate-with="pacemaker-3.7" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config>
 <cluster_property_set id="options"><nvpair id="o1" name="stonith-enabled" value="false"/>
 <nvpair id="o2" name="dc-deadtime" value="2s"/></cluster_property_set></crm_config>
-<nodes/><resources><group id="site">
-<primitive id="address" class="ocf" provider="heartbeat" type="IPaddr2"><instance_attributes id="a-i">
-<nvpair id="a-ip" name="ip" value="{ADDRESS}"/><nvpair id="a-mask" name="cidr_netmask" value="24"/>
-</instance_attributes><operations><op id="a-m" name="monitor" interval="5s"/></operations></primitive>
-<primitive id="web" class="systemd" type="nginx"><operations><op id="w-m" name="monitor" interval="5s"/></operations>
-</primitive></group></resources><constraints/></configuration><status/></cib>
+<nodes/><resources>{resources}</resources><constraints>{constraints}</constraints>
+<op_defaults><meta_attributes id="d"><nvpair id="d1" name="timeout" value="100s"/></meta_attributes></op_defaults>
+</configuration><status/></cib>
 """
-ADOPT = ["crm", "cluster", "adopt"]
+DAEMON = """\
+#!/bin/sh
+runs() { kill -0 "$(cat /run/daemon.pid)"; } 2>/dev/null
+has_all() { [ "$OCF_RESKEY_password" = "$(cat /lab/password)" ] && [ "$PROXY $REGION" = "near north" ]; }
+case $1 in
+meta-data) echo '<resource-agent name="Daemon"><version>1.0</version><parameters><parameter name="password">
+    <content type="string"/></parameter></parameters><actions/></resource-agent>' ;;
+start) has_all && start-stop-daemon --start --oknodo -b -m -p /run/daemon.pid --exec /bin/sleep -- infinity ;;
+stop) ! runs || kill "$(cat /run/daemon.pid)"; rm -f /run/daemon.pid ;;
+monitor) runs || exit 7; has_all ;;
+*) exit 3 ;;
+esac
+"""
+"""An agent that needs a secret and two variables, and whose process stays in the control group of who started it."""
+BESIDE_THE_CIB = """
+mkdir -p /usr/lib/ocf/resource.d/site /var/lib/pacemaker/lrm/secrets/daemon
+install /lab/Daemon /usr/lib/ocf/resource.d/site
+cd /var/lib/pacemaker/lrm/secrets/daemon
+echo first >password; printf first | md5sum | cut -d' ' -f1 >password.sign; chmod -R go= ..
+echo PROXY=near >>/etc/default/pacemaker
+"""
+UNITS = {
+    "paths.service": "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\n",
+    "pacemaker.service.d/site.conf": (
+        "[Unit]\nWants=paths.service\nAfter=paths.service\n[Service]\nEnvironment=REGION=north\nRestart=always\n"
+    ),
+}
+AS_BOOTH = "crm_ticket -t 'T' -g --force -S owner -v17 -S expires -v2000000000 -S term -v3"
+"""How booth grants a ticket."""
+PROCESSES = "cat /run/daemon.pid /run/nginx.pid /run/redis/redis-server.pid"
 
 
-def corosync_conf(lab: Lab) -> str:
-    nodes = "".join(
-        f"  node {{\n    name: {node.name}\n    nodeid: {number}\n    ring0_addr: {node.address}\n  }}\n"
-        for number, node in enumerate(lab.nodes.values(), 1)
-    )
+def primitive(name: str, agent: str, **parameters: str) -> str:
+    standard, *provider, kind = agent.split(":")
+    pairs = "".join(f'<nvpair id="{name}-{key}" name="{key}" value="{value}"/>' for key, value in parameters.items())
     return (
-        "totem {\n  version: 2\n  cluster_name: shop\n  transport: knet\n  crypto_cipher: aes256\n"
-        f"  crypto_hash: sha256\n}}\nnodelist {{\n{nodes}}}\n"
-        "quorum {\n  provider: corosync_votequorum\n  two_node: 1\n  wait_for_all: 0\n}\n"
+        f'<primitive id="{name}" class="{standard}" {"".join(f"provider={each!r}" for each in provider)} type="{kind}">'
+        f'<instance_attributes id="{name}-i">{pairs}</instance_attributes>'
+        f'<operations><op id="{name}-m" name="monitor" interval="5s"/></operations></primitive>'
     )
 
 
-@pytest.fixture
-def lab() -> Iterator[Lab]:
-    """Two nodes with Debian's cluster, as their administrator has it."""
-    with Lab.create(NAMES, SystemdNode) as lab:
-        key = bytes(range(128)) * 2
-        for node in lab.nodes.values():
-            assert isinstance(node, SystemdNode)
-            node.install_units({"multi-user.target": BARE["multi-user.target"]})
-            directory = node.file("/etc/corosync")
-            directory.mkdir(parents=True)
-            (directory / "corosync.conf").write_text(corosync_conf(lab))
-            (directory / "authkey").write_bytes(key)
-        lab.boot()
-        for node in lab.nodes.values():
-            assert isinstance(node, SystemdNode)
-            lab.wait_for("it has booted", node.has_booted)
-            node.run(["sh", "-ec", "rm -rf /var/lib/pacemaker/cib/* /var/lib/corosync/* /etc/ha.d"])
-            path = "/var/lib/pacemaker/cib/cib.xml"
-            node.run(
-                ["sh", "-ec", f"cat >{path}; chown hacluster:haclient {path}; chmod 600 {path}"], stdin=CONFIGURATION
-            )
-        with ThreadPoolExecutor() as pool:
-            list(
-                pool.map(
-                    lambda node: node.run(["systemctl", "enable", "--now", "corosync", "pacemaker"]), lab.nodes.values()
-                )
-            )
-        yield lab
-
-
-def says(lab: Lab, *words: str, command: str = "/usr/sbin/crm_mon -1") -> None:
-    """Wait until node1 says all of this."""
-    lab.wait_for(
-        f"{command} says {words}",
-        lambda: all(word in lab["node1"].run(["sh", "-c", command], check=False).stdout for word in words),
+def start_pacemaker(site: Site, resources: str, constraints: str) -> None:
+    """Debian's cluster, with our package beside it."""
+    (site.lab.directory / "corosync.conf").write_text(COROSYNC_CONF)
+    (site.lab.directory / "authkey").write_bytes(bytes(range(256)))
+    (site.lab.directory / "cib.xml").write_text(CIB.format(resources=resources, constraints=constraints))
+    site.everywhere(
+        "rm -rf /var/lib/pacemaker/cib/* /var/lib/corosync/*\n"
+        "install -m 600 /lab/corosync.conf /lab/authkey /etc/corosync\n"
+        "install -m 600 -o hacluster -g haclient /lab/cib.xml /var/lib/pacemaker/cib\n"
+        "systemctl enable --now corosync pacemaker"
     )
+    site.install()
+    site.wait_online()
 
 
-@contextmanager
-def page_is_never_away(lab: Lab) -> Iterator[None]:
-    """A client asks for the page all the time."""
-    lab.client.boot()
-    command = ["env", f"PYTHONPATH={ROOT}", sys.executable, "-m", "lab.probe", ADDRESS, "80"]
-    probe = Recording(lab.client.spawn(command))
-    since = boottime_ms()
-    lab.wait_for("the page is there", lambda: probe.answering("page", since))
-    began = boottime_ms()
-    yield
-    probe.close()
-    outage = outage_after(probe.samples(), "page", began)
-    assert outage is None or outage.milliseconds < 1000, f"the page was away for {outage.milliseconds} ms"
+def come_over(site: Site) -> None:
+    for name in site.names:
+        agree_to(site, block("from-pacemaker.md", "Then, on one node after the other:").commands, name)
+    site.says("crm_mon -1", "Stack: pacekeeper", "Online: [ node1 node2 ]")
+    site.do(block("from-pacemaker.md", "Then let the cluster work:"))
+    site.settle()
 
 
-def test_a_cluster_of_pacemaker_comes_over_and_goes_back_under_a_client(lab: Lab) -> None:
-    with page_is_never_away(lab):
-        lab["node1"].run(["/usr/sbin/attrd_updater", "-n", "master-db", "-U", "70"])
-        main = ["systemctl", "show", "nginx", "-p", "MainPID"]
-        before = [node.run(main).stdout for node in lab.nodes.values()]
+def go_back(site: Site) -> None:
+    for name in site.names:
+        agree_to(site, block("from-pacemaker.md", "## Going back").commands, name)
+    site.says("crm_mon -1", "Stack: corosync", "Online: [ node1 node2 ]")
+    site.do(block("from-pacemaker.md", "end its maintenance mode:"))
+    site.do("crm_resource --wait")
 
-        for name in NAMES:
-            lab[name].run([*ADOPT, "-y"])
-        says(lab, "Stack: pacekeeper", "Online: [ node1 node2 ]", "nginx):\t Started")
-        says(lab, "master-db", command="/usr/sbin/crm_mon -1A")
-        assert "runs-other-manager" not in lab["node1"].run(["crm", "configure", "show"]).stdout
-        lab["node1"].run(["crm", "maintenance", "off"])
-        lab["node1"].run(["crm", "cluster", "wait_for_startup"])
-        lab["node1"].run(["crm", "configure", "property", "batch-limit=7"])
 
-        for name in NAMES:
-            lab[name].run([*ADOPT, "--back", "-y"])
-        says(lab, "Stack: corosync", "Online: [ node1 node2 ]", "nginx):\t Started")
-        says(lab, "value=7", command="/usr/sbin/crm_attribute -t crm_config -n batch-limit --query")
-        says(lab, 'value="70"', command="/usr/sbin/attrd_updater -n master-db -Q")
-        lab["node1"].run(["/usr/sbin/crm_attribute", "-t", "crm_config", "-n", "maintenance-mode", "-v", "false"])
-        lab["node1"].run(["/usr/sbin/crm_resource", "--wait"])
+@pytest.mark.long(seconds=200, watches=WATCHES)
+def test_a_cluster_of_pacemaker_comes_over_whole_and_goes_back_under_a_client() -> None:
+    members = [
+        primitive("address", "ocf:heartbeat:IPaddr2", ip=ADDRESS, cidr_netmask="16"),
+        primitive("daemon", "ocf:site:Daemon", password="lrm://"),
+        primitive("cache", "lsb:redis-server"),
+        primitive("web", "systemd:nginx"),
+    ]
+    with machines(units=UNITS) as site:
+        (site.lab.directory / "Daemon").write_text(DAEMON)
+        (site.lab.directory / "password").write_text("first")
+        site.everywhere(BESIDE_THE_CIB)
+        group = f'<group id="all">{"".join(members)}</group>'
+        start_pacemaker(site, group, '<rsc_ticket id="t" rsc="all" ticket="T"/>')
+        site.do(f"{AS_BOOTH}; attrd_updater -n master-db -U 70")
+        serving = site.wait_running("web")
+        with page_is_never_away(site):
+            site.do("crm_resource --wait")
+            before = site.do(PROCESSES, serving)
 
-        assert [node.run(main).stdout for node in lab.nodes.values()] == before
+            (trial,) = block("from-pacemaker.md", "what is in the way:").commands
+            told = site.do(f"{trial} 2>&1")
+            for part in ("daemon/password", "granted: T", "After=paths.service", "Restart= does not come along"):
+                assert part in told
+            assert "maintenance-mode" not in site.do("cibadmin --query")
+
+            come_over(site)
+            assert "Failed" not in site.do("crm_mon -1")
+            site.says("crm_mon -1A", "master-db")
+            assert site.do("crm_ticket -t 'T' -G 'expires' --quiet").strip() == "2000000000"
+            assert "runs-other-manager" not in site.do("crm configure show")
+            assert "paths.service" in site.do("systemctl show heartbeat -p After")
+            assert "heartbeat.service" in site.do("systemctl show nginx -p Before", serving)
+            site.do("crm configure property batch-limit=7; crm_ticket -t U --grant --force")
+            assert "would go back" in site.do("crm cluster adopt --back --dry-run")
+            site.everywhere("rm -r /var/lib/pacemaker/lrm/secrets/daemon")  # it has to come back from ours
+
+            go_back(site)
+            site.says("crm_attribute -t crm_config -n batch-limit --query", "value=7")
+            site.says("attrd_updater -n master-db -Q", 'value="70"')
+            assert site.do("crm_ticket -t U -G granted").strip() == "true"
+            assert "heartbeat.service" not in site.do("systemctl show nginx redis-server -p Before", serving)
+            assert "Failed" not in site.do("crm_mon -1")
+
+            come_over(site)
+            assert site.do(PROCESSES, serving) == before
+        outlives_a_power_cut_and_a_reboot(site, "web")
