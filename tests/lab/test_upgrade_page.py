@@ -1,10 +1,10 @@
-"""docs/user/upgrade.md, typed as it stands: from the released version to today's."""
+"""docs/user/upgrade.md, typed as it stands: another version, and the ways back to another configuration."""
 
 import pytest
 
 from tests.lab import debian_package
-from tests.lab.debian_site import Site, machines
-from tests.lab.manual_service import give_service, install_by_apt, starts, survives_a_power_cut_and_a_reboot
+from tests.lab.debian_site import Site, cluster, machines
+from tests.lab.manual_service import give_service, install_by_apt, serves, starts, survives_a_power_cut_and_a_reboot
 from tests.manual import block
 
 WATCHED = ("docs/user/upgrade.md", "debian/", "crmsh/placing/")
@@ -40,4 +40,52 @@ def test_the_released_package_is_upgraded_under_a_running_service() -> None:
         assert starts(site) == 1
         assert "one stop" not in site.lab.journal.read_text()
         site.do("crm cluster check")
+        survives_a_power_cut_and_a_reboot(site)
+
+
+@pytest.mark.long(seconds=150, watches=WATCHED)
+def test_node_by_node_without_maintenance_leads_back_to_the_released_package() -> None:
+    released = debian_package.of_release()
+    (install,) = block("upgrade.md", "Install the new version on all nodes").commands
+    stop, *rest = block("upgrade.md", "On one node after the other").commands
+    with cluster() as site:
+        give_service(site)
+        for name in site.names:
+            site.do(stop, name)
+            install_by_apt(site, install, released, name)
+            site.do("\n".join(rest), name)
+        assert [version.partition("-")[0] for version in versions(site)] == ["0.1.0"]
+        serves(site)
+        site.wait_online()
+        assert site.lab.fencings == []
+
+
+@pytest.mark.long(seconds=110, watches=("docs/user/upgrade.md",))
+def test_a_cluster_goes_back_to_an_earlier_configuration_and_begins_all_over() -> None:
+    def shown() -> str:
+        return site.do("crm configure show")
+
+    with cluster() as site:
+        give_service(site)
+        save, try_out, load = block("upgrade.md", "From a file, which has the passwords").commands
+        site.do(save)
+        good = shown()
+
+        site.do("crm configure property batch-limit=2; crm configure property batch-limit=3")
+        assert "batch-limit" in site.do(block("upgrade.md", "## Back to an earlier configuration"))
+        shell, *lines = block("upgrade.md", "what was changed after each").commands
+        site.do(shell, stdin="\n".join(lines) + "\n")
+        assert shown() == good
+
+        site.do("crm configure property batch-limit=4")
+        assert "batch-limit" in site.do(try_out)
+        assert shown() != good
+        site.do(load)
+        assert shown() == good
+
+        for line in block("upgrade.md", "## All over again").commands:
+            site.everywhere(line)
+        site.wait_online()
+        assert "primitive" not in shown()
+        site.do(load)
         survives_a_power_cut_and_a_reboot(site)

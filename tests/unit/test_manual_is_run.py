@@ -22,26 +22,9 @@ CHANGES_A_MACHINE = re.compile(
     r"|fence-test --reset)))"
 )
 NOT_RUN = {
-    ("agents.md", "crm cluster copy /usr/lib/ocf/resource.d/site/CronJobs"),
-    ("agents.md", "systemctl disable --now nginx"),
-    ("alerts.md", "install -D -m 755 examples/alerts/to-file"),
-    ("classic-files.md", "heartbeat check"),
-    ("console.md", "crm console enable"),
-    ("console.md", "crm console enable --all"),
-    ("fencing.md", "crm cluster fence-setup fence_ipmilan lanplus=1"),
-    ("fencing.md", "crm cluster fence-test"),
     ("fencing.md", "crm sbd device add /dev/disk/by-id/scsi-1-part1"),
     ("from-heartbeat.md", "crm cluster adopt"),
     ("from-pacemaker.md", "crm cluster adopt"),
-    ("operation.md", "crm cluster add"),
-    ("operation.md", "crm cluster leave"),
-    ("operation.md", "ip address del 10.0.0.2/24 dev"),
-    ("operation.md", "systemctl enable --now heartbeat"),
-    ("remote.md", "crm cluster remote enable"),
-    ("security.md", "crm cluster rotate-key"),
-    ("security.md", "usermod -a -G haclient alice"),
-    ("two-nodes.md", "scp /etc/ha.d/authkeys third:/etc/ha.d/"),
-    ("upgrade.md", "heartbeat stop"),
 }
 """By page and first words: procedures that no test takes from their page. This may only get shorter."""
 

@@ -1,0 +1,105 @@
+"""What switches a node off in a real rack, for Debian's own fence agents: they run on a machine that is no node.
+
+A management board is OpenIPMI's simulator, a hypervisor is an account with a `virsh`, and a power strip answers SNMP as
+APC's MasterSwitch does. All of them work the lab's power switch. As a program this module is one of them:
+
+    board NODE get|set power [0|1]      what the simulator calls
+    virsh COMMAND [MACHINE]
+    strips ADDRESS ADDRESS              two of them: a node has power while its outlet of either one is on
+
+Sources: ipmi_lan(5); RFC 1157; the agents fence_virsh and fence_apc_snmp.
+"""
+
+import select
+import socket
+import sys
+
+NODES = ("node1", "node2")
+BOARD = """\
+name "{node}"
+set_working_mc 0x20
+startlan 1
+  addr {address} 623
+  priv_limit admin
+  allowed_auths_admin md5
+  guid a123456789abcdefa123456789abcdef
+endlan
+chassis_control "/usr/local/bin/power_devices board {node}"
+user 2 true "admin" "secret" admin 10 md5
+"""
+CONTROLLER = "mc_setbmc 0x20\nmc_add 0x20 0 no-device-sdrs 0x23 9 8 0x9f 0x1291 0xf02\nmc_enable 0x20\n"
+_SYSTEM = bytes([0x2B, 6, 1, 2, 1, 1, 2, 0])
+_APC = bytes([0x2B, 6, 1, 4, 1, 0x82, 0x3E])
+_STATE, _NAME = (_APC + bytes([1, 1, 4, 4, 2, 1, column]) for column in (3, 4))
+_INTEGER, _TEXT, _OID, _SEQUENCE, _GET_NEXT, _RESPONSE, _SET = 0x02, 0x04, 0x06, 0x30, 0xA1, 0xA2, 0xA3
+_ON, _OFF, _NO_SUCH_NAME = b"\1", b"\2", b"\2"
+
+
+def switch(action: str, node: str) -> str:
+    with socket.socket(socket.AF_UNIX) as power:
+        power.connect("/lab/power")
+        power.sendall(f"{action} {node}\n".encode())
+        return power.makefile().readline().strip()
+
+
+def is_on(node: str) -> bool:
+    return switch("status", node).endswith("on")
+
+
+def board(node: str, order: str, what: str, value: str = "") -> None:
+    if (order, what) == ("get", "power"):
+        sys.stdout.write(f"power:{int(is_on(node))}\n")
+    elif (order, what) == ("set", "power"):
+        switch("on" if value == "1" else "off", node)
+
+
+def virsh(command: str, machine: str = "") -> None:
+    machines = {f"vm{number}": node for number, node in enumerate(NODES, 1)}
+    states = {name: "running" if is_on(node) else "shut off" for name, node in machines.items()}
+    if command == "list":
+        sys.stdout.write(" Id Name State\n---\n" + "".join(f" - {name} {state}\n" for name, state in states.items()))
+    elif command == "domstate":
+        sys.stdout.write(states.get(machine, "error: failed to get domain") + "\n")
+    else:
+        switch({"start": "on", "destroy": "off"}[command], machines[machine])
+
+
+def strips(*addresses: str) -> None:
+    outlets = {}
+    for address in addresses:
+        strip = socket.socket(type=socket.SOCK_DGRAM)
+        strip.bind((address, 161))
+        outlets[strip] = {_SYSTEM: (_OID, _APC)}
+        for number, node in enumerate(NODES, 1):
+            outlets[strip] |= {
+                _STATE + bytes([number]): (_INTEGER, _ON),
+                _NAME + bytes([number]): (_TEXT, node.encode()),
+            }
+    while True:
+        for strip in select.select(list(outlets), [], [])[0]:
+            request, asker = strip.recvfrom(1500)
+            version, community, (kind, body) = _items(_items(request)[0][1])
+            number, _, _, (_, bindings) = _items(body)
+            (_, oid), value = _items(_items(bindings)[0][1])
+            known = outlets[strip]
+            found = min((each for each in known if each > oid), default=b"") if kind == _GET_NEXT else oid
+            if kind == _SET and oid.startswith(_STATE) and oid in known:
+                known[oid] = value
+                switch("off" if all(each[oid][1] == _OFF for each in outlets.values()) else "on", NODES[oid[-1] - 1])
+            error = (_NO_SUCH_NAME, b"\1") if found not in known else (b"\0", b"\0")
+            binding = _coded((_OID, found or oid), known.get(found, value))
+            answer = _coded(number, *((_INTEGER, each) for each in error), (_SEQUENCE, _coded((_SEQUENCE, binding))))
+            strip.sendto(_coded((_SEQUENCE, _coded(version, community, (_RESPONSE, answer)))), asker)
+
+
+def _items(data: bytes) -> list[tuple[int, bytes]]:
+    """Kind and content of each; nothing here is longer than 127 bytes."""
+    return [(data[0], data[2 : 2 + data[1]]), *_items(data[2 + data[1] :])] if data else []
+
+
+def _coded(*items: tuple[int, bytes]) -> bytes:
+    return b"".join(bytes([kind, len(content)]) + content for kind, content in items)
+
+
+if __name__ == "__main__":
+    {"board": board, "virsh": virsh, "strips": strips}[sys.argv[1]](*sys.argv[2:])

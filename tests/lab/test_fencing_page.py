@@ -1,0 +1,111 @@
+"""docs/user/fencing.md, typed as it stands: Debian's fence agents switch nodes by IPMI, SNMP and a hypervisor's ssh."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.lab import power_devices
+from tests.lab.debian_site import Site, machines
+from tests.lab.manual_service import give_service, serves, survives_a_power_cut_and_a_reboot
+from tests.manual import Block, block, inline
+
+WATCHED = ("docs/user/fencing.md", "crmsh/levels/fenc", "crmsh/actions/fencing")
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
+
+NODES, RACK = power_devices.NODES, "node3"
+BOARDS = {"node1": "172.16.20.101", "node2": "172.16.20.102"}
+STRIPS = ("172.16.20.201", "172.16.20.202")
+EXAMPLES = {
+    "n1": "node1", "n2": "node2", "host1": RACK,
+    "192.0.2.101": BOARDS["node1"], "192.0.2.102": BOARDS["node2"], "192.0.2.201": STRIPS[0],
+}  # fmt: skip
+DEVICES = """\
+printf '#!/bin/sh\\nexec python3 -IS /lab/power_devices.py "$@"\\n' | install /dev/stdin /usr/local/bin/power_devices
+printf '#!/bin/sh\\nexec power_devices virsh "$@"\\n' | install /dev/stdin /usr/local/bin/virsh
+"""
+
+
+def here(lines: Block | str) -> Block:
+    """With the lab's names and addresses, for those of the examples that it has."""
+    lines = Block("fencing.md", 0, lines) if isinstance(lines, str) else lines
+    return lines.replacing({example: ours for example, ours in EXAMPLES.items() if example in lines.text})
+
+
+@pytest.fixture
+def site() -> Iterator[Site]:
+    """Two nodes whose roots reach each other by ssh, and a third machine with the devices."""
+    with machines(3, packages=["openssh-server", "fence-agents", "ipmitool", "snmp", "openipmi"]) as site:
+        site.bring(Path(power_devices.__file__))
+        site.allow_ssh()
+        site.do(DEVICES, RACK)
+        for address in (*BOARDS.values(), *STRIPS):
+            site.do(f"ip address add {address}/16 dev eth0", RACK)
+        site.do(f"systemd-run -u strips /usr/local/bin/power_devices strips {' '.join(STRIPS)}", RACK)
+        site.do("cat >controller", RACK, stdin=power_devices.CONTROLLER)
+        for node, address in BOARDS.items():
+            site.do(f"cat >{node}", RACK, stdin=power_devices.BOARD.format(node=node, address=address))
+            site.do(f"systemd-run -u board-{node} ipmi_sim -n -c /root/{node} -f /root/controller -s /run", RACK)
+        site.install(NODES)
+        site.form(NODES, fencing=False)
+        yield site
+
+
+@pytest.mark.long(seconds=200, watches=WATCHED)
+def test_the_questions_of_fence_setup_answered_by_a_script(site: Site) -> None:
+    by_boards, by_hypervisor = here(block("fencing.md", "Scripts give the answers")).commands
+    site.do(by_hypervisor)
+    give_service(site)
+    ask_all, reset = here(block("fencing.md", "## Testing it before it is needed")).commands
+    site.do(ask_all)
+    site.typed(reset, "node1", ["node2"])
+    assert [(action, name) for _, action, name in site.lab.fencings] == [("off", "node2"), ("on", "node2")]
+    site.wait_online(*NODES)
+
+    site.do("crm -w resource stop service fencing; crm configure delete fencing")
+    site.do(by_boards)
+    site.do(here(inline("fencing.md", "crm resource secret fence-n1 stash")))
+    site.do(f"crm resource start service; {ask_all}")
+    assert '"secret"' not in site.do("cibadmin -Q --xpath \"//primitive[@id='fence-node1']\"")
+    assert site.everywhere("cat /var/lib/pacekeeper/secrets/fence-node1/password", NODES) == ["secret", "secret"]
+    survives_a_power_cut_and_a_reboot(site, *NODES)
+    assert "node2" in site.do(here(block("fencing.md", "## Watching it")))
+
+
+@pytest.mark.long(seconds=220, watches=WATCHED)
+def test_devices_by_hand_in_levels_and_a_person_when_none_works(site: Site) -> None:
+    board, strip, password, *rest = here(block("fencing.md", "### By hand")).commands
+    # The page shows one of each kind.
+    site.do(board)
+    site.do(board.replace("node1", "node2").replace(BOARDS["node1"], BOARDS["node2"]))
+    site.do(strip)
+    site.do(strip.replace("pdu-a", "pdu-b").replace(*STRIPS))
+    for node in NODES:
+        site.do(password.replace("node1", node), stdin="secret\n")
+    site.do("\n".join(rest))
+    site.do(here(block("fencing.md", "Levels say more")))
+    give_service(site)
+    site.do(here(block("fencing.md", "Single questions")))
+    assert "wrong" not in site.do("crm cluster health")
+
+    # Its board goes dark with a node.
+    lost = serves(site)
+    (other,) = set(NODES) - {lost}
+    site.do(f"systemctl stop board-{lost}", RACK)
+    site.power_cut(lost)
+    assert serves(site, but_on=lost, on=other) == other
+    assert ("off", lost) in [(action, name) for _, action, name in site.lab.fencings], "both its outlets were off"
+    site.wait_online(*NODES, on=other)
+    site.settle(other)
+
+    site.reboot(other)
+    assert serves(site, on=lost) == lost
+    site.wait_online(*NODES, on=other)
+    site.settle(other)
+
+    site.do("systemctl stop strips", RACK)
+    site.power_cut(lost)
+    site.says("crm cluster health", f"fencing of {lost} has failed", on=other)
+    assert not site[other].has_address("172.16.20.50")
+    site.do(block("fencing.md", "have somebody pull its power. Then say so").replacing({"n1": lost}), other)
+    assert serves(site, but_on=lost, on=other) == other

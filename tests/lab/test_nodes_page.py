@@ -1,0 +1,72 @@
+"""The nodes that come and go in docs/user/operation.md, typed as it stands."""
+
+import pytest
+
+from tests.lab.debian_site import Site, cluster, join_line
+from tests.lab.manual_service import give_service, serves, starts, survives_a_power_cut_and_a_reboot
+from tests.manual import block
+
+WATCHED = ("docs/user/operation.md", "crmsh/joining/", "crmsh/levels/cluster_", "crmsh/levels/node_removal.py")
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
+
+
+def join(site: Site, member: str, new: str) -> str:
+    """The two lines, the second on a terminal, where a question gets a yes; returns what that one says."""
+    add, example = block("operation.md", "## A new node").commands
+    line = join_line(site.do(add, member))
+    assert line.split()[:3] == example.split()[:3]
+    site.install([new])
+    return site.typed(f"pacekeeper {line}", new, ["y"])  # Debian's crmsh has the name until the machine is a node
+
+
+@pytest.mark.long(seconds=150, watches=WATCHED)
+def test_a_new_machine_takes_the_place_of_a_dead_node_and_one_gets_another_address() -> None:
+    with cluster() as site:
+        dead = give_service(site)
+        (other,) = set(site.names) - {dead}
+        site.lab.fencing_refused = "the board is dead, too"
+        site.replace(dead)
+        site.says("crm cluster health", f"fencing of {dead} has failed", on=other)
+        site.boot(dead)
+        assert "off for good" in join(site, other, dead)
+        site.lab.fencing_refused = ""
+        serves(site, on=other)
+        site.do("stonith_admin --cleanup -H '*'", other)
+
+        old, new = site["node2"].address, "172.16.20.42"
+        moved = {"10.0.0.2/24": f"{old}/16", "10.0.0.12/24": f"{new}/16", "10.0.0.2": old, "10.0.0.12": new}
+        on_the_node, anywhere = block("operation.md", "## A node that gets another address").replacing(moved).commands
+        site.do("crm -w resource move service node1", "node1")
+        site.do(on_the_node, "node2")
+        site["node2"].address = new
+        site.do(anywhere, "node1")
+        assert all(new in text and old not in text for text in site.everywhere("cat /etc/ha.d/ha.cf"))
+        assert site.lab.fencings == []
+        survives_a_power_cut_and_a_reboot(site)
+
+
+@pytest.mark.long(seconds=190, watches=WATCHED)
+def test_a_node_comes_and_two_go_for_good() -> None:
+    with cluster() as site:
+        give_service(site)
+        third = site.add()
+        join(site, "node1", third)
+        site.do("crm resource param power set pcmk_host_list 'node1 node2 node3'")
+        site.do(block("operation.md", "## Is all as it should be?"))
+        site.do(block("operation.md", "## Started by systemd"), third)
+        site.do(f"crm -w resource move service {third}")
+        survives_a_power_cut_and_a_reboot(site)
+
+        leave, remove = block("operation.md", "## A node that goes for good").replacing({"n3": third}).commands
+        site.do("crm -w resource move service node2")
+        site.typed(leave, "node2", ["y"])
+        site.do("crm -w resource move service node1")
+        site.typed(remove, "node1", ["y"])
+        before = starts(site)
+        for name in ("node2", third):
+            site.reboot(name)
+            site.ask("systemctl is-system-running --wait", name)
+            assert site.ask("systemctl is-active heartbeat", name) == "inactive\n"
+        site.wait_online("node1")
+        assert site.do("crm_node -l").split()[1::3] == ["node1"]
+        assert (serves(site), starts(site)) == ("node1", before)
