@@ -81,10 +81,10 @@ def survives(site: Site, resource: str, serves: Callable[[], bool], unit: str = 
     """A power cut where it runs, then a reboot where it runs then. Nothing fails, and no boot starts the `unit`."""
 
     def served() -> str:
+        site.wait_online()
+        site.settle()  # it may go back to a node that has returned
         node = site.wait_running(resource)
         site.wait(f"the client is served by {node}", serves)
-        site.wait_online()
-        site.settle()
         status = site.ask("crm_mon -1rf")
         assert not any(word in status for word in ("Failed", "FAILED", "fail-count")), status
         return node
@@ -143,6 +143,14 @@ def test_nginx(site: Site) -> None:
     follow(site, page("nginx", "configfile", "port", "status10url"))
     rotates(site, "web", "nginx", "/var/log/nginx/access.log", lambda word: get(site, f"/{word}"))
     survives(site, "web", lambda: "<html" in get(site), "nginx")
+
+
+def test_web_ha(site: Site) -> None:
+    install(site, "apache2")
+    follow(site, page("web-ha", instead={"node1.example.com": "node1"}))
+    rotates(site, "web", "apache2", "/var/log/apache2/access.log", lambda word: get(site, f"/{word}"))
+    survives(site, "web", lambda: "from the disk" in get(site), "apache2")
+    assert site.where("web") == ["node1"]
 
 
 def test_haproxy(site: Site) -> None:
