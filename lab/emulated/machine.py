@@ -1,0 +1,177 @@
+"""One emulated machine. After a reset or a reboot it boots again by itself, with what was written to its disk."""
+
+import itertools
+import re
+import subprocess
+import threading
+import uuid
+from collections.abc import Mapping
+from functools import cache
+from pathlib import Path
+
+from lab.emulated.hub import Hub
+from lab.emulated.system import QEMU, System
+from lab.namespaces.node import HANGS_S, LabError
+
+NETWORK = "192.0.2."
+SYSTEMD = "/lib/systemd/systemd"
+NO_SYSTEMD = "/bin/sleep infinity"
+"""Process 1 of a machine that only runs what it is told, and is there much sooner."""
+SLOW_S = 2 * HANGS_S
+"""What has not come by then never comes."""
+RESET = -1
+"""The exit code of a command whose machine went down meanwhile."""
+SLOWED = 6
+"""About so many seconds pass outside for one on the clocks of all machines, whose kernels are told a wrong frequency.
+So the timeouts of agents and watchdogs can be those of real machines."""
+_MEMORY_MB = 1024
+_DISK_SIZE = "2G"
+_KERNEL_OPTIONS = (
+    "console=ttyS0 quiet panic=1 mitigations=off init_on_alloc=0 apparmor=0 audit=0 no_timer_check cryptomgr.notests"
+)
+_LOGIN = "export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin HOME=/root LANG=C.UTF-8; cd"
+
+
+class EmulatedMachine:
+    """The lab's directory is /lab inside. What lies in `first` is put on top of its files when it boots first."""
+
+    def __init__(self, lab: Path, name: str, number: int, system: System, hub: Hub, program: str = SYSTEMD) -> None:
+        """`number`: the last of its address. `program`: its process 1."""
+        self.name = name
+        self.address = f"{NETWORK}{number}"
+        self.directory = lab / name
+        self.files = self.directory / "own/files"
+        """For many files that this machine lacks: they are there without being copied."""
+        self.first = self.directory / "own/first"
+        self.disks: dict[str, Path] = {}
+        """Further ones, each /dev/disk/by-id/virtio-NAME inside; machines may share them."""
+        self.boots = 0
+        """How often it has begun to take commands."""
+        self._system, self._hub, self._program = system, hub, program
+        self._hardware_address = f"52:54:00:00:00:{number:02x}"
+        self._qemu: subprocess.Popen[str] | None = None
+        self._numbers = itertools.count(1)
+        self._codes: dict[str, int] = {}
+        self._news = threading.Condition()
+        for directory in (self.files, self.first, self.directory / "own/work", self.directory / "orders"):
+            directory.mkdir(parents=True)
+        self.write({"/etc/hostname": f"{name}\n", "/etc/machine-id": f"{uuid.uuid4().hex}\n", "/etc/fstab": ""})
+        self.write({"/etc/resolv.conf": ""})
+
+    def write(self, files: Mapping[str, str], mode: int = 0o644) -> None:
+        """Give it files, before it boots first."""
+        for name, text in files.items():
+            path = self.first / name.lstrip("/")
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text, encoding="utf-8")
+            path.chmod(mode)
+
+    def power_on(self) -> None:
+        """It has power until `power_cut`, or until the thread that called this ends."""
+        disk = self.directory / "disk"
+        if not disk.exists():
+            making = ["mkfs.ext4", "-q", "-E", "lazy_itable_init=0", "-d", str(self.directory / "own")]
+            subprocess.run([*making, str(disk), _DISK_SIZE], capture_output=True, check=True)
+        self._cable.unlink(missing_ok=True)
+        self.plug()
+        with (self.directory / "console").open("ab") as console:
+            self._qemu = subprocess.Popen(
+                self._command(disk),
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=console,
+                text=True,
+                start_new_session=True,
+            )
+        threading.Thread(target=self._listen, args=(self._qemu,), name=self.name, daemon=True).start()
+
+    def power_cut(self) -> None:
+        """What it has not written to its disks is lost."""
+        if self._qemu is not None:
+            self._qemu.kill()
+            self._qemu.wait()
+
+    def plug(self) -> None:
+        """Put the network cable in."""
+        self._hub.plug(self._cable, self._hardware_address)
+
+    def unplug(self) -> None:
+        """Pull the network cable."""
+        self._hub.unplug(self._cable)
+
+    def wait_boot(self, number: int) -> None:
+        """Until it takes commands for the so-manieth time. Raises LabError."""
+        with self._news:
+            self._news.wait_for(lambda: self.boots >= number or not self._is_on, SLOW_S)
+        if self.boots < number:
+            raise LabError(f"{self.name} does not boot:\n{self.console()}")
+
+    def run(self, script: str, stdin: str = "") -> "subprocess.CompletedProcess[str]":
+        """Have root's shell run it, whatever it answers. Raises LabError where it has no end."""
+        assert self._qemu is not None
+        assert self._qemu.stdin is not None
+        order = self.directory / f"orders/{next(self._numbers)}"
+        inside = f"/lab/{order.relative_to(self.directory.parent)}"
+        for suffix, text in {"": f"{_LOGIN}\n{script}\n", ".in": stdin, ".out": "", ".err": ""}.items():
+            order.with_suffix(suffix).write_text(text, encoding="utf-8")
+        with self._news:
+            boots = self.boots
+            self._qemu.stdin.write(f"{inside}\n")
+            self._qemu.stdin.flush()
+            if not self._news.wait_for(lambda: inside in self._codes or self.boots > boots or not self._is_on, SLOW_S):
+                raise LabError(f"{self.name}: no end of: {script}\n{self.console()}")
+        out, err = (order.with_suffix(suffix).read_text("utf-8", "replace") for suffix in (".out", ".err"))
+        return subprocess.CompletedProcess(script, self._codes.pop(inside, RESET), out, err)
+
+    def console(self) -> str:
+        """The end of what its kernel has said."""
+        return (self.directory / "console").read_text("utf-8", "replace")[-4000:]
+
+    @property
+    def _is_on(self) -> bool:
+        return self._qemu is not None and self._qemu.poll() is None
+
+    @property
+    def _cable(self) -> Path:
+        return self.directory / "cable"
+
+    def _listen(self, qemu: "subprocess.Popen[str]") -> None:
+        with qemu:
+            for line in qemu.stdout or ():
+                with self._news:
+                    match line.split():
+                        case [*_, "booted"]:
+                            self.boots += 1
+                        case ["done", order, code] if code.isdigit():
+                            self._codes[order] = int(code)
+                    self._news.notify_all()
+        with self._news:
+            self._news.notify_all()
+
+    def _command(self, disk: Path) -> list[str]:
+        clock = f"clocksource=tsc tsc=reliable tsc_early_khz={SLOWED * _frequency_khz()}"
+        told = f'name={self.name} address={self.address}/24 program="{self._program}"'
+        cable = f"local.type=unix,local.path={self._cable},remote.type=unix,remote.path={self._hub.path}"
+        command = [
+            "setpriv", "--pdeathsig", "KILL", QEMU, "-nodefaults", "-display", "none", "-accel", "tcg",
+            "-m", str(_MEMORY_MB), "-kernel", str(self._system.kernel), "-initrd", str(self._system.ram_disk),
+            "-append", f"{_KERNEL_OPTIONS} {clock} {told}",
+            "-chardev", f"file,id=console,path={self.directory}/console,append=on", "-serial", "chardev:console",
+            "-serial", "stdio", "-device", "virtio-rng-pci",
+            "-netdev", f"dgram,id=cable,{cable}",
+            "-device", f"virtio-net-pci,netdev=cable,mac={self._hardware_address},romfile=",
+        ]  # fmt: skip
+        shares = {"host": "/,readonly=on", "added": f"{self._system.added},readonly=on", "lab": self.directory.parent}
+        for tag, path in shares.items():
+            command += ["-virtfs", f"local,mount_tag={tag},security_model=none,multidevs=remap,path={path}"]
+        for name, file in {"own": disk, **self.disks}.items():
+            command += ["-drive", f"id={name},file={file},if=none,format=raw,cache=unsafe,file.locking=off"]
+            command += ["-device", f"virtio-blk-pci,drive={name},serial={name}"]
+        return command
+
+
+@cache
+def _frequency_khz() -> int:
+    """Of this machine's counter of time, which the emulated ones read; roughly."""
+    found = re.search(r"^cpu MHz\s*: (\d+)", Path("/proc/cpuinfo").read_text(encoding="utf-8"), re.MULTILINE)
+    return 1000 * int(found[1] if found else 2500)

@@ -1,0 +1,162 @@
+"""A cluster of emulated machines. It is installed and formed in namespaces, at full speed, and then gets kernels."""
+
+import re
+import shutil
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+import pytest
+
+from lab.emulated.hub import Hub
+from lab.emulated.machine import NO_SYSTEMD, SLOW_S, EmulatedMachine
+from lab.emulated.system import provide, unavailable
+from lab.namespaces.lab import PREFIX
+from lab.namespaces.node import LabError
+from lab.namespaces.systemd_node import SystemdNode
+from tests.lab import debian_site
+from tests.manual import Block
+from tests.run import ROOT
+
+_POLL_S = 10
+"""Each look costs the machines seconds."""
+_UNITS = "/etc/systemd/system"
+_FILES = {
+    "/etc/modules-load.d/watchdog.conf": "softdog\n",
+    f"{_UNITS}/systemd-udev-trigger.service.d/disks.conf": (
+        "[Service]\nExecStart=\nExecStart=udevadm trigger --action=add --subsystem-match=block --sysname-match=vd*\n"
+    ),
+    f"{_UNITS}/multi-user.target.d/ssh.conf": "[Unit]\nWants=ssh.service\n",
+    "/etc/ssh/sshd_config": "HostKey /root/.ssh/id_ed25519\nKexAlgorithms curve25519-sha256\n",
+    "/root/.bashrc": "",
+    "/root/.ssh/config": "StrictHostKeyChecking accept-new\n",
+}
+_NOT_NEEDED = (
+    "systemd-binfmt.service", "proc-sys-fs-binfmt_misc.automount", "systemd-journal-flush.service", "getty.target",
+    "systemd-tmpfiles-clean.timer", "nfs-blkmap.service", "auth-rpcgss-module.service",
+)  # fmt: skip
+
+
+class EmulatedSite:
+    """Nodes node1, node2, … at 192.0.2.1, …, that let root in from each other and have a watchdog; a `client`."""
+
+    def __init__(self, machines: Sequence[EmulatedMachine]) -> None:
+        self._machines = {machine.name: machine for machine in machines}
+        self.names = [name for name in self._machines if name != "client"]
+
+    def __getitem__(self, name: str) -> EmulatedMachine:
+        return self._machines[name]
+
+    def do(self, what: str | Block, on: str, stdin: str = "") -> str:
+        """Have root's shell run commands, which all have to succeed; returns all that they say."""
+        script = what if isinstance(what, str) else "\n".join(what.commands)
+        done = self[on].run(f"exec 2>&1; set -e\n{script}", stdin)
+        assert done.returncode == 0, f"{on}: {script}\n{done.stdout}"
+        return done.stdout
+
+    def everywhere(self, what: str | Block, names: Sequence[str] = ()) -> list[str]:
+        """The same on all nodes at once, or on these."""
+        with ThreadPoolExecutor() as pool:
+            return list(pool.map(lambda name: self.do(what, name), names or self.names))
+
+    def ask(self, line: str, on: str) -> str:
+        """All that a command says, whether it succeeds or not."""
+        return self[on].run(f"exec 2>&1\n{line}").stdout
+
+    def wait(self, what: str, holds: Callable[[], object], on: str) -> None:
+        """Until it holds; the error has what this node knows."""
+        deadline = time.monotonic() + SLOW_S
+        while not holds():
+            assert time.monotonic() < deadline, f"still not: {what}\n" + self.ask(
+                "crm_mon -1rf; journalctl -n 60 --no-pager", on
+            )
+            time.sleep(_POLL_S)
+
+    def says(self, line: str, *words: str, on: str) -> None:
+        """Wait until a command says all of this."""
+        self.wait(f"'{line}' says {words}", lambda: all(map(self.ask(line, on).__contains__, words)), on)
+
+    def wait_online(self, on: str) -> None:
+        """Until all nodes are."""
+        self.everywhere("systemctl start multi-user.target")  # its end is that of the boot, and costs nothing
+        self.says("crm_mon -1", f"Online: [ {' '.join(self.names)} ]", on=on)
+
+
+@contextmanager
+def emulated(
+    count: int, *, packages: Sequence[str] = (), disks: Sequence[str] = (), own_disks: Sequence[str] = (),
+    client: bool = False, before: Callable[[debian_site.Site], object] = lambda site: None,
+) -> Iterator[EmulatedSite]:  # fmt: skip
+    """Nodes that have just booted. `disks` are shared, of `own_disks` each node has one; all are empty.
+
+    `before`: what needs no kernel is done sooner there. Skips the test where something is missing.
+    """
+    if reason := unavailable():
+        pytest.skip(reason)
+    try:
+        system = provide(ROOT / "build/emulated")
+    except LabError as error:
+        pytest.skip(f"needs Debian's kernel: {error}")
+    with ExitStack() as stack:
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix=PREFIX)))
+        hub = Hub(directory / "hub")
+        stack.callback(hub.close)
+        nodes = [EmulatedMachine(directory, f"node{number}", number, system, hub) for number in range(1, count + 1)]
+        machines = [*nodes, *([EmulatedMachine(directory, "client", 9, system, hub, NO_SYSTEMD)] if client else [])]
+        _form(nodes, packages, before)
+        _let_root_in(nodes, directory / "key")
+        for node in nodes:
+            node.disks |= {name: _empty(directory / name) for name in disks}
+            node.disks |= {name: _empty(node.directory / name) for name in own_disks}
+        hosts = "".join(f"{each.address} {each.name}\n" for each in machines)
+        for machine in machines:
+            machine.write({"/etc/hosts": f"127.0.0.1 localhost\n{hosts}"})
+            stack.callback(machine.power_cut)
+            machine.power_on()
+        for machine in machines:
+            machine.wait_boot(1)
+        yield EmulatedSite(machines)
+
+
+def _form(
+    nodes: Sequence[EmulatedMachine], packages: Sequence[str], before: Callable[[debian_site.Site], object]
+) -> None:
+    with debian_site.cluster(len(nodes), packages=packages, fencing=False) as site:
+        site.everywhere("getent passwd sshd || useradd --system sshd")
+        before(site)
+        site.everywhere("systemctl stop heartbeat")
+        for node in nodes:
+            site.power_cut(node.name)
+            _take_files(site[node.name], node)
+            ha_cf = node.first / "etc/ha.d/ha.cf"
+            ha_cf.write_text(re.sub(r"172\.16\.20\.3(\d)", r"192.0.2.\1", ha_cf.read_text()))
+
+
+def _take_files(source: SystemdNode, node: EmulatedMachine) -> None:
+    """What it has on top of this machine's. Of the units that the lab keeps from namespaces it gets what it needs."""
+    subprocess.run(["cp", "-a", *(source.file(name) for name in ("etc", "usr", "var")), node.files], check=True)
+    shutil.rmtree(node.files / "etc/systemd/system", ignore_errors=True)
+    for name in ("etc/ha.d", "var/lib/pacekeeper"):
+        (node.first / name).parent.mkdir(parents=True, exist_ok=True)
+        (node.files / name).rename(node.first / name)
+    units = node.first / _UNITS.lstrip("/")
+    shutil.copytree(source.directory / "units", units, symlinks=True)
+    (units / "systemd-modules-load.service").unlink()
+    node.write({**_FILES, **{f"{_UNITS}/{name}": "" for name in _NOT_NEEDED}})
+
+
+def _let_root_in(nodes: Sequence[EmulatedMachine], key: Path) -> None:
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
+    files = {"id_ed25519": key.read_text(), "authorized_keys": key.with_suffix(".pub").read_text()}
+    for node in nodes:
+        node.write({f"/root/.ssh/{name}": text for name, text in files.items()}, 0o600)
+
+
+def _empty(disk: Path) -> Path:
+    with disk.open("ab") as file:
+        file.truncate(16 << 20)
+    return disk
