@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 from pathlib import Path
 
@@ -191,6 +192,11 @@ def test_wizards_their_parameters_and_values_are_completed(cib: Path) -> None:
     assert candidates("script run virtual-ip id=a ")[0] == "ip="
     assert "id=" not in candidates("script run virtual-ip id=a ")
     assert candidates("script verify web-ha node=") == ["node=alpha", "node=beta"]
+
+
+def test_each_wizard_is_run_in_the_lab_as_its_page_has_it() -> None:
+    sources = "".join(file.read_text() for file in (Path(__file__).parents[2] / "lab").glob("test_*.py"))
+    assert set(names()) - set(re.findall(r'\bfollow\(\s*site,\s*page\(\s*"([\w-]+)"', sources)) == set()
 
 
 def test_a_page_has_the_preparations_for_the_values_that_are_given(cib: Path) -> None:
