@@ -1,0 +1,31 @@
+"""Fencing by the nodes' own watchdogs as the manual has it, on emulated machines, whose watchdogs really reset them."""
+
+import pytest
+
+from tests.lab.debian_site import Site
+from tests.lab.emulated_site import emulated
+from tests.manual import block
+
+pytestmark = [pytest.mark.lab, pytest.mark.emulated, pytest.mark.timeout(3600)]
+RUNS = "ls /run/resource-agents"
+
+
+def prepare(site: Site) -> None:
+    site.configure("primitive job ocf:pacekeeper:Dummy\nlocation first job 100: node1\n")
+    site.everywhere(f"echo '{block('fencing.md', 'in ha.cf of each of them').text.strip()}' >>/etc/ha.d/ha.cf")
+
+
+def test_a_node_that_is_cut_off_is_reset_before_its_service_starts_elsewhere() -> None:
+    with emulated(3, before=prepare) as site:
+        site.wait_online("node2")
+        said = site.do(block("fencing.md", "watchdog /dev/watchdog"), "node2")
+        assert "armed, and resets this node when it is cut off" in said
+        site.says("heartbeat status", "resets this node when it is cut off", on="node1")
+        site.says(RUNS, "job", on="node1")
+        site["node1"].unplug()
+        site.wait("it runs elsewhere", lambda: any("job" in site.ask(RUNS, name) for name in site.names[1:]), "node2")
+        assert "softdog: Initiating system reboot" in site["node1"].console()
+        site["node1"].plug()
+        site["node1"].wait_boot(2)
+        site.wait_online("node2")
+        assert [site[name].boots for name in site.names] == [2, 1, 1]
