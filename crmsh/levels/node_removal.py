@@ -23,6 +23,7 @@ from crmsh.joining.machine import addresses_of
 from crmsh.joining.standing import unclaimed
 from crmsh.levels.cluster_leave import change_files, empty
 from crmsh.levels.framework import YES, CommandError, Session
+from crmsh.levels.person import has_person
 from crmsh.status.activity import node_is_online, running_on
 from heartbeat.file_changes import RemoveNode
 from heartbeat.ha_cf_nodes import without_node
@@ -51,6 +52,7 @@ def remove(session: Session, arguments: list[str]) -> None:
         raise CommandError("remove: which node? usage: remove [-F] [-y] NODE…")
     _check(session, names, force)
     question = f"Stop {', '.join(names)}, and take {'it' if len(names) == 1 else 'them'} out of the cluster for good?"
+    has_person(session)
     if not (session.dry_run or force or any(option in YES for option in options) or session.confirm(question)):
         raise CommandError("nothing was removed: say yes, or use -y")
     for name in names:
