@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from contextlib import suppress
 
 from crmsh.ground.failure import Failure
 from crmsh.joining import service
@@ -12,6 +13,9 @@ from ipc.directories import NodeDirectories
 
 def main() -> int:
     """What goes wrong is told where the daemons write."""
+    # Before the stop, which is all that the others wait for: the machine may be rebooted right after it.
+    with suppress(Failure):
+        service.enable(wanted=False)
     try:
         service.stop()
         put_away(NodeDirectories.from_environment())
