@@ -85,7 +85,8 @@ class ControllerProcess(Process):
             incarnation=machine.world.now + 1,
             uuid=f"{machine.name}-{self.pid}-{machine.world.seed:x}",
         )
-        replica = machine.disk.make_replica(machine.name, settings.incarnation, large=machine.cluster.scenario.large)
+        since_boot = settings.incarnation - machine.booted_at  # as the daemon's clock, which begins anew at a boot
+        replica = machine.disk.make_replica(machine.name, since_boot, large=machine.cluster.scenario.large)
         self.core = Controller(
             settings, replica, Fencer(machine.name, machine.world.rng, machine.world.now), machine.world.now
         )

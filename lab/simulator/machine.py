@@ -63,6 +63,7 @@ class Machine:
         self.cut_off = False
         """From the shared disks, by a fabric; it runs on."""
         self.boots = 0
+        self.booted_at = 0
         self.wanted = False
         """Whether init keeps the messaging layer running."""
         self.messaging: Supervisor | None = None
@@ -93,6 +94,7 @@ class Machine:
         self.powered = True
         self.cut_off = False
         self.boots += 1
+        self.booted_at = self.world.now
         self.world.trace(self.name, "power on")
         self.start_messaging()
 
