@@ -62,7 +62,7 @@ def test_the_questions_of_fence_setup_answered_by_a_script(site: Site) -> None:
     assert [(action, name) for _, action, name in site.lab.fencings] == [("off", "node2"), ("on", "node2")]
     site.wait_online(*NODES)
 
-    site.do("crm -w resource stop service fencing; crm configure delete fencing")
+    site.do("crm -w resource stop service fencing; crm -F configure delete fencing")
     site.do(by_boards)
     site.do(here(inline("fencing.md", "crm resource secret fence-n1 stash")))
     site.do(f"crm resource start service; {ask_all}")

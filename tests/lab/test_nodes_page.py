@@ -19,6 +19,11 @@ def join(site: Site, member: str, new: str) -> str:
     return site.typed(f"pacekeeper {line}", new, ["y"])  # Debian's crmsh has the name until the machine is a node
 
 
+def move(site: Site, to: str) -> None:
+    if serves(site) != to:
+        site.do(f"crm -w resource move service {to}", "node1")
+
+
 @pytest.mark.long(seconds=150, watches=WATCHED)
 def test_a_new_machine_takes_the_place_of_a_dead_node_and_one_gets_another_address() -> None:
     with cluster() as site:
@@ -36,7 +41,7 @@ def test_a_new_machine_takes_the_place_of_a_dead_node_and_one_gets_another_addre
         old, new = site["node2"].address, "172.16.20.42"
         moved = {"10.0.0.2/24": f"{old}/16", "10.0.0.12/24": f"{new}/16", "10.0.0.2": old, "10.0.0.12": new}
         on_the_node, anywhere = block("operation.md", "## A node that gets another address").replacing(moved).commands
-        site.do("crm -w resource move service node1", "node1")
+        move(site, "node1")
         site.do(on_the_node, "node2")
         site["node2"].address = new
         site.do(anywhere, "node1")
@@ -54,19 +59,20 @@ def test_a_node_comes_and_two_go_for_good() -> None:
         site.do("crm resource param power set pcmk_host_list 'node1 node2 node3'")
         site.do(block("operation.md", "## Is all as it should be?"))
         site.do(block("operation.md", "## Started by systemd"), third)
-        site.do(f"crm -w resource move service {third}")
+        move(site, third)
         survives_a_power_cut_and_a_reboot(site)
 
         leave, remove = block("operation.md", "## A node that goes for good").replacing({"n3": third}).commands
-        site.do("crm -w resource move service node2")
+        move(site, "node2")
         site.typed(leave, "node2", ["y"])
-        site.do("crm -w resource move service node1")
+        move(site, "node1")
         site.typed(remove, "node1", ["y"])
         before = starts(site)
         for name in ("node2", third):
             site.reboot(name)
             site.ask("systemctl is-system-running --wait", name)
-            assert site.ask("systemctl is-active heartbeat", name) == "inactive\n"
+            why = site.ask("systemctl status heartbeat; ls /etc/ha.d; tail /var/log/pacekeeper/*", name)
+            assert site.ask("systemctl is-active heartbeat", name) == "inactive\n", f"{name}: {why}"
         site.wait_online("node1")
         assert site.do("crm_node -l").split()[1::3] == ["node1"]
         assert (serves(site), starts(site)) == ("node1", before)

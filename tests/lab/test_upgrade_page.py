@@ -72,7 +72,7 @@ def test_a_cluster_goes_back_to_an_earlier_configuration_and_begins_all_over() -
         good = shown()
 
         site.do("crm configure property batch-limit=2; crm configure property batch-limit=3")
-        assert "batch-limit" in site.do(block("upgrade.md", "## Back to an earlier configuration"))
+        assert "changed: cib-bootstrap-options" in site.do(block("upgrade.md", "## Back to an earlier configuration"))
         shell, *lines = block("upgrade.md", "what was changed after each").commands
         site.do(shell, stdin="\n".join(lines) + "\n")
         assert shown() == good

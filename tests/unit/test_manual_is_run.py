@@ -23,8 +23,6 @@ CHANGES_A_MACHINE = re.compile(
 )
 NOT_RUN = {
     ("fencing.md", "crm sbd device add /dev/disk/by-id/scsi-1-part1"),
-    ("from-heartbeat.md", "crm cluster adopt"),
-    ("from-pacemaker.md", "crm cluster adopt"),
 }
 """By page and first words: procedures that no test takes from their page. This may only get shorter."""
 
