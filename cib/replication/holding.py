@@ -127,6 +127,12 @@ class Holding:
             return self.ledger.find(write)
         return self.ledger.find(write) or Settled(write, 0, version, configuration=True)
 
+    def incarnation_of(self, node: str) -> int | None:
+        """Return the latest life of a node's replica of which `find` knows a write; None where it knows none."""
+        lives = [write.incarnation for write in self._made if write.node == node]
+        known = self.ledger.incarnation_of(node)
+        return max(lives if known is None else [*lives, known], default=None)
+
     def take(
         self, parts: Parts, point: HistoryPoint, settled: tuple[Settled, ...] | None, *, count_past: bool = False
     ) -> list[Diverged | Adopted | Note]:

@@ -211,6 +211,19 @@ def test_a_node_writes_after_a_boot_however_soon_its_controller_starts(dc: str, 
         assert all(has(cluster["n3"], f"{name}{life}") for name in ("early", "late"))
 
 
+def test_so_it_does_after_a_boot_of_all_where_only_the_disks_know_its_last_life():
+    cluster = started("n1", "n2", "n3")
+    for life in range(2):
+        for name in ("n1", "n2", "n3"):
+            cluster[name].incarnation = 1000
+            cluster.crash(name)
+        cluster.form("n1", "n2", "n3")
+        cluster.run()
+        cluster.write("n1", resource(f"made{life}"))
+        cluster.run()
+        assert has(cluster["n3"], f"made{life}")
+
+
 def test_an_attribute_of_the_document_itself_outlives_a_restart_of_all() -> None:
     cluster = started("n1", "n2", "n3")
     write = cluster.write("n2", Request("modify", xml=b'<cib remote-tls-port="9898"/>'))
