@@ -2,10 +2,10 @@
 
 import sys
 
-try:
-    from lab.demo.command import main
-except KeyboardInterrupt:
-    sys.exit(130)  # nothing was begun yet
+from lab.demo.interrupts import Interrupts
 
 if __name__ == "__main__":
-    sys.exit(main())
+    interrupts = Interrupts()  # first: the imports take most of a second, and one of them may swallow a Ctrl-C
+    from lab.demo.command import main
+
+    sys.exit(main(interrupts))

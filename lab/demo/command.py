@@ -18,13 +18,13 @@ LOG_TAIL = 3000
 """Characters of each node's log that are shown when something went wrong."""
 
 
-def main() -> int:
+def main(interrupts: Interrupts) -> int:
     """Play the demo; 0 when everything happened, 130 after Ctrl-C, 1 otherwise."""
     options = _options()
-    interrupts = Interrupts()
     stage: Stage | None = None
     kept = False
     try:
+        interrupts.check()
         stage = _stage(options, _say(options))
         story = play(stage, _say(options), interrupts.check)
         interrupts.check()
