@@ -381,6 +381,7 @@ def test_what_is_done_at_night_or_often_needs_no_mouse(house: House, browser: Ch
     window = visit(browser)
     house.breaks("four")
     window.wait_for("four runs nowhere")
+    house.lab["node1"].run(["crm_resource", "--wait"])  # it is so between two attempts, too
     house.is_mended("four")
     press(window, "Forget the failures of four", "Forget the failures of four")
     window.wait_for("Done: Forget the failures of four")

@@ -217,7 +217,7 @@ class Window:
             self.press("Tab")
             if self.tell("document.activeElement.name || document.activeElement.textContent.trim()").startswith(what):
                 return
-        raise AssertionError(f"no way to {what}")
+        raise AssertionError(f"no way to {what} at " + self.tell("location + '\\n' + document.body.innerText"))
 
     def holds(self) -> dict[str, float]:
         """How much of each kind the page has in memory, without what is garbage."""
