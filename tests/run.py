@@ -1,6 +1,6 @@
 """Runs everything that this machine can run, in stages, and lists at the end what was skipped and why.
 
-usage: ./run test [--quick | --full] [--only STAGE] [--again]
+usage: ./run test [--quick | --full] [--only STAGE]... [--again]
 """
 
 import argparse
@@ -83,7 +83,13 @@ def main() -> int:
     group.add_argument("--quick", action="store_true", help="lint and fast tests only, about two minutes")
     group.add_argument("--full", action="store_true", help="all long tests, and thousands of seeds and inputs")
     names = [stage.name for stage in stages(full=False)]
-    parser.add_argument("--only", metavar="STAGE", choices=names, help=f"run this stage only: {', '.join(names)}")
+    parser.add_argument(
+        "--only",
+        metavar="STAGE",
+        choices=names,
+        action="append",
+        help=f"run this stage only, and those of other --only: {', '.join(names)}",
+    )
     parser.add_argument(
         "--again",
         action="store_true",
@@ -110,7 +116,7 @@ def run_stages(options: argparse.Namespace, environment: dict[str, str]) -> int:
     skipped: list[str] = []
     unsteady: list[str] = []
     for stage in stages(options.full):
-        if (options.only and stage.name != options.only) or (options.quick and not stage.quick):
+        if (options.only and stage.name not in options.only) or (options.quick and not stage.quick):
             continue
         if stage.command[1:3] == ("-m", "pytest") and not any(
             (ROOT / argument).exists() for argument in stage.command if argument.startswith("tests/")
