@@ -54,7 +54,7 @@ from crmd.peer_messages import (
 )
 from crmd.recorded import other_manager
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.left_running import sentence, withhold
+from crmd.recorded.left_running import sentence, withhold, without_starts
 from crmd.states import Input, State
 from crmd.timers import Timer, Whose
 from heartbeat.messages import NO_QUORUM, Member, PeerState, Quorum
@@ -484,6 +484,9 @@ class Coordinator:
         graph, withheld = withhold(graph, absent, len(self._cib.node_names()))
         if withheld:
             notes = (*notes, sentence(withheld))
+        if unprobed := self.register.unprobed:
+            graph = without_starts(graph, len(self._cib.node_names()))
+            notes = (*notes, f"Nothing is started before the reset of {', '.join(unprobed)} is over.")
         if elsewhere := self._cib.under_other_manager().keys() - set(probed):
             graph = other_manager.looks_only(graph)
             notes, plans = (*notes, other_manager.sentence(sorted(elsewhere))), ()

@@ -45,6 +45,8 @@ class Register:
         self._resets = resets
         self._gate = Gate(outbox, term, resets, answer_bound_ms)
         self._first_record = True
+        self._unprobed: dict[str, frozenset[tuple[str, int]]] = {}
+        """Members that are held back as idle until a reset succeeds, with the resets that had before."""
 
     # what members know
 
@@ -101,6 +103,9 @@ class Register:
         for name in over:
             if self._may_run_something(name):
                 self._learn_down(name, now)
+        for name in [name for name, before in self._unprobed.items() if self._resets.ended(name) - before]:
+            del self._unprobed[name]
+            self._execution.abort(f"{name} was reset", now)
         self._gate.resets_changed()
         self._execution.fencings.resets_changed(now)
 
@@ -125,7 +130,14 @@ class Register:
         text = f"{name} is given nothing to run until its reset is over"
         self._outbox.note("notice", "join.held", text, node=name)
         self._gate.hold(name)
+        if idle:
+            self._unprobed[name] = self._resets.ended(name)
         return self._cib.member_held(name, idle=idle)
+
+    @property
+    def unprobed(self) -> list[str]:
+        """The members that the policy engine takes for down, though nobody has reset them or looked what runs there."""
+        return [name for name in self._unprobed if self._gate.holds(name)]
 
     @property
     def advice(self) -> tuple[str, ...]:

@@ -38,6 +38,11 @@ class Resets:
         """Whether a reset of this node is queued, delayed or begun anywhere."""
         return any(target in fencing.resets for fencing in self._told.values())
 
+    def ended(self, target: str) -> frozenset[tuple[str, int]]:
+        """Which members know which of this node's lives to be over; each reset that succeeds adds to it."""
+        told = self._told.items()
+        return frozenset((member, life) for member, each in told for name, life in each.ended if name == target)
+
     def by_another(self, target: str, me: str) -> str:
         """Another member than `me` that is at the reset of this node; empty if none is."""
         return next((name for name, fencing in self._told.items() if name != me and target in fencing.resets), "")

@@ -97,6 +97,18 @@ def withhold(graph: Graph, present: tuple[Mark, ...], cluster_size: int) -> tupl
     return without(graph, gone), tuple(held)
 
 
+def without_starts(graph: Graph, cluster_size: int) -> Graph:
+    """The graph while anything may run on some node: without what must not be started or promoted twice."""
+    gone = {
+        action.id
+        for synapse in graph.synapses
+        for action in synapse.actions
+        if action.resource is not None and action.kind != PSEUDO_EVENT and action.resource.standard != "stonith"
+        if action.task == "promote" or (action.task == "start" and not _may_run_beside(action, cluster_size))
+    }
+    return without(graph, gone) if gone else graph
+
+
 def sentence(withheld: tuple[Withheld, ...]) -> str:
     """What people are told."""
     by_node: dict[str, list[str]] = {}

@@ -379,6 +379,7 @@ def test_two_partitions_merge_under_one_dc_and_the_healthy_resources_stay() -> N
     before = {resource: cluster.started(resource) for resource in ("a", "b", "c")}
 
     cluster.install("n1", "n2", "n3")
+    cluster.run(500)  # a device is at the reset of n1, which is waited for
     cluster.settle()
 
     assert cluster.acting_dc() in ("n2", "n3")

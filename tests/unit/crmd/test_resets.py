@@ -100,7 +100,7 @@ def test_a_node_that_is_back_before_its_late_reset_is_fenced_once(nodes: int) ->
 
     assert join_of(cluster, victim) == "pending"
     assert f"{victim} is given nothing to run until its reset is over." in cluster.state(cluster.acting_dc()).advice
-    everything_runs_once(cluster)
+    assert cluster.where("a" if nodes == 2 else "b") == [], "it may run there by hand, and nobody has looked"
     assert cluster.fence_log == []
 
     cluster.run(60_000)
@@ -171,7 +171,7 @@ def test_a_node_that_was_reset_at_once_is_used_when_the_device_has_said_so() -> 
     cluster.crash_and_view(victim)
     cluster.run(5000)
     assert join_of(cluster, victim) == "pending"
-    everything_runs_once(cluster)
+    assert cluster.where("b") == []
 
     cluster.run(6000)
     cluster.settle()
