@@ -26,6 +26,8 @@ def logged_reason(log: str, pid: int, operation: Operation, exit_code: int, *, t
     if not (too_late or exit_code not in _NO_FAILURES) or MARK in operation.parameters.values():
         return ""
     words = _last_error(log, pid)
+    if too_late and words.startswith("command failed:"):
+        return ""  # what an agent tries again and again while it waits, and no cause
     if words and too_late:
         return f"{operation.action} did not complete within {operation.timeout_ms} ms; its agent logged: {words}"
     return words

@@ -2,6 +2,7 @@
 
 import msgspec
 
+from ipc.complaint import complaint
 from ipc.note import Note
 from ipc.secret_files import MARK
 from ipc.units import Milliseconds
@@ -38,7 +39,9 @@ def outcome_of(event: AgentExited | AgentNotRun, run: Run) -> Outcome:
         exit_code, status, reason = event.exit_code, OperationStatus.DONE, event.exit_reason
         # Whoever may read the CIB sees it: an agent that has secrets could let one slip.
         if not reason and exit_code not in _NO_FAILURES and MARK not in run.operation.parameters.values():
-            reason = _last_words(event)
+            is_device = run.operation.agent.standard == "stonith"
+            reason = printable(complaint(event.errors))[:_REASON_LENGTH] if is_device else ""
+            reason = reason or _last_words(event)
     return Outcome(exit_code, status, reason, output, event.exec_ms, event.started_at, event.traits)
 
 

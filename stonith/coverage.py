@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 import msgspec
 
@@ -61,8 +61,13 @@ def troubles(answers: Answers, *, only_new: bool = False) -> list[Trouble]:
     return [Trouble(device, target, tuple(members), text) for (device, target, text), members in noticed.items()]
 
 
-def of_no_use(answers: Answers) -> list[str]:
-    """The devices that answer and reach no node, in their order."""
+def of_no_use(nodes: Collection[str], answers: Answers) -> list[str]:
+    """The devices that answer and reach no node, in their order.
+
+    No member asks about itself, so that nothing can be said unless each node was asked about by another one.
+    """
+    if not all(any(not is_same_node(member, node) for member in answers) for node in nodes) and len(nodes) > 1:
+        return []
     told = [each for member in answers.values() for each in member]
     there = dict.fromkeys(each.device for each in told if not each.target and each.ok)
     useful = {each.device for each in told if each.target}

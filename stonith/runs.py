@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from typing import Literal
 
+from ipc.complaint import complaint
 from ipc.timers import CancelTimer, SetTimer
 from ipc.units import Milliseconds
 from stonith.device import AgentAction, Device
@@ -112,12 +113,12 @@ class Runs:
 
 
 def describe_end(exit_code: int | None, output: str) -> str:
-    """Why a run failed, in few words: the last line that the agent printed, and its exit code."""
-    lines = output.strip().splitlines()
+    """Why a run failed, in few words: what the agent complained of, and its exit code."""
+    said = complaint(output)
     if exit_code is None:
-        return lines[-1].strip() if lines else "it did not end by itself"
+        return said or "it did not end by itself"
     ended = f"exit code {exit_code}"
-    return f"{lines[-1].strip()} ({ended})" if lines else ended
+    return f"{said} ({ended})" if said else ended
 
 
 def _guard(number: int) -> str:

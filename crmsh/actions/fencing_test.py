@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from cib.configuration import fencing_devices, nodes
 from cib.document import Document
 from crmd.client import ClientError
+from crmd.messages import FenceRecord
 from crmd.recorded.fencing_link import devices_of
 from crmsh.backend import Backend
 from crmsh.ground.errors import did_you_mean
@@ -77,6 +79,7 @@ def ask_all_devices(
         )
     answers: dict[str, tuple[DeviceAnswer, ...]] = {}
     unasked: dict[str, str] = {}
+    fenced = [each for each in client.fence_history() if each.state == "success"] if last else []
     for member in client.state().members:
         tell(member)
         try:
@@ -85,9 +88,22 @@ def ask_all_devices(
             unasked[member] = error.text
         else:
             if checked.checked_at:
-                answers[member] = tuple(answer for answer in checked.answers if answer.device in used)
+                told = (answer for answer in checked.answers if answer.device in used)
+                answers[member] = tuple(_put_right(answer, checked.checked_at, fenced) for answer in told)
     names = [node.uname for node in nodes(document) if node.kind == "member"]
-    return FencingTest(answers, unasked, out_of_reach(names, configured.levels, answers), of_no_use(answers), stopped)
+    unreached = out_of_reach(names, configured.levels, answers)
+    return FencingTest(answers, unasked, unreached, of_no_use(names, answers), stopped)
+
+
+def _put_right(answer: DeviceAnswer, asked_at: int, fenced: list[FenceRecord]) -> DeviceAnswer:
+    """A device that has fenced since it gave a bad answer works."""
+    works = any(
+        each.completed_at > asked_at
+        and answer.device in each.device.split(",")
+        and (not answer.target or is_same_node(each.target, answer.target))
+        for each in fenced
+    )
+    return replace(answer, ok=True) if works else answer
 
 
 def last_test(backend: Backend) -> FencingTest | None:

@@ -94,6 +94,9 @@ def _unlike(members: Sequence[NodeFiles], in_files: dict[str, str]) -> Iterator[
     for name, sentence in in_files.items():
         is_in_force = name in in_force and name not in OF_STARTS
         where = ", and works with it" if in_force.get(name) == sentence and is_in_force else ""
+        if name not in in_force:
+            force = next((one.in_force for each in members for one in each.taken.settings if one.name == name), "")
+            where = f"; {force} is in force on all" if force else ""
         yield Finding(f"{sentence} in ha.cf{where}", f"first give all nodes the same {name} in {_HA_CF}", is_in_force)
     for name, sentence in in_force.items():
         if name not in in_files:

@@ -66,6 +66,10 @@ class Systemd:
         """`loaded`, `not-found`, `masked`, `bad-setting`, `error`."""
         return str(self._get(path, _UNIT, "LoadState"))
 
+    def is_enabled(self, path: str) -> bool:
+        """Whether its file has been linked into what starts by itself."""
+        return str(self._get(path, _UNIT, "UnitFileState")).startswith("enabled")
+
     def name(self, path: str) -> str:
         """The unit's own name, by whichever it was loaded."""
         return str(self._get(path, _UNIT, "Id"))

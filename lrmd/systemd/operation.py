@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import NoReturn
 
 from lrmd.classes.handover import INIT_D
-from lrmd.systemd import drop_in, init_script
+from lrmd.systemd import drop_in, init_script, journal
 from lrmd.systemd.bus import BusAway, Refused, Systemd
 from lrmd.systemd.states import (
     Said,
@@ -37,6 +37,7 @@ _STOP_AGAIN_S = 1.0
 """Between attempts to stop what runs again, or still."""
 _PID_FILE_S = 5.0
 """How long a script may deny a service whose unit has started and has no process."""
+_NOT_BY_US = "it was started by hand, or by another unit"
 _NOT_THERE = ("NoSuchUnit", "LoadFailed", "InvalidName", "InvalidArgs")
 
 
@@ -76,6 +77,8 @@ class _Operation:
         self._script = script
         self._job = ""
         """The start that was ordered."""
+        self._ordered: tuple[list[str], float] = [], 0.0
+        """For which units, and when."""
         self.waits_for = "systemd has not answered"
         """What to say when the time is over."""
 
@@ -93,6 +96,11 @@ class _Operation:
                 if error.name in _NOT_THERE:
                     return Verdict(Exit.OK) if action == "stop" else Verdict(Exit.NOT_INSTALLED, str(error))
                 return Verdict(Exit.GENERIC, str(error))
+
+    def with_journal(self, verdict: Verdict) -> Verdict:
+        """A start that has failed, with what its units have said."""
+        said = journal.said_by(*self._ordered) if verdict.exit_code != Exit.OK and self._job else ""
+        return Verdict(verdict.exit_code, f"{verdict.reason}; its journal: {said}") if said else verdict
 
     def _service(self, systemd: Systemd) -> _Service:
         first, *noted = drop_in.noted(self._name) or [self._name]
@@ -117,6 +125,9 @@ class _Operation:
                 follows = True
         if verdict.exit_code == Exit.OK:
             with contextlib.suppress(OSError, Refused):  # it runs all the same
+                if not drop_in.is_ours(service.unit):
+                    is_enabled = systemd.is_enabled(service.path)
+                    verdict = Verdict(Exit.OK, "it is enabled in systemd" if is_enabled else _NOT_BY_US)
                 self._take_found(systemd, service)
         return verdict
 
@@ -160,6 +171,7 @@ class _Operation:
             states = self._states(systemd, [service.unit, *service.needed])
             for unit in (unit for unit, state in states.items() if state.active == "failed"):
                 systemd.forget_failure(unit)  # how often it may be started is the cluster's to decide
+            self._ordered = [service.unit, *service.needed], time.time()
             is_dead = states[service.unit].is_running and not runs and not service.needed
             self._job = systemd.order("RestartUnit" if is_dead else "StartUnit", service.unit)
         while (verdict := self._started(systemd, service)) is None:
@@ -288,7 +300,7 @@ def main(argv: Sequence[str]) -> int:
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)  # the bus may go away while it is written to
     operation = _Operation(unit, script[0] if script else "")
     try:
-        verdict = operation.run(action)
+        verdict = operation.with_journal(operation.run(action))
     except _TimeIsOver:
         verdict = Verdict(Exit.GENERIC, f"{action} did not end in time: {operation.waits_for}")
     except OSError as error:

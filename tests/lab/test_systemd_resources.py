@@ -26,7 +26,8 @@ UNITS = {
     "again.service": "[Service]\nType=oneshot\nExecStart=/bin/true\n",
     "tick.timer": "[Timer]\nOnCalendar=yearly\nUnit=again.service\n",
     "door.socket": "[Socket]\nListenStream=/run/door\nService=again.service\n",
-    "fails.service": "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/sh -c 'exit 3'\n",
+    "fails.service": "[Service]\nType=oneshot\nRemainAfterExit=yes\n"
+    "ExecStart=/bin/sh -c 'echo Invalid command Lisssten; sleep 0.2; exit 3'\n",
     "slow.service": "[Service]\nType=notify\nExecStart=/bin/sleep infinity\n",
     "hidden.service": "",
 }
@@ -40,7 +41,7 @@ RUNNING = {"base": "base", "web": "web", "once": "once", "tick": "tick.timer", "
 BROKEN = {
     "missing": "there is no unit missing.service on this node",
     "hidden": "the unit is masked",
-    "fails": "the unit has failed (exit-code 3)",
+    "fails": "the unit has failed (exit-code 3); its journal: Invalid command Lisssten",
     "again": "a oneshot needs RemainAfterExit=yes",
     "slow": "slow.service: start did not end in time",
 }

@@ -62,7 +62,7 @@ def test_when_all_fails_here_other_members_are_asked_and_then_the_reason_is_told
     bench = Bench()
     bench.configure(static("ipmi", pcmk_off_retries="1"))
     bench.ask()
-    bench.answer(1, errors="noise\nUnable to connect\n")
+    bench.answer(1, errors="Unable to connect\nPlease use '-h' for usage\n")
     assert bench.sent()[-1].to == ("n3",), "neither ourselves nor the victim"
     bench.give(PeerSaid("n3", ForwardResult(bench.asked(), False, "", "no device can fence n2")))
     (done,) = bench.done()
