@@ -76,6 +76,11 @@ class LiveDocument(Source):
         self._reader = DocumentReader(root, self._zone, self.changes, None, configured, as_run=self._as_run)
         self._told = told
 
+    @property
+    def document(self) -> Document:
+        """As it is stored; for reading."""
+        return self._document
+
     def take(self, patch: Patch) -> None:
         """Apply a patch; raises `PatchError` or `OldDataError`, and then changes nothing.
 

@@ -127,7 +127,7 @@ def _together(reasons: list[Reason]) -> list[Reason]:
     """Name the nodes in one reason where the same failure keeps a resource from several."""
     found: dict[bytes, Reason] = {}
     for reason in reasons:
-        key = encode(replace(reason, node="") if reason.kind in _FAILURES else reason)
+        key = encode(replace(reason, node="") if reason.kind in _OF_RECORDS else reason)
         known = found.get(key)
         found[key] = reason if known is None else replace(reason, node=f"{known.node}, {reason.node}")
     return list(found.values())
@@ -158,7 +158,7 @@ def _anywhere(reasons: list[Reason]) -> list[Reason]:
     """What failed on several nodes is cleaned up on all of them at once."""
     several = {reason.kind for reason in reasons if sum(other.kind == reason.kind for other in reasons) > 1}
     return [
-        replace(reason, node="") if reason.kind in several and reason.kind in _FAILURES else reason
+        replace(reason, node="") if reason.kind in several and reason.kind in _OF_RECORDS else reason
         for reason in reasons
     ]
 

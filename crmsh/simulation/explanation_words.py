@@ -71,7 +71,7 @@ _OBSTACLES = {
     ),
     "masked-probe-failure": (
         "the probe on {node} said that it can't work there{said}",
-        "if it should run on {node}: mend the cause, then [crm resource refresh|{subject}|{node}]",
+        "if it should run there: mend the cause, then [crm resource refresh|{subject}|{node}]",
     ),
     "stop-failure": (
         "it could not be stopped on {node}{said}",
@@ -119,7 +119,7 @@ _CAUSES = {
     "only-node": ("no other node can run it", ""),
     "highest": ("it has its highest score there ({detail})", ""),
     "lower": ("its score is lower there ({detail})", ""),
-    "stays-unmanaged": ("it is not managed and stays on {subject}", "[crm resource manage|{id}]"),
+    "stays-unmanaged": ("it is not managed and stays on {subject}", "[crm resource manage|{detail}]"),
     "tie-present": ("{subject} and {node} are equally good, and it is on {subject} already", ""),
     "tie-fewer": (
         "{subject} and {node} are equally good, and {subject} had fewer resources when it was chosen ({detail})",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pengine.explain.obstacles import is_fenced, node_state
+from pengine.explain.obstacles import is_fenced, left_alone, node_state
 from pengine.explain.values import ActionView, Reason, Wait
 from pengine.placement.colocations import with_this_colocations
 from pengine.run.working import Action, Cluster, Resource
@@ -164,7 +164,7 @@ def _bottom(cluster: Cluster, action: Action) -> Reason:
     if resource is not None and resource.found.blocked:
         return Reason("blocked", resource.base_id)
     if resource is not None and not resource.managed:
-        return Reason("not-managed", resource.id)
+        return Reason("not-managed", left_alone(resource))
     if action.node is None:
         return Reason("no-node", resource.id if resource is not None else action.key)
     state = node_state(cluster, action.node)

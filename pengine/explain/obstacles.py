@@ -20,6 +20,13 @@ STRUCTURAL = frozenset({"container", "remote", "bundle", "not-considered"})
 """Bans by what a resource is: nobody would expect it there."""
 
 
+def left_alone(resource: Resource) -> str:
+    """The id of the outermost unmanaged resource that this one is, or is in: that is where to change it."""
+    while resource.parent is not None and not resource.parent.managed:
+        resource = resource.parent
+    return resource.base_id
+
+
 def counted(rows: list[Contribution]) -> list[Contribution]:
     """Return the contributions that counted in the end: without attempts that were taken back."""
     kept: list[Contribution] = []

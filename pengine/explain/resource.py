@@ -13,6 +13,7 @@ from pengine.explain.obstacles import (
     STRUCTURAL,
     counted,
     is_blocked_by_copies,
+    left_alone,
     lost_and_frozen,
     obstacles,
     why_not_run,
@@ -174,7 +175,7 @@ class _Explainer:
         """Say why a node that could be used lost against the one that was chosen."""
         best, mine = chosen.score or 0, other.score or 0
         if not resource.managed:
-            return Reason("stays-unmanaged", chosen.node, node=other.node)
+            return Reason("stays-unmanaged", chosen.node, "", left_alone(resource), other.node)
         if mine < best:
             return Reason("lower", chosen.node, "", f"{format_score(mine)} < {format_score(best)}", other.node)
         reason = self._tie(resource, chosen.node, other.node)
@@ -342,7 +343,7 @@ class _Explainer:
             return [Reason("resource-maintenance", resource.base_id)]
         if options.fencing_enabled and not cluster.fence_device_exists:
             return [Reason("no-fence-device")]
-        return [Reason("is-managed", resource.base_id)]
+        return [Reason("is-managed", left_alone(resource))]
 
     def _why_stopped(self, resource: Resource, views: list[NodeView]) -> list[Reason]:
         cluster = self._cluster

@@ -1,0 +1,388 @@
+"""Whether each service is served: the one answer that shell, tools, console, metrics, alerts and incidents give.
+
+A service is what people call by one name: an outermost resource, or an address with what has to be with it. The answer
+depends on the document and the time alone, so all who have the same version of it say the same.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator
+from functools import cached_property
+
+from msgspec.structs import replace
+
+from cib.values.attribute_names import LEFT_RUNNING, base_name
+from cib.values.other_manager_mark import OTHER_MANAGER
+from cib.values.scalars import INFINITY, score_or
+from pengine.document.state import ColocationDefinition, HistoryEntry
+from pengine.explain.obstacles import is_blocked_by_copies, tickets_of
+from pengine.explain.service_values import Part, Service, failure_words
+from pengine.graph import Graph
+from pengine.run.operations import find_operation, operation_meta
+from pengine.run.relations import FailedOperation
+from pengine.run.working import Action, Cluster, Node, Resource
+from pengine.status.operation_result import DONE, PENDING, is_masked_probe_failure
+from pengine.status.resource_state import is_multiply_active
+from pengine.vocabulary import BUNDLE, CLONE, IN_GRAPH, PRIMITIVE, PROMOTED, PSEUDO, STOPPED, UNPROMOTED
+
+_ADDRESSES = ("IPaddr", "IPaddr2", "IPv6addr")
+_INTERRUPTING = ("start", "stop", "promote", "demote")
+_BEGINNING = ("start", "promote", "migrate_from")
+_NAMED_MAX = 4
+
+
+Decided = Callable[[], tuple[Cluster, Graph]]
+
+
+def services(cluster: Cluster, decided: Decided, *, dated: bool = True) -> list[Service]:
+    """Return the services of a cluster that was read and not decided about, in the order of its resources.
+
+    `decided` is asked only where a service does not plainly run, and may then decide about this very cluster. Without
+    `dated` it is left out when they were well, which takes a look into each history.
+    """
+    failures: dict[str, list[FailedOperation]] = {}
+    for failed in cluster.failed_operations:
+        if not is_masked_probe_failure(failed.entry):
+            failures.setdefault(base_name(failed.resource_id), []).append(failed)
+    found = [_Found(cluster, resources, failures).service(dated=dated) for resources in _together(cluster)]
+    unserved = [each for each in found if each.state == "down"]
+    if not unserved:
+        return found
+    outlook = _Outlook(*decided())
+    told = {each.name: outlook.of(each) for each in unserved}
+    return [told.get(each.name, each) for each in found]
+
+
+def _together(cluster: Cluster) -> Iterator[list[Resource]]:
+    """The outermost resources of each service, the one that gives the name first."""
+    tops = {top.id: top for top in cluster.resources if _is_for_clients(top)}
+    hanging: dict[str, list[Resource]] = {}
+    taken: set[str] = set()
+    for constraint in cluster.state.constraints:
+        if isinstance(constraint, ColocationDefinition):
+            tied = [tops[name] for name in _tied(constraint) if name in tops and tops[name].kind < CLONE]
+            address = next((each for each in tied if _is_address(each)), None)
+            for other in tied if address is not None else ():
+                if address is not None and not _is_address(other) and other.id not in taken:
+                    hanging.setdefault(address.id, []).append(other)
+                    taken.add(other.id)
+    return ([top, *hanging.get(name, ())] for name, top in tops.items() if name not in taken)
+
+
+def _tied(constraint: ColocationDefinition) -> list[str]:
+    """The resources that a colocation wants on one node, whatever it takes."""
+    if score_or(constraint.score or "0") < INFINITY or constraint.node_attribute not in (None, "#uname"):
+        return []
+    in_sets = (name for each in constraint.sets for name in each.members)
+    return [name for name in (constraint.primary, constraint.dependent, *in_sets) if name]
+
+
+def _is_address(resource: Resource) -> bool:
+    return resource.kind == PRIMITIVE and resource.type in _ADDRESSES
+
+
+def _is_for_clients(top: Resource) -> bool:
+    if top.removed or top.not_run or top.settings.internal:
+        return False
+    return any(not (each.is_fence_device or each.is_connection or each.not_run) for each in _primitives(top))
+
+
+def _primitives(resource: Resource) -> list[Resource]:
+    if resource.kind == PRIMITIVE:
+        return [resource]
+    if resource.kind == BUNDLE:
+        return [each.child or each.container for each in resource.replicas]
+    return [inner for child in resource.children for inner in _primitives(child)]
+
+
+def _wanted(cluster: Cluster, resources: Iterable[Resource]) -> list[Resource]:
+    """The primitives that are to run."""
+    if cluster.options.stop_all_resources:
+        return []
+    primitives = (each for top in resources for each in _primitives(top))
+    return [each for each in primitives if each.settings.target_role != STOPPED and not (each.removed or each.not_run)]
+
+
+def _needs_promotion(primitive: Resource) -> bool:
+    clone = primitive.top().settings
+    return clone.promotable and clone.promoted_max > 0 and primitive.settings.target_role != UNPROMOTED
+
+
+class _Found:
+    """What the status says of one service. `down` means no more than that it is not served."""
+
+    def __init__(self, cluster: Cluster, resources: list[Resource], failures: dict[str, list[FailedOperation]]) -> None:
+        self._cluster = cluster
+        self._resources = resources
+        self._wanted = _wanted(cluster, resources)
+        self._failures = failures
+
+    def service(self, *, dated: bool) -> Service:
+        """All that can be said without a decision."""
+        parts = self._parts()
+        is_served = bool(parts) and all(part.nodes for part in parts)
+        plain = Service(self._resources[0].id, "runs", is_served, "", tuple(each.id for each in self._resources), parts)
+        if why := self._why_unknown(is_served=is_served):
+            return replace(plain, state="unknown", is_served=False, text="may run or not", cause=why)
+        if not parts:
+            return self._switched_off(plain)
+        if not is_served:
+            since = self._away_since({part.name for part in parts if not part.nodes})
+            return replace(plain, state="down", text="is down", cause=self._newest_failure(), since=since)
+        return self._running(replace(plain, well_at=self._well_at() if dated else 0))
+
+    @cached_property
+    def _all(self) -> list[Resource]:
+        return [each for top in self._resources for each in _primitives(top)]
+
+    @cached_property
+    def _sound(self) -> list[tuple[Resource, Node]]:
+        """The primitives that do their work, each with its node. An instance of a group does so as a whole."""
+        places = [(each, node) for each in self._wanted for node in _sound_nodes(each)]
+        if self._resources[0].kind != CLONE:
+            return places
+        well = {each.id for each, _ in places}
+        broken = {_instance(each).id for each in self._wanted if each.id not in well}
+        return [(each, node) for each, node in places if _instance(each).id not in broken]
+
+    def _parts(self) -> tuple[Part, ...]:
+        nodes: dict[str, list[str]] = {}
+        for each, node in self._sound:
+            nodes.setdefault(each.base_id, []).append(node.name)
+        return tuple(
+            Part(name, _once(nodes.get(name, ())), _needs_promotion(each), each.id == name, _interval_ms(each))
+            for name, each in {each.base_id: each for each in self._wanted}.items()
+        )
+
+    def _why_unknown(self, *, is_served: bool) -> str:
+        cluster = self._cluster
+        if cluster.options.maintenance_mode:
+            return "the cluster is in maintenance, and nobody watches"
+        if is_served and any(not each.maintenance for each, _ in self._sound) and self._resources[0].kind >= CLONE:
+            return ""
+        for each in self._all:
+            if each.maintenance:
+                node = next((node for node in each.found.running_on if node.maintenance), None)
+                return f"{node.name if node is not None else each.base_id} is in maintenance, and nobody watches"
+        if is_served or not self._wanted:
+            return ""
+        if cluster.dc is None and not any(node.online for node in cluster.nodes):
+            return "no node has told what runs"
+        names = {each.base_id for each in self._wanted}
+        for node in cluster.nodes:
+            if OTHER_MANAGER in node.attributes:
+                return f"another cluster manager still runs on {node.name}"
+            left = re.findall(r"(?:^|[ ,])([^ ,=:]+)", node.attributes.get(LEFT_RUNNING, ""))
+            if not node.online and names.intersection(left):
+                return f"{node.name} left it running when it stopped, and nobody watches"
+        lost = [node.name for node in cluster.nodes if not node.online and (node.unclean or node.expected_up)]
+        if lost and _lacks_quorum(cluster):
+            return f"there is no quorum here, and {_listed(lost)} may go on without this part of the cluster"
+        return ""
+
+    def _switched_off(self, plain: Service) -> Service:
+        active = [each for each in self._all if each.found.running_on]
+        nodes = _listed(_once(node.name for each in active for node in each.found.running_on))
+        if not active:
+            return replace(plain, state="off", text="is stopped on request")
+        if any(each.found.blocked or not each.managed for each in active):
+            return replace(plain, state="off", text=f"is to be stopped, and is not on {nodes}", cause=self._trouble())
+        return replace(plain, state="off", text=f"is being stopped on {nodes}, on request")
+
+    def _running(self, plain: Service) -> Service:
+        text = f"runs on {_listed(plain.nodes)}"
+        if why := self._why_leaving():
+            return replace(plain, state="changing", text=f"{text}, and is being moved or stopped", cause=why)
+        why = self._trouble()
+        return replace(plain, state="troubled" if why else "runs", text=text, cause=why)
+
+    def _why_leaving(self) -> str:
+        managed = [(each, node) for each, node in self._sound if each.managed]
+        if managed and _lacks_quorum(self._cluster) and self._cluster.quorum_policy != "freeze":
+            needs = any(each.settings.requires for each, _ in managed)
+            return "there is no quorum" if needs and self._cluster.quorum_policy != "demote" else ""
+        leaving = [node for _, node in managed if node.shutdown or node.standby]
+        if not leaving or (self._resources[0].kind >= CLONE and len(leaving) < len(self._sound)):
+            return ""
+        return f"{leaving[0].name} {'shuts down' if leaving[0].shutdown else 'is in standby'}"
+
+    def _trouble(self) -> str:
+        for each in self._all:
+            if is_multiply_active(each) and each.found.migration_target is None:
+                return f"{each.base_id} is active on {_listed([node.name for node in each.found.running_on])} at once"
+        if failure := self._newest_failure():
+            return failure
+        alone = next((each for each in self._all if each.found.running_on and not each.managed), None)
+        return f"{alone.base_id} is not managed, and would not be recovered" if alone is not None else ""
+
+    def _newest_failure(self) -> str:
+        failures = [each for name in {each.base_id for each in self._all} for each in self._failures.get(name, ())]
+        if not failures:
+            return ""
+        newest = max(failures, key=lambda each: (each.entry.last_change or 0, each.entry.call_id, each.node.name))
+        entry = newest.entry
+        task = "probe" if entry.task == "monitor" and not entry.interval_ms else entry.task
+        said = failure_words(entry.exit_reason or "", entry.rc or 0, entry.status or 0)
+        return f"{task} of {base_name(newest.resource_id)} failed on {newest.node.name}: {said}"
+
+    def _entries(self, primitive: Resource, node: Node) -> tuple[HistoryEntry, ...]:
+        for name in (primitive.history_id, primitive.id, primitive.base_id):
+            if name and (history := self._cluster.history(name, node.name_lower)) is not None:
+                return history.entries
+        return ()
+
+    def _away_since(self, missing: set[str]) -> int:
+        """The first failure after it came up last, else the last thing that was done to what is missing."""
+        absent = {each.base_id: each for each in self._wanted if each.base_id in missing}
+        failed = [each.entry for name in absent for each in self._failures.get(name, ())]
+        entries = [
+            entry
+            for each in absent.values()
+            for node in self._cluster.nodes
+            if node.online
+            for entry in self._entries(each, node)
+        ]
+        done = [entry for entry in entries if entry.task in _INTERRUPTING and entry.last_change]
+        ups = [entry for entry in done if entry.task in _BEGINNING and entry.status == DONE and not entry.rc]
+        up = max((entry.last_change or 0 for entry in ups), default=0)
+        last = max((entry.last_change or 0 for entry in done), default=0)
+        # A failure that nobody has cleaned up may be of another day.
+        recent = [
+            entry.last_change for entry in failed if entry.last_change and entry.last_change >= max(up, last - 60)
+        ]
+        return min(recent, default=last if last > up or not ups else 0)
+
+    def _well_at(self) -> int:
+        """Monitors run on the grid that begins with the first, and one that is past its time limit would be known."""
+        newest: dict[str, int] = {}
+        for each, node in self._sound:
+            for entry in self._entries(each, node):
+                if entry.interval_ms and entry.task == "monitor" and entry.status != PENDING and entry.last_change:
+                    configured = find_operation(each, entry.task, entry.interval_ms, False)
+                    if configured is None or entry.id.endswith("_last_failure_0"):
+                        continue
+                    meta = operation_meta(self._cluster, each, entry.task, entry.interval_ms, configured, node)
+                    watched_ms = max(0, (self._cluster.now - entry.last_change - 1) * 1000 - int(meta["timeout"]))
+                    at = entry.last_change + (watched_ms - watched_ms % entry.interval_ms) // 1000
+                    newest[each.base_id] = max(newest.get(each.base_id, 0), at)
+        return min(newest.values(), default=0)
+
+
+def _sound_nodes(primitive: Resource) -> list[Node]:
+    found = primitive.found
+    if found.failed or found.start_pending or (_needs_promotion(primitive) and found.orig_role != PROMOTED):
+        return []
+    busy = found.pending_node if found.pending_task in _INTERRUPTING else None
+    return [node for node in found.running_on if node.online and not node.unclean and node is not busy]
+
+
+def _instance(primitive: Resource) -> Resource:
+    while primitive.parent is not None and not primitive.is_instance:
+        primitive = primitive.parent
+    return primitive
+
+
+def _interval_ms(primitive: Resource) -> int:
+    operations = primitive.definition.operations
+    return max((each.interval_ms for each in operations if each.name == "monitor" and each.enabled), default=0)
+
+
+def _lacks_quorum(cluster: Cluster) -> bool:
+    return not cluster.quorate and cluster.quorum_policy != "ignore"
+
+
+class _Outlook:
+    """What a decision does about services that are not served."""
+
+    def __init__(self, cluster: Cluster, graph: Graph) -> None:
+        self._cluster = cluster
+        self._tops = {top.id: top for top in cluster.resources}
+        self._reached = _reached(graph)
+        self._unclean = tuple(node.name for node in cluster.nodes if node.unclean and cluster.options.fencing_enabled)
+
+    def of(self, service: Service) -> Service:
+        """Whether it is on its way, waits, or stays down."""
+        wanted = _wanted(self._cluster, (self._tops[name] for name in service.resources))
+        missing = [[each for each in wanted if each.base_id == part.name] for part in service.parts if not part.nodes]
+        coming = [next(filter(None, map(self._coming, instances)), None) for instances in missing]
+        absent = [each for instances in missing for each in instances]
+        lost = _once(node.name for each in absent for node in each.found.running_on if node.name in self._unclean)
+        if lost or (self._unclean and all(coming) and any(each.needs_fencing for each in absent)):
+            awaited = lost or self._unclean
+            text = f"{'counts as' if lost else 'is'} down, and waits for the fencing of {_listed(awaited)}"
+            return replace(service, state="waits", text=text, awaited=awaited)
+        if all(coming):
+            targets = _once(action.node.name for action in coming if action is not None and action.node is not None)
+            text = f"is down, and is being {self._doing(absent, targets)} {_listed(targets)}"
+            return replace(service, state="changing", text=text, targets=targets)
+        if _lacks_quorum(self._cluster):
+            return replace(service, state="waits", text="is down, and waits for quorum")
+        if ticket := next(filter(None, (self._ticket(each, set()) for each in absent)), ""):
+            return replace(service, state="waits", text=f"is down, and waits for ticket {ticket}")
+        if any(each.found.blocked and not is_blocked_by_copies(each) for each in absent):
+            return replace(service, text="is blocked, and needs somebody")
+        is_unpromoted = all(_needs_promotion(each) for each in absent) and any(each.found.running_on for each in absent)
+        return replace(service, text=f"is {'promoted nowhere' if is_unpromoted else 'down'}, and needs somebody")
+
+    def _coming(self, primitive: Resource) -> Action | None:
+        """The action that brings it up, be it one that is under way."""
+        task = "promote" if _needs_promotion(primitive) else "start"
+        found = primitive.found
+        is_begun = found.start_pending if task == "start" else found.pending_task == task
+        for action in primitive.work.actions_by_task.get(task, ()):
+            is_done = action.flags & IN_GRAPH and not action.flags & PSEUDO and action.id in self._reached
+            if action.node is not None and (is_done or (is_begun and action.node in found.running_on)):
+                return action
+        return None
+
+    def _doing(self, absent: list[Resource], targets: tuple[str, ...]) -> str:
+        if all(_needs_promotion(each) for each in absent):
+            return "promoted on"
+        before = {node.name for each in absent if not each.found.start_pending for node in each.found.running_on}
+        if before - set(targets):
+            return "moved to"
+        return "restarted on" if before else "started on"
+
+    def _ticket(self, resource: Resource, seen: set[str]) -> str:
+        """The ticket that is missing for it, or for what it has to be with or after."""
+        seen.add(resource.id)
+        for constraint in tickets_of(resource):
+            granted, standby = self._cluster.tickets.get(constraint.ticket, (False, False))
+            if not granted or standby:
+                return constraint.ticket
+        needed = [
+            each.primary for one in (resource, resource.top()) for each in one.this_with if each.score >= INFINITY
+        ]
+        blockers = (action.blocked_by for action in resource.work.actions)
+        needed += [action.resource for action in blockers if action is not None and action.resource is not None]
+        others = [each for top in needed for each in _primitives(top)]
+        return next(filter(None, (self._ticket(each, seen) for each in others if each.id not in seen)), "")
+
+
+def _reached(graph: Graph) -> set[int]:
+    """The ids of the actions whose turn will come: not of those that wait for each other, or for what nobody does."""
+    waiting: dict[int, list[int]] = {}
+    lacking: dict[int, int] = {}
+    for synapse in graph.synapses:
+        inputs = set(synapse.inputs)
+        lacking[synapse.actions[0].id] = len(inputs)
+        for before in inputs:
+            waiting.setdefault(before, []).append(synapse.actions[0].id)
+    ready = [action for action, count in lacking.items() if not count]
+    for action in ready:
+        for following in waiting.get(action, ()):
+            lacking[following] -= 1
+            if not lacking[following]:
+                ready.append(following)
+    return set(ready)
+
+
+def _once(names: Iterable[str]) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(names))
+
+
+def _listed(names: Iterable[str]) -> str:
+    every = list(names)
+    shown = every if len(every) <= _NAMED_MAX + 1 else [*every[:_NAMED_MAX], f"{len(every) - _NAMED_MAX} more"]
+    return " and ".join([", ".join(shown[:-1]), shown[-1]] if len(shown) > 1 else shown)
