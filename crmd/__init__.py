@@ -19,6 +19,7 @@ puts what it asks for into an outbox (`outbox`), and the controller gives that t
 Its rooms, lower ones first:
 
     alerts          telling programs what happens
+    incidents       what went wrong, and how long services were away
     recorded        what it reads from the CIB and writes there
     remote_access   clients on other machines
     member          this node as one of the cluster's

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from types import TracebackType
-from typing import Literal, TypeVar
+from typing import BinaryIO, Literal, TypeVar
 
 from cib.requests import Request
 from crmd.client_errors import ClientError, NotConnected
 from crmd.messages import (
     ApplyCib,
     AskClusterState,
+    AskMessaging,
     ChangeFiles,
     CheckFencing,
     CibApplied,
@@ -33,12 +36,18 @@ from crmd.messages import (
     FencingChecked,
     FilesChanged,
     ListDivergences,
+    LookAround,
+    Messaging,
     Metadata,
+    Output,
     PrivateValues,
     QueryCib,
     QueryNode,
     QueryPrivate,
+    ReadIncidents,
     ReadMetadata,
+    ReadOutput,
+    RunCommand,
     Subscribe,
     UpdateAttribute,
     WaitIdle,
@@ -46,6 +55,7 @@ from crmd.messages import (
 from crmd.remote_access.client import RemoteConnection, names_server
 from crmd.wire import MalformedClientMessage, decode_reply, encode
 from heartbeat.file_changes import FileChange
+from heartbeat.messages import Status
 from ipc import exit_codes
 from ipc.blocking import BlockingConnection, DaemonUnreachable, FramedSocket, Unreachable
 from ipc.directories import NodeDirectories
@@ -81,7 +91,9 @@ ReplyType = TypeVar(
     FencingChecked,
     FilesChanged,
     Divergences,
+    Messaging,
     Metadata,
+    Output,
     PrivateValues,
 )
 
@@ -222,6 +234,32 @@ class Client:
     def metadata(self, agent: str) -> bytes:
         """The XML that the agent prints for meta-data on this node."""
         return self._ask(lambda n: ReadMetadata(n, agent), Metadata).xml
+
+    def messaging(self) -> Status:
+        """Votes and links of this node."""
+        return self._ask(AskMessaging, Messaging).status
+
+    def run(self, node: str, words: Sequence[str], given: bytes, timeout_ms: int, out: BinaryIO) -> Output:
+        """Have a member run a program, and write what it prints; only for root. See `RunCommand`."""
+        key, offset = int.from_bytes(os.urandom(8)) >> 1, 0
+        piece = self._ask(lambda n: RunCommand(n, node, key, tuple(words), given, timeout_ms), Output, timeout_ms)
+        while True:
+            out.write(piece.out)
+            offset += len(piece.out)
+            if not piece.more:
+                return piece
+            try:
+                piece = self._ask(partial(ReadOutput, node=node, key=key, offset=offset), Output)
+            except ClientError as error:  # with a code that says that it has run
+                raise ClientError(exit_codes.TRY_AGAIN, error.text, error.details) from error
+
+    def look_around(self, node: str) -> Output:
+        """Have a member look for what its monitors can't see; only for root."""
+        return self._ask(lambda n: LookAround(n, node), Output)
+
+    def incidents(self, node: str, since_ms: int) -> bytes:
+        """What a member has kept of incidents that were not over by a time; see `ReadIncidents`."""
+        return self._ask(lambda n: ReadIncidents(n, node, since_ms), Output).out
 
     def watch(self) -> Iterator[WatchEvent]:
         """What changes, as it changes, over a connection of its own; ends with NotConnected when crmd goes away."""

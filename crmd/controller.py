@@ -35,7 +35,9 @@ from crmd.events import (
     Answer,
     ClientAsked,
     ControllerSettings,
+    DoErrand,
     Effect,
+    ErrandDone,
     Event,
     ExecutorConnected,
     ExecutorGone,
@@ -68,7 +70,16 @@ from crmd.member.member_side import OFFER_TIMER, LetGo, MemberSide
 from crmd.member.membership import Membership
 from crmd.member.node_side import NodeEffect, NodeSide, RanHere, TableHere
 from crmd.member.shutdown import LEAVE_TIMER, EverythingStopped
-from crmd.messages import CheckFencing, ClusterState, Failed, FenceHistory, QueryNode, QueryPrivate, UpdateAttribute
+from crmd.messages import (
+    CheckFencing,
+    ClusterState,
+    Errand,
+    Failed,
+    FenceHistory,
+    QueryNode,
+    QueryPrivate,
+    UpdateAttribute,
+)
 from crmd.office import Office
 from crmd.outbox import Common, Outbox, Say, TellDc, take
 from crmd.peer_messages import (
@@ -179,6 +190,7 @@ class Controller:
             self._membership,
             self._node.open_orders,
             self._office.all_know,
+            lambda: self.is_dc or self._member.is_recorded,
         )
         self._private = PrivateRequests(outbox, me, self._cib, self._membership, self._member, self._clients)
         self._views = Views(
@@ -303,6 +315,8 @@ class Controller:
                 self._cib_side.stored(store_event, now)
             case WorkedApart(result):
                 self._cib_side.worked_apart(result, now)
+            case ErrandDone(sender, number, reply):
+                self._outbox.say(sender, ForwardAnswer(number, reply))
             case WallClock(offset_ms):
                 self._offset_ms = offset_ms
                 self._cib.wall = (now + offset_ms) // 1000
@@ -345,6 +359,7 @@ class Controller:
             self._member.tell_of_fencing(self._fence_side.known(self._membership.lives))
             self._fencing_checks.give_way(self._member.fencing.resets)
             self._private.go_on(self._now)
+            self._clients.go_on()
             self._carry_out()
             self._perform_dc()
             if self._inbox:
@@ -637,6 +652,8 @@ class Controller:
                 self._outbox.say(sender, self._clients.read(number, request, user))
             case Forward(number, CheckFencing() as request):
                 self._fencing_checks.asked(sender, number, request, self._fence_side.resets, now)
+            case Forward(number, request, _, asker) if isinstance(request, Errand):
+                self._outbox.put(DoErrand(sender, number, request, asker))
             case ForwardAnswer(number) if number >= 0:
                 self._clients.answered(message)
                 self._private.answered(sender, message)

@@ -11,7 +11,7 @@ import msgspec
 from cib.patchset import Patch
 from cib.replica import StoreEffect, StoreEvent
 from cib.replication.apart import ApartResult, ApartWork
-from crmd.messages import ClientReply, ClientRequest, ClusterState
+from crmd.messages import ClientReply, ClientRequest, ClusterState, Errand
 from heartbeat.messages import ControllerToHeartbeat, HeartbeatToController
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
@@ -104,6 +104,14 @@ class Paused(msgspec.Struct, frozen=True, tag=True):
     duration_ms: int
 
 
+class ErrandDone(msgspec.Struct, frozen=True, tag=True):
+    """What a DoErrand asked for is done."""
+
+    sender: str
+    number: int
+    reply: ClientReply
+
+
 Event = (
     FromHeartbeat
     | HeartbeatGone
@@ -115,6 +123,7 @@ Event = (
     | ClientAsked
     | FromStore
     | WorkedApart
+    | ErrandDone
     | WallClock
     | Paused
     | TimerFired
@@ -207,11 +216,21 @@ class FencingRecorded(msgspec.Struct, frozen=True, tag=True):
     record: FenceRecord
 
 
+class DoErrand(msgspec.Struct, frozen=True, tag=True):
+    """Do this for a tool at a member, outside the event loop; ErrandDone brings the answer."""
+
+    sender: str
+    number: int
+    request: Errand
+    asker: str
+
+
 Effect = (
     ToHeartbeat
     | ToExecutor
     | ToStore
     | WorkApart
+    | DoErrand
     | CibPatched
     | CibReplaced
     | Schedule
@@ -244,6 +263,8 @@ class ControllerSettings(msgspec.Struct, frozen=True):
     """How long a result or a forwarded request may be without an answer before it is sent again."""
     leave_bound_ms: int = 10_000
     """How long a stopping node waits for a DC before it stops its resources itself."""
+    last_transition: int = 0
+    """The number of the last one whose input this node has kept: a transition has one number, in logs and files."""
 
 
 def seconds(at: Milliseconds, offset_ms: int) -> int:

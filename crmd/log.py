@@ -9,6 +9,7 @@ from datetime import datetime
 from typing import TextIO
 
 from ipc.note import Level, Note, render
+from ipc.system_log import FACILITY_VARIABLE, SystemLog
 
 MAX_WAITING = 10_000
 """Lines that may wait for the disk; more are counted and left out."""
@@ -23,6 +24,7 @@ class NoteLog:
         self._node = "-"
         self._out = sys.stderr if out is None else out
         self._lines: queue.Queue[str | None] = queue.Queue(MAX_WAITING)
+        self._system = SystemLog("crmd", os.environ.get(FACILITY_VARIABLE, ""))
         self._left_out = 0
         self._writer = threading.Thread(target=self._write, name="log", daemon=True)
         self._writer.start()
@@ -37,6 +39,7 @@ class NoteLog:
         """Show one note, if it is important enough."""
         if _RANK[note.level] < self._least:
             return
+        self._system.send(self._node, note)
         time = datetime.now().astimezone().strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
         try:
             self._lines.put_nowait(f"{time} {self._node} crmd[{os.getpid()}] {render(note)}\n")

@@ -10,6 +10,7 @@ import msgspec
 
 from cib.requests import Request as CibRequest
 from heartbeat.file_changes import FileChange, FilesTaken
+from heartbeat.messages import Status
 from stonith.messages import DeviceAnswer
 
 
@@ -174,6 +175,59 @@ class ReadMetadata(msgspec.Struct, frozen=True, tag=True):
     agent: str
 
 
+class AskMessaging(msgspec.Struct, frozen=True, tag=True):
+    """Votes and links, as `heartbeat status` has them. Answered with Messaging."""
+
+    id: int
+
+
+class RunCommand(msgspec.Struct, frozen=True, tag=True):
+    """Have a member run a program, as the user of its daemons; only for root and that user. Answered with Output.
+
+    Failed with UNAVAILABLE or NO_HOST: it was not run. With another code: that is not known.
+    """
+
+    id: int
+    node: str
+    key: int
+    """A random number by which its output is asked for."""
+    words: tuple[str, ...]
+    given: bytes
+    """Its standard input, which no log has."""
+    timeout_ms: int
+
+
+class ReadOutput(msgspec.Struct, frozen=True, tag=True):
+    """More of what a command has printed, once it has ended. Answered with Output."""
+
+    id: int
+    node: str
+    key: int
+    offset: int
+
+
+class LookAround(msgspec.Struct, frozen=True, tag=True):
+    """Have a member look for what its monitors can't see; only for root and the daemons' user. Answered with Output."""
+
+    id: int
+    node: str
+
+
+class ReadIncidents(msgspec.Struct, frozen=True, tag=True):
+    """What a member has kept (`crmd.incidents.files.Account`, JSON packed by zlib). Answered with Output.
+
+    For those from whom nothing of the CIB is hidden.
+    """
+
+    id: int
+    node: str
+    since_ms: int
+
+
+Errand = RunCommand | ReadOutput | LookAround | ReadIncidents
+"""What the shell of a member's controller does for a tool at any node."""
+
+
 class Login(msgspec.Struct, frozen=True, tag=True):
     """The first message of a client on another machine. Answered with Done or Failed.
 
@@ -219,6 +273,8 @@ ClientRequest = (
     | ListDivergences
     | ReadMetadata
     | ActFor
+    | AskMessaging
+    | Errand
 )
 
 
@@ -371,6 +427,24 @@ class Metadata(msgspec.Struct, frozen=True, tag=True):
     xml: bytes
 
 
+class Messaging(msgspec.Struct, frozen=True, tag=True):
+    """Answer to AskMessaging."""
+
+    id: int
+    status: Status
+
+
+class Output(msgspec.Struct, frozen=True, tag=True):
+    """What came of an errand."""
+
+    id: int
+    code: int
+    out: bytes
+    err: bytes = b""
+    more: bool = False
+    """ReadOutput has the rest."""
+
+
 ClientReply = (
     CibContent
     | CibApplied
@@ -384,4 +458,6 @@ ClientReply = (
     | FilesChanged
     | Divergences
     | Metadata
+    | Messaging
+    | Output
 )

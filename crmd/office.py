@@ -73,7 +73,7 @@ from crmd.peer_messages import (
 from crmd.recorded.cib_view import CibView
 from crmd.states import RECORDED, State
 from crmd.timers import Timer
-from heartbeat.messages import Member
+from heartbeat.messages import Member, unheard
 from ipc import exit_codes
 from ipc.patience import STRETCH_MAX
 from ipc.units import Milliseconds
@@ -118,7 +118,7 @@ class Office:
         self._last_term = NO_TERM
         """This node's last term as DC, and whose state it had recorded."""
         self._last_known: dict[str, Member] = {}
-        self._transitions = 0
+        self._transitions = settings.last_transition
         self._last_request = 0
         """The number of the last question to the policy engine; it grows over all terms of this controller."""
         self._told_voters: tuple[Term, tuple[str, ...], tuple[str, ...]] | None = None
@@ -254,6 +254,9 @@ class Office:
                 self._outbox.put(Schedule(request, self._cib.wall, point.version, point.digest, busy))
             case FenceTarget(number, target, action, timeout_ms, delay_ms, why):
                 spare_ms = 0 if action == "on" or delay_ms else self._head_start_ms(target)
+                told = (pair for each in dc.join.members if each.request is not None for pair in each.request.deaf)
+                if action != "on" and target not in self._membership.names:
+                    why = unheard(target, told) or why
                 asked = Asked(dc.term, number, why=why)
                 self._fence_side.request(asked, target, action, timeout_ms, delay_ms, now, spare_ms)
             case FenceForTool():

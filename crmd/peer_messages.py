@@ -15,7 +15,7 @@ from cib.replica_messages import ReplicaMessage, Settled
 from cib.replication.history import HistoryPoint
 from crmd.messages import ClientReply, ClientRequest
 from heartbeat.file_changes import FilesTaken, TakeFiles
-from heartbeat.messages import Member
+from heartbeat.messages import Deaf, Member
 from lrmd.messages import Finished, Operation, OrderStamp, ResourceTable
 from stonith.messages import FencerMessage
 
@@ -45,7 +45,9 @@ NODE_NUMBERS = "node-numbers"
 """The ability to keep from giving a node the id that another one has or had."""
 PRIVATE_ATTRIBUTES = "private-attributes"
 """The ability to keep private attributes outside of the CIB (`PrivateChanged`)."""
-ABILITIES = (LEFT_RUNNING, FENCING_CHECKS, DAMPENING, FILES, NODE_NUMBERS, PRIVATE_ATTRIBUTES)
+ERRANDS = "errands"
+"""The ability to do something for a tool at another node (`crmd.messages.Errand`)."""
+ABILITIES = (LEFT_RUNNING, FENCING_CHECKS, DAMPENING, FILES, NODE_NUMBERS, PRIVATE_ATTRIBUTES, ERRANDS)
 """What a controller of this version can do that one of release 0.1 can't. What needs all members to be able to do it is
 done only when all have said so in their JoinRequest."""
 
@@ -146,6 +148,8 @@ class JoinRequest(msgspec.Struct, frozen=True, tag=True):
     """The private attributes of all nodes, as this controller has them."""
     recorded: tuple[Member, ...] = ()
     """The members whose state a DC recorded last, as far as this controller knows: of these lives the CIB speaks."""
+    deaf: tuple[Deaf, ...] = ()
+    """What this node knows of why nodes were lost that are still heard."""
 
 
 class FetchCib(msgspec.Struct, frozen=True, tag=True):

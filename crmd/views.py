@@ -72,6 +72,8 @@ class Views:
         """A new view: nodes came, left or were lost. What goes on here is the cluster's matter again."""
         view = message.view
         self._membership.installed(message, now, fencing=self._cib.options().stonith_enabled)
+        known = (pair for pair in self._member.deaf if not set(pair) <= set(view.names))
+        self._member.deaf = (*(pair for pair in known if set(pair).isdisjoint(message.lost)), *message.deaf)
         self._outbox.note("notice", "view", in_words(message), view=view.number, quorate=message.quorum.quorate)
         self._node.local_stop.cancel()
         self._outbox.cancel(LOCAL_STOP_TIMER)

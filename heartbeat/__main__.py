@@ -16,7 +16,7 @@ from heartbeat.checks import check_files
 from heartbeat.daemon import Daemon, Place
 from heartbeat.lock_file import take_lock
 from heartbeat.log import Log
-from heartbeat.log_places import agents_log, logfile_of
+from heartbeat.log_places import agents_log, facility_of, logfile_of
 from heartbeat.realtime import keep_small
 from heartbeat.state_file import StateUnreadable, read_state
 from heartbeat.supervision.children import CommandOf
@@ -24,6 +24,7 @@ from ipc.directories import NodeDirectories
 from ipc.module_command import module_command
 from ipc.note import Note
 from ipc.output import OUTPUT_VARIABLE, reopen_output
+from ipc.system_log import FACILITY_VARIABLE
 
 NOT_CONFIGURED = 6
 FAILED = 1
@@ -52,12 +53,13 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
         return NOT_CONFIGURED
     config = checked.config
     debugfile = None if config.debugfile is None else Path(config.debugfile)
+    facility = facility_of(config, os.environ)
     try:
-        log = Log(name, logfile_of(config, directories), debugfile, config.logfacility, directories.log / "ha-log")
+        log = Log(name, logfile_of(config, directories), debugfile, facility, directories.log / "ha-log")
     except OSError as error:
         return _fail(f"the log can't be written: {error}")
     log.set_debug(config.debug)
-    os.environ.update(agents_log(config, directories))
+    os.environ.update(agents_log(config, directories, name) | {FACILITY_VARIABLE: facility})
     for line in checked.lines:
         log.note(Note("notice", "config.problem", line))
     try:

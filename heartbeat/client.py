@@ -6,12 +6,13 @@ from collections.abc import AsyncIterator
 
 import msgspec
 
-from heartbeat.messages import ControllerToHeartbeat, HeartbeatToController
+from heartbeat.messages import ControllerToHeartbeat, HeartbeatToController, Status, StatusQuery
 from ipc import unix
 from ipc.directories import NodeDirectories
 from ipc.supervision import Attach
 
 RETRY_S = 0.05
+STATUS_S = 5.0
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(HeartbeatToController).decode
@@ -48,3 +49,17 @@ class HeartbeatClient:
     def close(self) -> None:
         """Close the connection."""
         self._connection.close()
+
+
+async def ask_status(directories: NodeDirectories) -> Status | None:
+    """What `heartbeat status` is told, over a connection of its own; None where nobody answers."""
+    try:
+        async with asyncio.timeout(STATUS_S):
+            connection = await unix.connect(directories.heartbeat_socket)
+            try:
+                connection.send(_encode(StatusQuery()))
+                return msgspec.msgpack.decode(await connection.receive() or b"", type=Status)
+            finally:
+                connection.close()
+    except (OSError, msgspec.MsgspecError):
+        return None

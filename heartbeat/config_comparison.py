@@ -8,13 +8,13 @@ from heartbeat.file_changes import FilesTaken
 from heartbeat.ha_cf import HaConfig
 from heartbeat.links_config import describe
 
-_AT_ONCE = frozenset({"nodes", "links", "ping"})
+_AT_ONCE = frozenset({"nodes", "links", "ping", "remote_commands"})
 _FIRST_IMPORT = frozenset({"auto_failback", "stonith"})
 """They went into the cluster's configuration when it was made, and count there."""
 _STARTS = frozenset({"wait_for_all"})
 """It is about a start, and nobody has to start a node for it."""
 _TIMES = frozenset({"keepalive", "warntime", "deadtime", "initdead", "crmd_restart_bound", "stop_grace"})
-_DASHED = {"crmd_restart_bound": "crmd-restart-bound", "stop_grace": "stop-grace"}
+_DASHED = {"crmd_restart_bound": "crmd-restart-bound", "stop_grace": "stop-grace", "no_facility": "logfacility none"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,12 +35,14 @@ def compare_config(running: HaConfig, file: HaConfig) -> Comparison:
     ]
     if not changes and running.links != file.links:
         changes.append("links: changed")  # in what their names do not say: ports, ttl
+    if running.remote_commands != file.remote_commands:
+        changes.append(f"remote-commands: {_value(file, 'remote_commands')}")
     later = [
         f"{_DASHED.get(name, name)}: {_value(file, name)}, until then {_value(running, name)}"
         for name in HaConfig.__dataclass_fields__
         if name not in _AT_ONCE | _FIRST_IMPORT | _STARTS and getattr(running, name) != getattr(file, name)
     ]
-    taken = replace(running, nodes=file.nodes, links=file.links, ping=file.ping)
+    taken = replace(running, nodes=file.nodes, links=file.links, ping=file.ping, remote_commands=file.remote_commands)
     return Comparison(taken, tuple(changes), tuple(later))
 
 

@@ -134,9 +134,8 @@ class ControlSocket:
                     if self._may(connection, Deed.RELOAD, "have this node take changed files"):
                         connection.send(_encode(await self._shell.take_files(take)))
         except msgspec.MsgspecError as error:
-            fields: dict[str, str | int | bool] = {"pid": connection.peer.pid, "uid": connection.peer.uid}
-            text = f"A client of {connection.peer.pid} said what is not understood: {error}"
-            self._shell.note(Note("warning", "control.malformed", text, fields))
+            text = f"A client of {connection.peer.pid} said what is not understood: {str(error)[:200]!a}"
+            self._visitors.tell(connection, "control.malformed", text)
 
     async def _serve_child(self, connection: unix.Connection, process: ProcessName) -> None:
         if not self._may(connection, Deed.BE_DAEMON, f"be {process}"):
@@ -202,7 +201,5 @@ class ControlSocket:
         text = f"only {those_who_may(deed)} may {words}"
         connection.send(_encode(NotPermitted(text)))
         pid, uid = connection.peer.pid, connection.peer.uid
-        self._shell.note(
-            Note("warning", "control.refused", f"Process {pid} of user {uid}: {text}", {"pid": pid, "uid": uid})
-        )
+        self._visitors.tell(connection, "control.refused", f"Process {pid} of user {uid}: {text}")
         return False

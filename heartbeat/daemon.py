@@ -541,7 +541,9 @@ class Daemon:
         ]
         links += [LinkStatus(f"ping {name}", (name,) if answers else ()) for name, answers in self._pings.status()]
         status = self._node.status(os.getpid(), tuple(links), now)
-        status = msgspec.structs.replace(status, refused=self._refusals.just_now(now))
+        is_encrypted = all(key.method == "aes256-gcm" for key in self._keys.keys.keys.values())
+        commands = "off" if not self._config.remote_commands else "on" if is_encrypted else "unencrypted"
+        status = msgspec.structs.replace(status, refused=self._refusals.just_now(now), commands=commands)
         if self._config.watchdog is None:
             return status
         resets = ", and resets this node when it is cut off" if self._node.resets_itself else ""

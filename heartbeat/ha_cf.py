@@ -61,6 +61,10 @@ class HaConfig:
     stop_grace: Milliseconds = STOP_GRACE_DEFAULT
     arbiter: ArbiterPlace | None = None
     wait_for_all: bool = False
+    no_facility: bool = False
+    """`logfacility none`: not even as a unit of systemd."""
+    remote_commands: bool = True
+    """Root on another node may run commands here."""
 
     def timing(self) -> Timing:
         """What of it membership keeps."""
@@ -361,4 +365,6 @@ class _Parser:
             stop_grace=draft.durations.get("stop_grace", stop_grace),
             arbiter=draft.arbiter,
             wait_for_all=draft.wait_for_all and not (draft.waits_as_two and len(draft.nodes) > 2),
+            no_facility="logfacility" in draft.words and draft.words["logfacility"] is None,
+            remote_commands=draft.remote_commands,
         )

@@ -28,6 +28,7 @@ class Draft:
     stonith: list[StonithLine] = field(default_factory=list)
     auto_failback: Literal["on", "off", "legacy"] = "legacy"
     realtime: bool = True
+    remote_commands: bool = True
     arbiter: ArbiterPlace | None = None
     wait_for_all: bool = False
     waits_as_two: bool = False
@@ -177,6 +178,11 @@ def _realtime(draft: Draft, _line: int, words: list[str]) -> list[str]:
     return []
 
 
+def _remote_commands(draft: Draft, _line: int, words: list[str]) -> list[str]:
+    draft.remote_commands = values.boolean(words[1])
+    return []
+
+
 MANY = 64
 
 DIRECTIVES: dict[str, Directive] = {
@@ -206,8 +212,9 @@ DIRECTIVES: dict[str, Directive] = {
     "streamport": Directive("streamport PORT", _number(1, 65535)),
     "crmd_restart_bound": Directive("crmd-restart-bound DURATION", _duration(100)),
     "stop_grace": Directive("stop-grace DURATION", _duration(0)),
+    "remote_commands": Directive("remote-commands on|off", _remote_commands),
 }
-"""What is understood. `arbiter`, `wait_for_all` and the last three are ours."""
+"""What is understood. `arbiter`, `wait_for_all` and the last four are ours."""
 
 ACCEPTED: dict[str, str] = {
     "crm": "the controller is always started",

@@ -3,6 +3,7 @@
 import ipaddress
 import re
 
+from ipc.system_log import FACILITIES
 from ipc.units import Milliseconds
 
 DURATION_FORM = "seconds such as 2 or 0.5, or with a unit: 1500ms, 2s, 1m"
@@ -113,12 +114,6 @@ def absolute_path(word: str) -> str:
     if word.endswith("/"):
         raise BadValue(word, "the path of a file, not of a directory")
     return word
-
-
-FACILITIES = (
-    "auth", "authpriv", "cron", "daemon", "ftp", "kern", "lpr", "mail", "news", "syslog", "user", "uucp",
-    "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7",
-)  # fmt: skip
 
 
 def facility(word: str) -> str | None:

@@ -3,26 +3,18 @@
 import contextlib
 import os
 import queue
-import socket
 import threading
 from datetime import datetime
 from pathlib import Path
 
-from heartbeat.ha_cf_values import FACILITIES
 from ipc.note import Level, Note, render
 from ipc.output import open_output
+from ipc.system_log import SystemLog
 
 WAITING_MAX = 10_000
 """Lines that may wait for the disk; more are counted and left out."""
 
 _RANK: dict[Level, int] = {"debug": 0, "info": 1, "notice": 2, "warning": 3, "error": 4, "critical": 5}
-_SYSLOG_SEVERITY: dict[Level, int] = {"debug": 7, "info": 6, "notice": 5, "warning": 4, "error": 3, "critical": 2}
-_SYSLOG_SOCKET = "/dev/log"
-_FACILITY_NUMBER = {
-    "kern": 0, "user": 1, "mail": 2, "daemon": 3, "auth": 4, "syslog": 5, "lpr": 6, "news": 7, "uucp": 8, "cron": 9,
-    "authpriv": 10, "ftp": 11, **{f"local{number}": 16 + number for number in range(8)},
-}  # fmt: skip
-assert sorted(_FACILITY_NUMBER) == sorted(FACILITIES)
 
 
 class Log:
@@ -37,8 +29,8 @@ class Log:
         self._least = _RANK["notice"]
         self._paths = (logfile, debugfile)
         self._files = [None if path is None else open_output(path) for path in self._paths]
-        self._facility = None if facility is None else _FACILITY_NUMBER[facility]
-        self._syslog: socket.socket | None = None
+        self._node = node
+        self._system = SystemLog("heartbeat", facility or "")
         self._lines: queue.SimpleQueue[tuple[Note, str] | None] = queue.SimpleQueue()
         self._left_out = 0
         self._writer = threading.Thread(target=self._write, name="log", daemon=True)
@@ -95,18 +87,5 @@ class Log:
                 if file is not None:
                     with contextlib.suppress(OSError):
                         os.write(file, data)
-            if shown and self._facility is not None:
-                self._to_syslog(note)
-
-    def _to_syslog(self, note: Note) -> None:
-        assert self._facility is not None
-        try:
-            if self._syslog is None:
-                self._syslog = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-                self._syslog.connect(_SYSLOG_SOCKET)
-            priority = self._facility * 8 + _SYSLOG_SEVERITY[note.level]
-            self._syslog.send(f"<{priority}>heartbeat[{os.getpid()}]: {render(note)}".encode(errors="replace"))
-        except OSError:
-            if self._syslog is not None:
-                self._syslog.close()
-            self._syslog = None
+            if shown:
+                self._system.send(self._node, note)

@@ -1,5 +1,6 @@
 """What heartbeat and crmd tell each other over the heartbeat socket (after `ipc.supervision.Attach`)."""
 
+from collections.abc import Iterable
 from typing import Literal
 
 import msgspec
@@ -15,6 +16,9 @@ with the other since it started; a node that started alone, after initdead; or n
 PeerState = Literal["up", "restarting", "emptying", "gone"]
 """What a node says of its crmd: it runs; it died and is started again; it counts as gone, and what runs here is being
 stopped, because nothing fences; it counts as gone."""
+
+Deaf = tuple[str, str]
+"""A node, and one that it does not hear."""
 
 
 class Member(msgspec.Struct, frozen=True, order=True):
@@ -106,6 +110,17 @@ class ViewInstalled(msgspec.Struct, frozen=True, tag=True):
     lost: tuple[str, ...]
     detected_at: Milliseconds
     """When this node's detector expired for the first of `lost` (0: none lost)."""
+    deaf: tuple[Deaf, ...] = ()
+    """Of those that are lost although this node still hears them: who did not hear whom."""
+
+
+def unheard(node: str, deaf: Iterable[Deaf]) -> str:
+    """Why a node was lost that others heard to the end: `n3 did not hear n1`. Empty: nothing of that kind is known."""
+    speakers: dict[str, set[str]] = {}
+    for listener, speaker in deaf:
+        if node in (listener, speaker):
+            speakers.setdefault(listener, set()).add(speaker)
+    return ", ".join(f"{name} did not hear {' and '.join(sorted(speakers[name]))}" for name in sorted(speakers))
 
 
 class ViewLost(msgspec.Struct, frozen=True, tag=True):
@@ -286,6 +301,18 @@ class Status(msgspec.Struct, frozen=True, tag=True):
     """The node that decides for the cluster, as the controller said last; empty: there is none."""
     refused: tuple[RefusedSender, ...] = ()
     """Whose packets were not accepted just now."""
+    commands: Literal["", "on", "off", "unencrypted"] = ""
+    """Whether commands may go over this node's links; empty: its version does not know of them."""
+
+
+def why_no_commands(status: Status | None) -> str:
+    """Why no command goes over the links of a node; empty: they do. None: its messaging layer does not answer."""
+    return {
+        "on": "",
+        "off": "ha.cf has 'remote-commands off'",
+        "unencrypted": "the nodes' messages are not encrypted ('crm cluster rotate-key' changes that)",
+        "": "its messaging layer is of an earlier version, or does not answer",
+    }[status.commands if status is not None else ""]
 
 
 ToolToHeartbeat = StatusQuery | StopNode | TakeFiles

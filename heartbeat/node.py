@@ -534,7 +534,9 @@ class HeartbeatNode:
         self._peer_promises.left(installed.left)
         back = self._emptying.installed(view)
         self._standing.installed(view, installed.still_heard, self._departed.outside(view), now)
-        message = ViewInstalled(view, self.quorum, installed.left, installed.lost, installed.detected_at)
+        message = ViewInstalled(
+            view, self.quorum, installed.left, installed.lost, installed.detected_at, installed.deaf
+        )
         # The executor first: it must not take the controller's first order for one of another view.
         effects: list[Effect] = [*back, ToExecutor(ViewState(view.number, self._me.generation)), ToController(message)]
         effects += self._supervise(CompanyChanged(accompanied=len(view.members) > 1), now)

@@ -1,9 +1,11 @@
 """From one view to the next: who came along, who left and who was lost."""
 
+from collections.abc import Iterator
+
 import msgspec
 
 from heartbeat.detector import Detector
-from heartbeat.messages import Member, View
+from heartbeat.messages import Deaf, Member, View, unheard
 from ipc.note import Note
 from ipc.units import Milliseconds
 
@@ -17,6 +19,7 @@ class Installed(msgspec.Struct, frozen=True):
     detected_at: Milliseconds
     still_heard: tuple[str, ...]
     """Members of the view before that are not in this one, although this node hears them: they went on without it."""
+    deaf: tuple[Deaf, ...] = ()
 
 
 def succeed(
@@ -41,7 +44,20 @@ def succeed(
         lost=tuple(member.name for member in lost),
         detected_at=min((at if at is not None else now for at in times), default=Milliseconds(0)),
         still_heard=tuple(member.name for member in lost if member not in origin and member in detector.hears),
+        deaf=tuple(_deaf(me, view, [member for member in lost if member not in origin], detector, now)),
     )
+
+
+def _deaf(me: Member, view: View, gone: list[Member], detector: Detector, now: Milliseconds) -> Iterator[Deaf]:
+    """Who does not hear whom, among the members and those that are gone and still speak.
+
+    One that has died is still heard for a moment by whoever's timer is the last to fire, but it is late.
+    """
+    hears = {each.sender: each.hears for each in detector.heard.values()} | {me: detector.hears}
+    for other in gone:
+        if other in hears and not detector.is_late(other.name, now):
+            yield from ((other.name, each.name) for each in view.members if each not in hears[other])
+            yield from ((each.name, other.name) for each in view.members if other not in hears.get(each, (other,)))
 
 
 def note_installed(installed: Installed) -> Note:
@@ -56,4 +72,7 @@ def note_installed(installed: Installed) -> Note:
         fields["left"] = ",".join(installed.left)
     if installed.lost:
         fields["lost"] = ",".join(installed.lost)
-    return Note("notice", "view.installed", f"View {view.number} of {len(view.members)} nodes is installed", fields)
+    why = "".join(f"; {told}" for node in installed.lost if (told := unheard(node, installed.deaf)))
+    return Note(
+        "notice", "view.installed", f"View {view.number} of {len(view.members)} nodes is installed{why}", fields
+    )

@@ -11,6 +11,8 @@ It knows nothing of clusters and imports nothing of ours; see docs/design/contra
 - `blocking`: the same client without asyncio, for tools and agents
 - `directories`: where a node keeps its files
 - `note`: an event with fields, as cores return it and as a log line shows it
+- `counted_notes`: lines that somebody can cause as often as he likes, `system_log`: lines for the journal
+- `complaint`: what a fence agent has complained of
 - `timers`: named timers, as effects and as events
 - `supervision`: what the supervisor and its children tell each other
 """

@@ -65,6 +65,7 @@ class Deed(Enum):
     WRITE = "change the configuration"
     SETTLE = "clean up failures, fence, confirm a fencing"
     CHANGE_FILES = "change ha.cf and authkeys on all nodes"
+    RUN_COMMANDS = "run a command on any node"
     ACT_FOR = "act for another user"
     HAVE_CARRIED_OUT = "have a command carried out by a process that waits"
     LOG_IN = "log in with password or certificate"
@@ -89,6 +90,7 @@ _ROWS: tuple[tuple[Door, Deed, tuple[Right, ...]], ...] = (
     (Door.CONTROLLER, Deed.WRITE, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
     (Door.CONTROLLER, Deed.SETTLE, (_YES, _YES, _YES, _YES, _LISTS, _NO, _NO, _LISTS)),
     (Door.CONTROLLER, Deed.CHANGE_FILES, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
+    (Door.CONTROLLER, Deed.RUN_COMMANDS, (_YES, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
     (Door.CONTROLLER, Deed.ACT_FOR, (_YES, _YES, _YES, _NO, _NO, _NO, _NO, _NO)),
     (Door.TOOLS, Deed.HAVE_CARRIED_OUT, (_OWN, _YES, _NO, _NO, _NO, _NO, _NO, _NO)),
     (Door.REMOTE, Deed.LOG_IN, (_NO, _NO, _NO, _NO, _NO, _NO, _NO, _YES)),

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Callable
 
+from ipc.counted_notes import CountedNotes
 from ipc.limits import MIB
 from ipc.note import Note
 from ipc.unix import Connection
@@ -10,15 +11,16 @@ from ipc.unix import Connection
 EACH_MAX, ALL_MAX = 16, 128
 """Connections of one user, and of all."""
 QUESTION_BYTES_MAX = MIB
+LINES_MAX = 5
+"""Of one kind about one user, within a minute."""
 
 
 class Visitors:
-    """Who is there. `log` is told of a user who wants too much, once until he gives something back."""
+    """Who is there. `log` is told of a user who wants too much, and then how often."""
 
     def __init__(self, log: Callable[[Note], None]) -> None:
-        self._log = log
+        self._counted = CountedNotes(log)
         self._open: Counter[int] = Counter()
-        self._told: set[int] = set()
 
     def come(self, connection: Connection) -> str:
         """Let somebody in, for questions of a usual length; why not, else nothing."""
@@ -31,16 +33,17 @@ class Visitors:
             self._open[uid] += 1
             connection.take_at_most(QUESTION_BYTES_MAX)
             return ""
-        if uid not in self._told:
-            self._told.add(uid)
-            pid = connection.peer.pid
-            self._log(Note("warning", "client.too_many", f"Process {pid}: {refusal}", {"pid": pid, "uid": uid}))
+        self.tell(connection, "client.too_many", f"Process {connection.peer.pid}: {refusal}")
         return refusal
+
+    def tell(self, connection: Connection, event: str, text: str) -> None:
+        """Log what somebody has done wrong, which he can do as often as he likes."""
+        pid, uid = connection.peer.pid, connection.peer.uid
+        self._counted.tell(f"{event} {uid}", Note("warning", event, text, {"pid": pid, "uid": uid}), LINES_MAX)
 
     def go(self, connection: Connection) -> None:
         """Somebody who was let in has left."""
         uid = connection.peer.uid
         self._open[uid] -= 1
-        self._told.discard(uid)
         if not self._open[uid]:
             del self._open[uid]

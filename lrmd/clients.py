@@ -39,7 +39,6 @@ class Clients:
         self._on_message = on_message
         self._on_controller = on_controller
         self._questions = questions
-        self._log = log
         self._visitors = Visitors(log)
         self._controller: Connection | None = None
 
@@ -66,7 +65,7 @@ class Clients:
                 refusal = self._said(connection, message)
                 if refusal:
                     connection.send(encode(Refused(getattr(message, "request", 0), refusal)))
-                    if not told:  # once: nobody is to fill the log
+                    if not told:  # once for a connection
                         self._note(connection, message, refusal)
                     told = True
         finally:
@@ -108,7 +107,7 @@ class Clients:
     def _note(self, connection: Connection, message: ControllerToExecutor, refusal: str) -> None:
         pid, uid, what = connection.peer.pid, connection.peer.uid, type(message).__name__
         text = f"Process {pid} of user {uid} was refused {what}: {refusal}"
-        self._log(Note("warning", "client.refused", text, {"pid": pid, "uid": uid}))
+        self._visitors.tell(connection, "client.refused", text)
 
     def _gone(self, connection: Connection) -> None:
         self._questions.gone(connection)

@@ -20,6 +20,7 @@ from ipc.note import Note, render
 from ipc.output import reopen_output
 from ipc.reboot import WATCHDOG_VARIABLE, reboot_machine
 from ipc.supervision import ExecutorState, StopEverything, SupervisorToChild, ViewState
+from ipc.system_log import FACILITY_VARIABLE, SystemLog
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
 from lrmd.actions import RELOADS, STONITH
@@ -80,6 +81,7 @@ class Daemon:
 
     def __init__(self, directories: NodeDirectories, environ: Mapping[str, str]) -> None:
         """Start the worker at once: it warms up while the rest gets ready."""
+        self._system_log = SystemLog("lrmd", environ.get(FACILITY_VARIABLE, ""))
         self._processes = AgentProcesses(self._begun, self._agent_ended, self._agent_lost)
         self._processes.start_worker()
         self._directories = directories
@@ -450,6 +452,7 @@ class Daemon:
             self._ended.set_result(code)
 
     def _log(self, note: Note) -> None:
+        self._system_log.send(os.uname().nodename, note)
         stamp = datetime.now().astimezone().strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
         line = f"{stamp} {os.uname().nodename} lrmd[{os.getpid()}] {render(note)}\n"
         with contextlib.suppress(OSError):  # a full disk is no reason to leave the resources alone

@@ -2,7 +2,7 @@
 
 Requests are taken in order. `LoadDocument` and `ApplyPatch` are not answered; what goes wrong with them is told
 in answer to the next `Schedule`, and every further one until a document is loaded. Each `Schedule` gets exactly
-one answer: `Outcome` or `Refused`.
+one answer: `Outcome` or `Refused`. Each `Look` gets a `Seen`.
 """
 
 from __future__ import annotations
@@ -10,6 +10,8 @@ from __future__ import annotations
 import msgspec
 
 from cib.patches.patch import Patch
+from cib.typed.changes import OperationRecorded
+from pengine.explain.service_values import Service
 from pengine.graph import Busy, Graph
 
 
@@ -23,6 +25,8 @@ class ApplyPatch(msgspec.Struct, frozen=True, tag="patch"):
     """The document changed by this patch."""
 
     patch: Patch
+    at_ms: int = 0
+    """When, since the epoch; 0: nobody will ask what was in it."""
 
 
 class Schedule(msgspec.Struct, frozen=True, tag="schedule"):
@@ -60,14 +64,37 @@ class Refused(msgspec.Struct, frozen=True, tag="refused"):
     reason: str
 
 
-WorkerRequest = LoadDocument | ApplyPatch | Schedule
-WorkerReply = Outcome | Refused
+class Look(msgspec.Struct, frozen=True, tag="look"):
+    """Say how the services are; `now` is in seconds since the epoch."""
+
+    now: int
+
+
+class Result(msgspec.Struct, frozen=True, array_like=True):
+    """An operation that changed something, failed, or found something running."""
+
+    at_ms: int
+    entry: OperationRecorded
+
+
+class Seen(msgspec.Struct, frozen=True, tag="seen"):
+    """The services, and the results in the patches since the last time. `state`: the document's version."""
+
+    state: str = ""
+    services: tuple[Service, ...] = ()
+    results: tuple[Result, ...] = ()
+    trouble: str = ""
+    """Why there is nothing."""
+
+
+WorkerRequest = LoadDocument | ApplyPatch | Schedule | Look
+WorkerReply = Outcome | Refused | Seen
 
 
 _encoder = msgspec.msgpack.Encoder()
 _graphs = msgspec.msgpack.Decoder(Graph)
-_requests: msgspec.msgpack.Decoder[WorkerRequest] = msgspec.msgpack.Decoder(LoadDocument | ApplyPatch | Schedule)
-_replies: msgspec.msgpack.Decoder[WorkerReply] = msgspec.msgpack.Decoder(Outcome | Refused)
+_requests: msgspec.msgpack.Decoder[WorkerRequest] = msgspec.msgpack.Decoder(WorkerRequest)
+_replies: msgspec.msgpack.Decoder[WorkerReply] = msgspec.msgpack.Decoder(WorkerReply)
 
 
 class WireError(ValueError):

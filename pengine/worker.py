@@ -6,6 +6,8 @@ Pure but for what it keeps: bytes of a request in, bytes of the answer (or nothi
 
 from __future__ import annotations
 
+from collections import deque
+from collections.abc import Iterator
 from datetime import UTC, tzinfo
 
 import msgspec
@@ -13,12 +15,20 @@ import msgspec
 from cib.document import Document
 from cib.errors import CibError
 from cib.patches.patch import Patch
+from cib.typed.changes import NodeStateChanged, OperationRecorded, ResourceHistoryRemoved, classify
 from cib.values.version import CibVersion
 from pengine import wire
 from pengine.beside import beside
+from pengine.explain.services import services
+from pengine.scheduler import finish
+from pengine.status.cluster import read_cluster
+from pengine.status.operation_result import DONE, RC_OK, RC_PROMOTED
 from pengine.successive import SuccessiveDecisions
 from pengine.transition.announcements import with_announcements
 from pengine.unpack import LiveDocument
+
+UNSEEN_MAX = 20_000
+"""Patches that are kept until somebody looks."""
 
 
 class Worker:
@@ -36,6 +46,7 @@ class Worker:
         self._document: LiveDocument | None = None
         self._decisions = SuccessiveDecisions()
         self._broken = "no document has been loaded"
+        self._unseen: deque[wire.ApplyPatch] = deque(maxlen=UNSEEN_MAX)
 
     def handle(self, payload: bytes) -> bytes | None:
         """Take one request; return the answer where the request has one. Raises `WireError`."""
@@ -43,8 +54,12 @@ class Worker:
         match request:
             case wire.LoadDocument(data):
                 self._load(data)
-            case wire.ApplyPatch(patch):
+            case wire.ApplyPatch(patch, at_ms):
                 self._apply(patch)
+                if at_ms:
+                    self._unseen.append(request)
+            case wire.Look(now):
+                return wire.encode_reply(self._look(now))
             case wire.Schedule():
                 return wire.encode_reply(self._schedule(request))
         return None
@@ -90,6 +105,20 @@ class Worker:
         graph = with_announcements(beside(graph, outcome.cluster, self._decisions.islands, request.busy))
         return wire.Outcome(request.request, graph, tuple(outcome.notes), tuple(outcome.plans))
 
+    def _look(self, now: int) -> wire.Seen:
+        patches = list(self._unseen)
+        self._unseen.clear()
+        if self._document is None:
+            return wire.Seen(trouble=self._broken)
+        try:
+            state, document = self._document.state(), self._document.document
+            cluster = read_cluster(state, now)
+            found = services(cluster, lambda: (cluster, finish(cluster).graph), dated=False)
+            results = tuple(result for each in patches for result in _results(each, document))
+        except Exception as error:  # whatever is wrong with the telling must not cost a decision
+            return wire.Seen(trouble=repr(error))
+        return wire.Seen(str(document.version), tuple(found), results)
+
     def _difference(self, document: LiveDocument, request: wire.Schedule) -> str:
         """Say in what our document is not the asker's; empty where it is.
 
@@ -105,3 +134,18 @@ class Worker:
         if document.configuration_changed and document.configuration_digest() != request.configuration:
             return f"the configuration at version {ours} is another one than the asker's"
         return ""
+
+
+def _results(applied: wire.ApplyPatch, document: Document) -> Iterator[wire.Result]:
+    """Each once, and not what a node that joins has told of earlier times."""
+    changes = classify(applied.patch, document)
+    joining = {
+        each.node
+        for each in changes
+        if isinstance(each, NodeStateChanged) or (isinstance(each, ResourceHistoryRemoved) and not each.resource)
+    }
+    entries = [each for each in changes if isinstance(each, OperationRecorded) and each.node not in joining]
+    for entry in {(each.node, each.resource, each.call_id): each for each in entries}.values():
+        has_found = entry.is_probe and entry.rc in (RC_OK, RC_PROMOTED)
+        if entry.has_failed or (entry.status == DONE and (has_found or entry.operation != "monitor")):
+            yield wire.Result(applied.at_ms, entry)

@@ -16,6 +16,12 @@ from cib.tree.elements import attributes_of, split_path
 from cib.tree.xml import Element, elements, name_of
 from cib.values.scalars import leading_integer
 
+_DONE, _NOT_INSTALLED = 0, 7
+_NO_RESULT = (-1, 1)
+"""The status of what is under way, and of what was cancelled."""
+_DEGRADED = (190, 191)
+_ANSWERS = (0, 2, 5, 7, 8, *_DEGRADED)
+
 
 class ConfigurationChanged(msgspec.Struct, frozen=True, tag=True):
     """Something below `configuration` changed; `sections` in the order of the patch, each once."""
@@ -61,6 +67,22 @@ class OperationRecorded(msgspec.Struct, frozen=True, tag=True):
     call_id: int
     last_rc_change: int
     exit_reason: str
+    exec_ms: int = 0
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether it ended as nobody expected. Not so a probe that finds it running, or its software missing."""
+        if self.status != _DONE:
+            return self.status not in _NO_RESULT and not (self.is_probe and self.status == _NOT_INSTALLED)
+        if self.is_probe:
+            return self.rc not in _ANSWERS
+        _, _, expected, *_ = *self.transition_key.split(":"), "", "", ""
+        return self.rc != (int(expected) if expected.isdecimal() else 0) and self.rc not in _DEGRADED
+
+    @property
+    def is_probe(self) -> bool:
+        """Whether it has asked once if the resource runs."""
+        return self.operation == "monitor" and not self.interval_ms
 
 
 class OperationForgotten(msgspec.Struct, frozen=True, tag=True):
@@ -288,4 +310,5 @@ def operation_of(node: str, resource: str, values: dict[str, str]) -> OperationR
         call_id=number("call-id", -1),
         last_rc_change=number("last-rc-change", 0),
         exit_reason=values.get("exit-reason", ""),
+        exec_ms=number("exec-time", 0),
     )

@@ -21,7 +21,7 @@ _SELECTIONS: dict[str, Kind] = {
     "select_resources": "resource",
     "select_attributes": "attribute",
 }
-_UNLESS_SELECTED = frozenset(KINDS) - {"attribute"}
+_UNLESS_SELECTED = frozenset(KINDS) - {"attribute", "service"}
 
 
 class Alert(msgspec.Struct, frozen=True):
@@ -67,6 +67,13 @@ def _is_enabled(element: Element) -> bool:
 def _alert(alert: Element, sources: list[Element], recipient: str) -> Alert:
     meta = values_of(sources, "meta_attributes")
     selected = [each for select in alert.iterchildren("select") for each in select.iterchildren(*_SELECTIONS)]
+    kinds = {_SELECTIONS[str(each.tag)] for each in selected} or set(_UNLESS_SELECTED)
+    # No `select`: the grammar is Pacemaker's, and its agents know no such kind.
+    services = meta.get("services", "false").lower()
+    if services == "only":
+        kinds = {"service"}
+    elif is_true(services):
+        kinds.add("service")
     return Alert(
         id=alert.get("id", ""),
         path=alert.get("path", ""),
@@ -74,6 +81,6 @@ def _alert(alert: Element, sources: list[Element], recipient: str) -> Alert:
         timeout_ms=interval_ms_or(meta.get("timeout"), TIMEOUT_MS) or TIMEOUT_MS,
         timestamp_format=meta.get("timestamp-format", TIMESTAMP_FORMAT),
         variables=values_of(sources, "instance_attributes"),
-        kinds=frozenset(_SELECTIONS[str(each.tag)] for each in selected) or _UNLESS_SELECTED,
+        kinds=frozenset(kinds),
         attributes=frozenset(name.get("name", "") for each in selected for name in each.iterchildren("attribute")),
     )

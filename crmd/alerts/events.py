@@ -11,9 +11,10 @@ import msgspec
 
 from lrmd.exit_words import CODE_WORDS, STATUS_WORDS
 from lrmd.messages import Finished, OperationStatus
+from pengine.explain.service_values import Service
 from stonith.messages import FenceRecord
 
-Kind = Literal["node", "fencing", "resource", "attribute"]
+Kind = Literal["node", "fencing", "resource", "attribute", "service"]
 KINDS: tuple[Kind, ...] = get_args(Kind)
 FENCING_FAILED = -201
 """`rc` of a fencing that failed: Pacemaker's number for an error without one of its own."""
@@ -77,6 +78,19 @@ def attribute_event(node: str, node_id: str, name: str, value: str) -> AlertEven
     """A transient attribute of a node has another value; an empty one where it was deleted."""
     values = {"node": node, "nodeid": node_id, "attribute_name": name, "attribute_value": value}
     return AlertEvent("attribute", values)
+
+
+def service_event(service: Service, state: str) -> AlertEvent:
+    """A service is in another state, in the document of this version. Pacemaker has no such kind."""
+    values = {
+        "service": service.name,
+        "service_state": service.state,
+        "served": str(int(service.is_served)),
+        "node": ",".join(service.nodes or service.targets),
+        "desc": f"{service.name} {service.text}{f': {service.cause}' if service.cause else ''}",
+        "state": state,
+    }
+    return AlertEvent("service", values)
 
 
 def _expected(transition_key: str) -> int:

@@ -19,8 +19,8 @@ from crmd.alerts.events import AlertEvent
 from crmd.alerts.running import USERS, Ended, Run, user
 from crmd.alerts.variables import variables
 from crmd.alerts.watching import Watch
-from crmd.counted_notes import CountedNotes
 from crmd.events import CibPatched, CibReplaced, Effect, Event
+from ipc.counted_notes import CountedNotes
 from ipc.directories import NodeDirectories
 from ipc.module_command import child_command
 from ipc.note import Note

@@ -31,9 +31,9 @@ from crmd.asker import Asker
 from crmd.classic.first_import import IMPORT_CLIENT, FirstImport
 from crmd.controller import Controller
 from crmd.corosync_conf import CorosyncConf
-from crmd.counted_notes import CountedNotes
 from crmd.daemon.apart_worker import ApartWorker
 from crmd.daemon.daily_check import CHECK_CLIENT, DailyCheck
+from crmd.daemon.errands import Errands
 from crmd.daemon.input_keeper import InputKeeper
 from crmd.daemon.link import Link
 from crmd.daemon.pe_inputs import InputFiles
@@ -47,6 +47,7 @@ from crmd.events import (
     CibReplaced,
     ClientAsked,
     ControllerSettings,
+    DoErrand,
     Effect,
     Event,
     ExecutorConnected,
@@ -64,12 +65,15 @@ from crmd.events import (
     ToStore,
     WorkApart,
 )
+from crmd.incidents.files import DIRECTORY as INCIDENTS
+from crmd.incidents.files import IncidentFiles
+from crmd.incidents.keeper import IncidentKeeper
 from crmd.log import NoteLog
 from crmd.messages import ClientRequest, Failed
 from crmd.remote_access.port import RemotePort
 from crmd.serving.api import ClientApi
 from crmd.serving.open_files import connections_that_fit, is_shortage
-from heartbeat.client import HeartbeatClient
+from heartbeat.client import HeartbeatClient, ask_status
 from heartbeat.messages import (
     ControllerToHeartbeat,
     HeartbeatToController,
@@ -79,6 +83,7 @@ from heartbeat.messages import (
     Welcome,
 )
 from ipc import exit_codes
+from ipc.counted_notes import CountedNotes
 from ipc.directories import NodeDirectories
 from ipc.frames import FrameTooLarge
 from ipc.limits import DOCUMENT_VARIABLE, limits_of
@@ -125,11 +130,12 @@ class Daemon:
         """What users may read of this document, for as long as it is the same."""
         self._leaving = False
         self._heartbeat_gone = False
-        self._core = _make_core(place.store, welcome)
+        inputs = InputFiles(directories.state / "pengine")
+        self._core = _make_core(place.store, welcome, inputs.last_number())
         self._alerts = Alerts(welcome.node, directories, log.note)
         self._pump = Pump(self._handle, self._perform)
         self._worker = PolicyWorker(self._whole_document, self._pump.post, log.note)
-        self._inputs = InputKeeper(InputFiles(directories.state / "pengine"), log.note)
+        self._inputs = InputKeeper(inputs, log.note)
         self._decided_at = 0
         """The wall clock in seconds that the policy engine was last told."""
         self._persistence = Persistence(place.store, directories.cib, self._pump.post, log.note, self._broken)
@@ -142,7 +148,13 @@ class Daemon:
             log.note,
             lambda: self._pump.backlog,
             connections_that_fit(log.note),
+            lambda: ask_status(directories),
         )
+        files = IncidentFiles(directories.state / INCIDENTS)
+        self._incidents = IncidentKeeper(
+            welcome.node, welcome.settings.deadtime_ms, files, self._worker.look, self._alerts.tell, log.note
+        )
+        self._errands = Errands(directories, files, self._pump.post, log.note)
         self._import = FirstImport(
             directories,
             welcome.node,
@@ -187,6 +199,7 @@ class Daemon:
             self._task(self._tools.keep()),
             self._task(self._alerts.run()),
             self._task(self._daily_check.run()),
+            self._task(self._incidents.run()),
             self._task(self._say_that_it_turns()),
             *([self._task(self._for_others.run())] if self._for_others is not None else ()),
         ]
@@ -196,6 +209,7 @@ class Daemon:
             self._pump.stop()
             server.close()
             self._apart.close()
+            self._errands.close()
             for task in (*tasks, *([self._importing] if self._importing is not None else ())):
                 task.cancel()
             try:
@@ -243,6 +257,7 @@ class Daemon:
     def _handle(self, event: Event, now: Milliseconds) -> list[Effect]:
         effects = self._core.handle(event, now)
         self._alerts.saw(event, effects, self._core.document, is_dc=self._core.is_dc)
+        self._incidents.saw(event, effects, self._core.document, now)
         return effects
 
     # what is asked of us
@@ -260,6 +275,8 @@ class Daemon:
                 self._persistence.put(store_effect)
             case WorkApart(work):
                 self._apart.put(work)
+            case DoErrand():
+                self._errands.begin(effect)
             case CibPatched(patch, version):
                 self._whole_xml = None
                 self._parts.clear()
@@ -276,7 +293,7 @@ class Daemon:
                 self._decided_at = effect.at
                 self._worker.schedule(effect)
             case FencingRecorded():
-                pass  # alerts see it by themselves
+                pass  # alerts and incidents see it by themselves
             case StopWorker():
                 pass  # it stays warm: this node may be DC again, and then every millisecond counts
             case Answer(client, reply):
@@ -471,11 +488,13 @@ def _watch_children_by_pidfd() -> None:
         asyncio.get_event_loop_policy().set_child_watcher(watcher)
 
 
-def _make_core(store: Store, welcome: Welcome) -> Controller:
+def _make_core(store: Store, welcome: Welcome, last_transition: int) -> Controller:
     now, limits = boottime_ms(), limits_of(os.environ)
     cib_settings = ReplicaSettings(
         welcome.node, incarnation=now, configuration_max=limits.configuration, document_max=limits.document
     )
     replica = Replica(cib_settings, store.document, store.point, validate, kept=store.is_kept)
-    settings = ControllerSettings(node=welcome.node, incarnation=now, uuid=str(uuid.uuid4()))
+    settings = ControllerSettings(
+        node=welcome.node, incarnation=now, uuid=str(uuid.uuid4()), last_transition=last_transition
+    )
     return Controller(settings, replica, Fencer(welcome.node, random.Random(), now), now)

@@ -35,7 +35,7 @@ class InputKeeper:
         while True:
             transition, severity, document, at, limit = await self._waiting.get()
             try:
-                path = await asyncio.to_thread(self._files.keep, document, severity, at, limit)
+                path = await asyncio.to_thread(self._files.keep, transition, document, severity, at, limit)
             except OSError as error:
                 self._note(Note("warning", "pengine.input_lost", f"an input can't be kept: {error}"))
                 continue

@@ -1,13 +1,16 @@
 """What the policy engine was given for each transition, kept as files that can be replayed (crm_simulate -x)."""
 
 import bz2
+import os
 import re
+from collections import deque
 from pathlib import Path
 
 from cib.values.parameter_digests import FEATURE_SET
 from ipc.modes import make_directory
 
 _START = re.compile(rb"(?:<\?[^>]*\?>\s*)?<cib\b")
+_NAME = re.compile(r"pe-[a-z]+-([0-9]{1,9})\.bz2$")
 _OLD_TIME = re.compile(rb' execution-date="[^"]*"')
 
 
@@ -29,33 +32,42 @@ def as_input(document: bytes, at: int) -> bytes:
 
 
 class InputFiles:
-    """state/pengine: pe-input-N.bz2 and pe-error-N.bz2, with the next number in pe-input.last.
+    """state/pengine: pe-input-N.bz2 and pe-error-N.bz2, where N is the number of the transition.
 
     They are for people who look for causes, so a crash may lose the last one.
     """
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
+        self._kept: dict[str, deque[Path]] = {}
+        """By their kind, oldest first."""
 
-    def keep(self, document: bytes, kind: str, at: int, limit: int) -> Path:
+    def last_number(self) -> int:
+        """The highest that there is; 0: none."""
+        try:
+            return max(
+                (int(found[1]) for name in os.listdir(self._directory) if (found := _NAME.match(name))), default=0
+            )
+        except OSError:
+            return 0
+
+    def keep(self, number: int, document: bytes, kind: str, at: int, limit: int) -> Path:
         """Write the document that was decided about at this time (seconds), and return the file. Raises OSError.
 
-        After `limit` files of a kind the numbers start again at 0; with a negative one they never do.
+        Of a kind the newest `limit` files stay; with a negative one all do.
         """
         make_directory(self._directory, 0o750)
-        number = self._next(kind, limit)
-        path = self._directory / f"pe-{kind}-{number}.bz2"
+        if kind not in self._kept:
+            # Not by their numbers, which earlier versions have given again and again.
+            found = self._directory.glob(f"pe-{kind}-*.bz2")
+            self._kept[kind] = deque(sorted(found, key=lambda each: (each.stat().st_mtime_ns, len(each.name), each)))
+        path, kept = self._directory / f"pe-{kind}-{number}.bz2", self._kept[kind]
         draft = path.with_suffix(".new")
         draft.write_bytes(bz2.compress(as_input(document, at)))
         draft.replace(path)
-        (self._directory / f"pe-{kind}.last").write_text(
-            f"{0 if number + 1 == limit else number + 1}\n", encoding="ascii"
-        )
+        kept.append(path)
+        while 0 <= limit < len(kept):
+            kept.popleft().unlink(missing_ok=True)
+        # Where a version that is gone back to goes on.
+        (self._directory / f"pe-{kind}.last").write_text(f"{number + 1}\n", encoding="ascii")
         return path
-
-    def _next(self, kind: str, limit: int) -> int:
-        try:
-            number = int((self._directory / f"pe-{kind}.last").read_text(encoding="ascii"))
-        except (OSError, ValueError):
-            return 0
-        return number if number >= 0 and (limit < 0 or number < limit) else 0

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import signal
+import time
 from collections import deque
 from collections.abc import Callable, Sequence
 
@@ -15,8 +16,10 @@ from ipc.output import rotation_waits
 from pengine.wire import (
     ApplyPatch,
     LoadDocument,
+    Look,
     Outcome,
     Refused,
+    Seen,
     WireError,
     WorkerRequest,
     decode_reply,
@@ -59,11 +62,12 @@ class PolicyWorker:
         self._note = note
         self._process: asyncio.subprocess.Process | None = None
         self._loaded = False
-        self._patches: list[Patch] = []
+        self._patches: list[ApplyPatch] = []
         """What the worker has not been told yet of this turn of the event loop."""
         self._outstanding: deque[Schedule] = deque()
         """What is not answered, oldest first; all were sent if there is a process."""
         self._limit: asyncio.TimerHandle | None = None
+        self._looking: asyncio.Future[Seen | None] | None = None
 
     async def run(self) -> None:
         """Keep a worker until cancelled."""
@@ -91,6 +95,21 @@ class PolicyWorker:
             if len(self._outstanding) == 1:
                 self._watch_the_next()
 
+    async def look(self) -> Seen | None:
+        """How the services are in the document as it is now; None while there is no worker, or it has to decide."""
+        if self._process is None or self._outstanding:
+            return None
+        self._bring_up_to_date()
+        self._send(Look(int(time.time())))
+        self._looking = asyncio.get_running_loop().create_future()
+        return await self._looking
+
+    def _seen(self, seen: Seen | None) -> None:
+        if self._looking is not None and not self._looking.done():
+            self._looking.set_result(seen)
+        if seen is not None and seen.trouble:
+            self._forget()
+
     def patched(self, patch: Patch) -> None:
         """The document changed by this patch. The worker hears of it after this turn of the event loop: whoever made
         the change waits for an answer, the worker for a question."""
@@ -98,7 +117,7 @@ class PolicyWorker:
             return
         if not self._patches:
             asyncio.get_running_loop().call_soon(self._pass_on)
-        self._patches.append(patch)
+        self._patches.append(ApplyPatch(patch, time.time_ns() // 1_000_000))
 
     def _pass_on(self) -> None:
         """Send the patches that wait."""
@@ -108,7 +127,7 @@ class PolicyWorker:
         if self._process.stdin.transport.get_write_buffer_size() > BACKLOG_BYTES_MAX:
             self._loaded = False
             return
-        self._send(*map(ApplyPatch, patches))
+        self._send(*patches)
 
     def replaced(self) -> None:
         """The document is another one."""
@@ -135,6 +154,7 @@ class PolicyWorker:
         self._watch_the_next()
         answered = await self._listen(process)
         self._process = None
+        self._seen(None)
         self._watch_the_next()
         code = await _reap(process)
         self._note(Note("warning", "pengine.ended", "the policy engine ended and is started again", {"exit": code}))
@@ -159,6 +179,9 @@ class PolicyWorker:
 
     def _take(self, payload: bytes) -> None:
         reply = decode_reply(payload)
+        if isinstance(reply, Seen):
+            self._seen(reply)
+            return
         if not self._outstanding or self._outstanding[0].request != reply.request:
             raise WireError(f"it answers request {reply.request}, which was not asked next")
         self._outstanding.popleft()
@@ -170,11 +193,14 @@ class PolicyWorker:
                 self._loaded = False
                 self._post(ScheduleFailed(reply.request, reply.reason))
 
-    def _send_schedule(self, wanted: Schedule) -> None:
+    def _bring_up_to_date(self) -> None:
         self._pass_on()
         if not self._loaded:
             self._send(LoadDocument(self._document()))
             self._loaded = True
+
+    def _send_schedule(self, wanted: Schedule) -> None:
+        self._bring_up_to_date()
         self._send(Question(wanted.request, wanted.at, wanted.version, wanted.configuration, wanted.busy))
 
     def _send(self, *messages: WorkerRequest) -> None:

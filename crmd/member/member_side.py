@@ -33,7 +33,7 @@ from crmd.peer_messages import (
 from crmd.recorded.cib_view import CibView
 from crmd.states import RECORDED
 from crmd.timers import Timer, Whose
-from heartbeat.messages import Member
+from heartbeat.messages import Deaf, Member
 from ipc.units import Milliseconds
 from lrmd.messages import OrderStamp, ResourceTable
 
@@ -89,6 +89,8 @@ class MemberSide:
         """Whether this controller was in a running cluster since it started."""
         self.recorded: tuple[Member, ...] = ()
         """The members whose state a DC recorded last, while this node served it."""
+        self.deaf: tuple[Deaf, ...] = ()
+        """Who did not hear whom, of the nodes that are lost."""
         self.private = PrivateAttributes()
         self.dc_keeps_private = False
         """Whether the DC that this node joined last can keep private attributes."""
@@ -211,6 +213,7 @@ class MemberSide:
             self._served_told_first,
             self.private.sets,
             self.recorded,
+            self.deaf,
         )
 
     def _is_held(self) -> bool:

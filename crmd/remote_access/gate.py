@@ -17,7 +17,6 @@ from collections.abc import Coroutine
 
 import msgspec
 
-from crmd.counted_notes import CountedNotes
 from crmd.log import NoteLog
 from crmd.messages import Failed
 from crmd.remote_access.files import USERS, Unusable, server_context, stamp, users_of
@@ -25,6 +24,7 @@ from crmd.remote_access.limits import Limits, block_of
 from crmd.remote_access.session import Known, LoginRefused, PasswordCheck, Streams, hand_over, log_in, secure
 from crmd.remote_access.users import RemoteUsers
 from ipc import exit_codes
+from ipc.counted_notes import CountedNotes
 from ipc.directories import NodeDirectories
 from ipc.frames import FrameTooLarge
 from ipc.note import Level, Note

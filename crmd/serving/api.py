@@ -24,6 +24,7 @@ from crmd.messages import (
     ActFor,
     ApplyCib,
     AskClusterState,
+    AskMessaging,
     ChangeFiles,
     CheckFencing,
     CibContent,
@@ -39,10 +40,15 @@ from crmd.messages import (
     Fence,
     FenceHistory,
     ListDivergences,
+    LookAround,
+    Messaging,
     QueryCib,
     QueryNode,
     QueryPrivate,
+    ReadIncidents,
     ReadMetadata,
+    ReadOutput,
+    RunCommand,
     Subscribe,
     UpdateAttribute,
     WaitIdle,
@@ -54,6 +60,7 @@ from crmd.serving.reception import LARGE_BYTES, Reception, ToolClient, subject_o
 from crmd.serving.shares import CONNECTIONS_MAX, NoRoom
 from crmd.serving.subscription import Replica, Subscription, View
 from crmd.wire import MalformedClientMessage, decode_request
+from heartbeat.messages import Status
 from ipc import exit_codes, unix
 from ipc.doors import Deed, may, those_who_may
 from ipc.frames import MAX_FRAME_BYTES
@@ -100,7 +107,8 @@ class ClientApi:
 
     `ask` hands a request to the controller, with the user, the program and the phrase that says who it is;
     `divergences` reads what was set aside, `defect` is told of an exception that a request caused and that should not
-    be; its connection is ended. `note` writes to the log, `waiting` says how many events the controller has before it.
+    be; its connection is ended. `note` writes to the log, `waiting` says how many events the controller has before it,
+    and `messaging` asks the messaging layer.
     """
 
     def __init__(
@@ -112,7 +120,9 @@ class ClientApi:
         note: Callable[[Note], None] = lambda _: None,
         waiting: Callable[[], int] = lambda: 0,
         connections_max: int = CONNECTIONS_MAX,
+        messaging: Callable[[], Awaitable[Status | None]] = lambda: asyncio.sleep(0),
     ) -> None:
+        self._messaging = messaging
         self._defect = defect
         self._replica = replica
         self._ask = ask
@@ -250,9 +260,10 @@ class ClientApi:
             client.send(Failed(request.id, exit_codes.TRY_AGAIN, str(error)))
 
     def _refused(self, client: ToolClient, request: ClientRequest, failed: Failed) -> None:
-        note = audit.ended(audit.deed(request), failed, client.asker, self._node, lasting=False)
+        what = audit.deed(request)
+        note = audit.ended(what, failed, client.asker, self._node, lasting=False)
         if note is not None:
-            self._reception.tell(client, note, LINES_MAX)
+            self._reception.tell(client, note, LINES_MAX if what else 1)  # who may not read asks again and again
 
     async def _take(self, client: ToolClient, request: ClientRequest) -> None:
         match request:
@@ -278,13 +289,22 @@ class ClientApi:
             case QueryPrivate():
                 await self._hand_over(client, request, request.user)
             case ChangeFiles():
-                await self._change_files(client, request)
+                await self._for_root(client, request, Deed.CHANGE_FILES, "change ha.cf and authkeys")
+            case RunCommand() | ReadOutput() | LookAround():
+                await self._for_root(client, request, Deed.RUN_COMMANDS, "have nodes run something")
+            case ReadIncidents() if client.user and self._replica.limits(client.user):
+                self._refuse(client, request, "incidents are for those from whom the access lists hide nothing")
+            case AskMessaging():
+                status = await self._messaging()
+                silent = Failed(request.id, exit_codes.UNAVAILABLE, "the messaging layer does not answer")
+                client.send(Messaging(request.id, status) if status is not None else silent)
             case (
                 CleanupResource()
                 | ConfirmFenced()
                 | Fence()
                 | FenceHistory()
                 | CheckFencing()
+                | ReadIncidents()
                 | ReadMetadata()
                 | WaitIdle()
             ):
@@ -305,19 +325,18 @@ class ClientApi:
 
     async def _act_for(self, client: ToolClient, request: ActFor) -> None:
         if client.user:
-            text = "only root and hacluster can act for another user"
-            failed = Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
-            self._refused(client, request, failed)
-            client.send(failed)
+            self._refuse(client, request, "only root and hacluster can act for another user")
             return
         await self._reception.hand_over(client, request)
         client.send(Done(request.id))
 
-    async def _change_files(self, client: ToolClient, request: ChangeFiles) -> None:
-        if not client.remote and may(client.connection.who, Deed.CHANGE_FILES):
+    async def _for_root(self, client: ToolClient, request: ClientRequest, deed: Deed, words: str) -> None:
+        if not client.remote and may(client.connection.who, deed):
             await self._hand_over(client, request)
-            return
-        text = f"only {those_who_may(Deed.CHANGE_FILES)} may change ha.cf and authkeys, and on a node"
+        else:
+            self._refuse(client, request, f"only {those_who_may(deed)} may {words}, and on a node")
+
+    def _refuse(self, client: ToolClient, request: ClientRequest, text: str) -> None:
         failed = Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
         self._refused(client, request, failed)
         client.send(failed)
@@ -390,7 +409,10 @@ class ClientApi:
         client.outstanding.add(request.id)
         self._open[client.number, request.id] = _Open(counted, what, audit.is_lasting(request), asker, client)
         if (note := audit.begun(request, what, asker, self._node)) is not None:
-            self._reception.tell(client, note, LINES_MAX)
+            if isinstance(request, RunCommand):
+                self._note(note)  # each one: only root can ask for it
+            else:
+                self._reception.tell(client, note, LINES_MAX)
         async with self._passing.turn(client.seat.who):
             while self._waiting() > WAITING_EVENTS_MAX:  # noqa: ASYNC110 - it changes with every turn of the loop
                 await asyncio.sleep(0)

@@ -7,6 +7,7 @@ those who want to see more (`info`), since there may be several in a second.
 from __future__ import annotations
 
 import re
+import shlex
 
 from cib.requests import Request
 from crmd.asker import Asker, one_line
@@ -23,6 +24,8 @@ from crmd.messages import (
     Failed,
     Fence,
     FenceHistory,
+    Output,
+    RunCommand,
     UpdateAttribute,
 )
 from heartbeat.file_changes import AddKey, AddNode, DropKeys, FileChange, MoveAddress, RemoveNode, SealWith
@@ -62,6 +65,8 @@ def deed(request: ClientRequest) -> str:
             return f"change the nodes' files: {_files(change)}"
         case CheckFencing(node=node, last=False):
             return f"test the fencing devices from {node}"
+        case RunCommand(node=node, words=words):
+            return f"run on {node}: {shlex.join(words)}"
         case _:
             return ""
 
@@ -120,7 +125,7 @@ def _attribute(request: UpdateAttribute) -> str:
 
 def begun(request: ClientRequest, what: str, asker: Asker, node: str) -> Note | None:
     """Told at once of what may take this very node down."""
-    if not isinstance(request, Fence | ConfirmFenced):
+    if not isinstance(request, Fence | ConfirmFenced | RunCommand):
         return None
     return _note("notice", ASKED, f"{asker.told(node)} asks to {what}", asker)
 
@@ -134,7 +139,7 @@ def ended(what: str, reply: ClientReply, asker: Asker, node: str, *, lasting: bo
             return None
         case Failed(text=text):
             return _note("info", FAILED, f"{asker.told(node)} could not {what}: {text}", asker)
-        case Done(changed=False):
+        case Done(changed=False) | Output():
             return None
         case CibApplied(version=version, kept_on=kept_on):
             level: Level = "notice" if kept_on else "info"

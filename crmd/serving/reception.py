@@ -9,7 +9,6 @@ from dataclasses import dataclass, field, replace
 
 from cib.access.lists import EXEMPT, Subject
 from crmd.asker import NAME_MAX, Asker, one_line, program_name
-from crmd.counted_notes import CountedNotes
 from crmd.messages import ActFor, CibApplied, ClientReply, Failed
 from crmd.serving.local_askers import name_of, program_at, trusted_accounts
 from crmd.serving.shares import CONNECTIONS_MAX, SILENT_S, NoRoom, Seat, Shares
@@ -18,6 +17,7 @@ from crmd.serving.tool_connection import ToolConnection
 from crmd.wire import encode
 from ipc import exit_codes, unix
 from ipc.accounts import groups_of
+from ipc.counted_notes import CountedNotes
 from ipc.frames import FrameTooLarge
 from ipc.limits import DOCUMENT_VARIABLE
 from ipc.note import Note

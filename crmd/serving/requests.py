@@ -32,16 +32,21 @@ from crmd.messages import (
     ClientRequest,
     ConfirmFenced,
     Done,
+    Errand,
     Failed,
     Fence,
+    LookAround,
     Metadata,
     QueryNode,
+    ReadIncidents,
     ReadMetadata,
+    ReadOutput,
+    RunCommand,
     UpdateAttribute,
     WaitIdle,
 )
 from crmd.outbox import Outbox, TellDc
-from crmd.peer_messages import DAMPENING, FILES, Forward, ForwardAnswer
+from crmd.peer_messages import DAMPENING, ERRANDS, FILES, Forward, ForwardAnswer
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, Whose
 from ipc import exit_codes
@@ -88,9 +93,10 @@ class Clients:
         membership: Membership,
         open_orders: OpenOrders,
         all_know: Callable[[str], bool],
+        has_heard: Callable[[], bool] = lambda: True,
     ) -> None:
         """`incarnation` tells this controller from those before it on this node, `all_know` whether all members have
-        an ability.
+        an ability, `has_heard` whether the DC has said that yet.
 
         The numbers of requests begin with it: the DC may still answer what an earlier one passed on to it.
         """
@@ -100,8 +106,10 @@ class Clients:
         self._membership = membership
         self._open_orders = open_orders
         self._all_know = all_know
+        self._has_heard = has_heard
         self._open: dict[int, _Open] = {}
         self._dc = ""
+        self._errands_due = False
         self._last = incarnation << NUMBER_BITS
         self._dampened: dict[int, Forward] = {}
         """Changes of attributes that were answered, and that no DC has said to have written yet."""
@@ -141,6 +149,8 @@ class Clients:
                 self._outbox.put(TellDc(Forward(number, request, user)))
             case QueryNode() | CheckFencing():
                 self._ask_node(number, request, user)
+            case RunCommand() | ReadOutput() | LookAround() | ReadIncidents():
+                self._send_errand(number, request, event.asker)
             case ReadMetadata():
                 self._read_metadata(number, request)
             case _:
@@ -179,6 +189,35 @@ class Clients:
         else:
             text = f"{request.node} is no member of the cluster now"
             self._close(number, Failed(request.id, exit_codes.NO_HOST, text))
+
+    def _send_errand(self, number: int, request: Errand, asker: str) -> None:
+        if request.node not in self._membership.names:
+            self._close(
+                number, Failed(request.id, exit_codes.NO_HOST, f"{request.node} is no member of the cluster now")
+            )
+        elif request.node != self._me and not self._all_know(ERRANDS):
+            text = "not all members have joined, or are of a version that can do it"
+            self._close(number, Failed(request.id, exit_codes.UNAVAILABLE, text))
+        else:
+            self._outbox.say(request.node, Forward(number, request, "", asker))
+
+    def _send_errand_again(self, number: int, request: Errand, asker: str) -> None:
+        """Its answer may be lost with the view. A command is not run again: it is asked what came of it."""
+        if isinstance(request, RunCommand):
+            request = ReadOutput(request.id, request.node, request.key, 0)
+        if request.node in self._membership.names and (request.node == self._me or self._all_know(ERRANDS)):
+            self._outbox.say(request.node, Forward(number, request, "", asker))
+        else:
+            text = f"the membership changed before {request.node} answered"
+            self._close(number, Failed(request.id, exit_codes.TRY_AGAIN, text))
+
+    def go_on(self) -> None:
+        """Ask again for errands once it is known what the members of a new term can do."""
+        if self._errands_due and self._dc and self._has_heard():
+            self._errands_due = False
+            for number, entry in list(self._open.items()):
+                if isinstance(entry.request, Errand):
+                    self._send_errand_again(number, entry.request, entry.asker)
 
     def _change_files(self, number: int, request: ChangeFiles, user: str, asker: str) -> None:
         """The halves of a cluster that fell apart must not go on with keys of their own."""
@@ -279,6 +318,9 @@ class Clients:
             if isinstance(entry.request, Fence) and entry.dc == node:
                 text = "the controller that did it has ended; whether the node was fenced is in the fencing history"
                 self._close(number, Failed(entry.request.id, exit_codes.NO_SUCH, text))
+            elif isinstance(entry.request, Errand) and entry.request.node == node:
+                text = f"the controller of {node} ended before it answered"
+                self._close(number, Failed(entry.request.id, exit_codes.TRY_AGAIN, text))
 
     def no_dc(self) -> None:
         """Until another one is there, nothing can be passed on."""
@@ -286,7 +328,7 @@ class Clients:
 
     def new_dc(self, dc: str) -> None:
         """Another DC, or another term of the same: what the last one did not answer goes to it."""
-        self._dc = dc
+        self._dc, self._errands_due = dc, True
         for name in {entry.dc for entry in self._open.values() if entry.dc} - set(self._membership.names):
             self.controller_away(name)
         for forward in self._dampened.values():

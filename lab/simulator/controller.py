@@ -15,6 +15,7 @@ from crmd.events import (
     CibReplaced,
     ClientAsked,
     ControllerSettings,
+    DoErrand,
     Effect,
     Event,
     ExecutorConnected,
@@ -233,7 +234,7 @@ class ControllerProcess(Process):
             case FencingRecorded(record):
                 if record.executed_by == WATCHDOG and record.state == "success":
                     self.machine.cluster.trusts_reset(record.target, record.life)
-            case StopWorker() | KeepInput():
+            case StopWorker() | KeepInput() | DoErrand():
                 pass
 
     def _document_changed(self, version: tuple[int, int, int], *, replaced: bool) -> None:

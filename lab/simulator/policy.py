@@ -52,6 +52,8 @@ class PolicyProcess:
                 if not reason.startswith("nothing can be decided"):
                     self._watch.fail(3, f"{self._node}: the policy engine's document is not the controller's: {reason}")
                 return ScheduleFailed(wanted.request, reason)
+            case other:
+                raise AssertionError(f"{other} answers no question for a decision")
 
     def _tell(self, request: WorkerRequest) -> bytes | None:
         assert self._worker is not None

@@ -53,6 +53,7 @@ OF_ROOT = "CIB_shadow_dir=/var/lib/pacemaker/cib CIB_shadow=roots cibadmin -Q"
 
 LOGIN = "CIB_server=${CIB_server:-127.0.0.1} CIB_ca_file=/etc/ca.pem CIB_user=${CIB_user:-{0}}"
 METADATA = 'from crmd.client import Client; Client.connect().metadata("ocf:heartbeat:Dummy")'
+LOOKING = 'from crmd.client import Client; Client.connect().look_around("node1")'
 CHANGING = "from crmd.client import Client; Client.connect().change_files(None, trial=True)"
 
 DEEDS: dict[Deed, tuple[str, ...]] = {
@@ -77,6 +78,7 @@ DEEDS: dict[Deed, tuple[str, ...]] = {
         "crm_resource --cleanup --resource three --node node1",
     ),
     Deed.CHANGE_FILES: (f"{sys.executable} -c '{CHANGING}'",),
+    Deed.RUN_COMMANDS: (f"{sys.executable} -c '{LOOKING}'",),
     Deed.ACT_FOR: (f"{ACTING} && cibadmin -Q -n -A /cib | grep 'update-user=\"another\"'",),
     Deed.HAVE_CARRIED_OUT: (
         f"{sys.executable} -c 'import socket; socket.socket(socket.AF_UNIX).connect(\"/run/pacekeeper/tools.socket\")'",

@@ -20,8 +20,8 @@ SHELLS = {
     "cib": {"disk", "store"},
     "crmd": {
         "__main__", "alerts.running", "alerts.telling", "alerts.worker", "async_client", "classic.files",
-        "classic.first_import", "classic.haresources", "client", "corosync_conf", "counted_notes", "daemon",
-        "helper_process", "log",
+        "classic.first_import", "classic.haresources", "client", "corosync_conf", "daemon",
+        "helper_process", "incidents.files", "incidents.keeper", "log",
         "remote_access.client",
         "remote_access.files", "remote_access.gate", "remote_access.port", "remote_access.session", "serving.api",
         "serving.fair_turns", "serving.local_askers", "serving.open_files", "serving.query_process",
@@ -37,7 +37,8 @@ SHELLS = {
     "lrmd": {
         "__main__", "agent_environment", "agent_processes", "agent_worker", "agents", "classes", "client", "clients",
         "commands", "daemon", "gate", "kept_secrets", "logged_reason", "run_directory", "supervisor_link",
-        "systemd.bus", "systemd.drop_in", "systemd.init_script", "systemd.operation", "traits_keeper", "warm_process",
+        "systemd.bus", "systemd.drop_in", "systemd.init_script", "systemd.journal", "systemd.operation",
+        "traits_keeper", "warm_process",
     },
     "pengine": {"__main__", "local_zone"},
     "stonith": set[str](),

@@ -5,9 +5,7 @@ import asyncio
 import pytest
 
 from cib.requests import Request
-from crmd import counted_notes
 from crmd.asker import Asker, one_line, program_name
-from crmd.counted_notes import CountedNotes
 from crmd.messages import (
     ApplyCib,
     CibApplied,
@@ -24,6 +22,8 @@ from crmd.messages import (
     WaitIdle,
 )
 from crmd.serving.audit import begun, deed, ended, is_lasting
+from ipc import counted_notes
+from ipc.counted_notes import CountedNotes
 from ipc.note import Note, render
 
 ANNA = Asker("anna", 1000, "crm", 1234)

@@ -38,16 +38,17 @@ def test_only_what_matters_is_shown_unless_debug_is_on() -> None:
     assert all(" n1 crmd[" in line for line in lines)
 
 
-def test_inputs_are_numbered_over_restarts_and_start_again_after_the_limit(tmp_path: Path) -> None:
-    first = InputFiles(tmp_path / "pengine").keep(b"<cib/>", "input", 5, 400)
-    second = InputFiles(tmp_path / "pengine").keep(b"<cib a='1'/>", "input", 7, 400)
-    error = InputFiles(tmp_path / "pengine").keep(b"<cib/>", "error", 5, 400)
-    assert [path.name for path in (first, second, error)] == ["pe-input-0.bz2", "pe-input-1.bz2", "pe-error-0.bz2"]
+def test_inputs_have_the_numbers_of_their_transitions_and_the_newest_stay(tmp_path: Path) -> None:
+    directory = tmp_path / "pengine"
+    assert InputFiles(directory).last_number() == 0
+    kept = InputFiles(directory).keep(7, b"<cib a='1'/>", "input", 7, 2)
     features = f'crm_feature_set="{FEATURE_SET}"'
-    assert bz2.decompress(second.read_bytes()).decode() == f"<cib execution-date=\"7\" {features} a='1'/>"
-    (tmp_path / "pengine" / "pe-input.last").write_text("399\n")
-    InputFiles(tmp_path / "pengine").keep(b"<cib/>", "input", 5, 400)
-    assert InputFiles(tmp_path / "pengine").keep(b"<cib/>", "input", 5, 400).name == "pe-input-0.bz2"
+    assert bz2.decompress(kept.read_bytes()).decode() == f"<cib execution-date=\"7\" {features} a='1'/>"
+    InputFiles(directory).keep(8, b"<cib/>", "error", 5, 2)
+    for number in (9, 10):
+        InputFiles(directory).keep(number, b"<cib/>", "input", 5, 2)
+    assert {path.name for path in directory.glob("*.bz2")} == {"pe-error-8.bz2", "pe-input-9.bz2", "pe-input-10.bz2"}
+    assert InputFiles(directory).last_number() == 10
 
 
 def test_an_input_tells_the_time_of_its_decision_and_keeps_its_own_feature_set() -> None:
@@ -55,12 +56,6 @@ def test_an_input_tells_the_time_of_its_decision_and_keeps_its_own_feature_set()
     expected = b'<?xml version="1.0"?>\n<cib execution-date="8" epoch="1" crm_feature_set="3.0.1"><status/></cib>'
     assert as_input(document, 8) == expected
     assert as_input(b"no document", 8) == b"no document"
-
-
-@pytest.mark.parametrize("content", ["", "x", "-3", "999999"])
-def test_a_damaged_number_file_starts_the_numbers_again(tmp_path: Path, content: str) -> None:
-    (tmp_path / "pe-input.last").write_text(content)
-    assert InputFiles(tmp_path).keep(b"<cib/>", "input", 5, 400).name == "pe-input-0.bz2"
 
 
 class Scripted:

@@ -82,4 +82,4 @@ def test_agents_log_where_the_cluster_does(lines: str, expected: dict[str, str])
     config = parse_ha_cf(f"auto_failback on\nbcast lo\nnode a\n{lines}".encode(), Path("ha.cf"), "a").config
     assert config is not None
     directories = NodeDirectories(Path("/etc"), Path("/state"), Path("/run"), Path("/log"))
-    assert agents_log(config, directories) == expected
+    assert agents_log(config, directories, "a") == {**expected, "HA_DATEFMT": "%Y-%m-%d %H:%M:%S a "}

@@ -11,7 +11,7 @@ from ipc import unix
 from ipc.credentials import Credentials
 from ipc.frames import encode_frame
 from ipc.note import Note
-from ipc.visitors import ALL_MAX, EACH_MAX, QUESTION_BYTES_MAX, Visitors
+from ipc.visitors import ALL_MAX, EACH_MAX, LINES_MAX, QUESTION_BYTES_MAX, Visitors
 
 
 class Visit:
@@ -29,24 +29,30 @@ def visits(uid: int, count: int) -> Iterator[unix.Connection]:
     return (cast(unix.Connection, Visit(uid)) for _ in range(count))
 
 
-def test_a_user_who_wants_too_much_is_told_and_logged_once_and_others_come_in() -> None:
-    notes: list[Note] = []
-    room = Visitors(notes.append)
-    first, *_ = mine = list(visits(1001, EACH_MAX))
-    assert [room.come(each) for each in mine] == [""] * EACH_MAX
-    refused = [room.come(each) for each in visits(1001, 3)]
-    assert refused == [f"user 1001 has {EACH_MAX} connections here already: end one first"] * 3
-    assert [note.fields for note in notes] == [{"pid": 10010, "uid": 1001}]
-    assert [room.come(each) for each in visits(1002, 1)] == [""]
-    room.go(first)
-    assert [room.come(each) for each in visits(1001, 1)] == [""]
+def test_a_user_who_wants_too_much_is_told_and_logged_a_few_times_and_others_come_in() -> None:
+    async def body() -> None:
+        notes: list[Note] = []
+        room = Visitors(notes.append)
+        first, *_ = mine = list(visits(1001, EACH_MAX))
+        assert [room.come(each) for each in mine] == [""] * EACH_MAX
+        refused = [room.come(each) for each in visits(1001, 50)]
+        assert refused == [f"user 1001 has {EACH_MAX} connections here already: end one first"] * 50
+        assert [note.fields for note in notes] == [{"pid": 10010, "uid": 1001}] * LINES_MAX
+        assert [room.come(each) for each in visits(1002, 1)] == [""]
+        room.go(first)
+        assert [room.come(each) for each in visits(1001, 1)] == [""]
+
+    asyncio.run(body())
 
 
 def test_many_users_together_have_a_bound_too() -> None:
-    room = Visitors(lambda _: None)
-    for uid in range(ALL_MAX // EACH_MAX):
-        assert not any(room.come(each) for each in visits(uid, EACH_MAX))
-    assert "try again later" in room.come(next(visits(9999, 1)))
+    async def body() -> None:
+        room = Visitors(lambda _: None)
+        for uid in range(ALL_MAX // EACH_MAX):
+            assert not any(room.come(each) for each in visits(uid, EACH_MAX))
+        assert "try again later" in room.come(next(visits(9999, 1)))
+
+    asyncio.run(body())
 
 
 @pytest.mark.parametrize(("length", "taken"), [(QUESTION_BYTES_MAX, True), (QUESTION_BYTES_MAX + 1, False)])

@@ -1,0 +1,184 @@
+"""What this node does because another one asks: run a command for root, look around, read out its incidents.
+
+A command is run only where ha.cf lets it and the nodes' messages are encrypted. What came of it is kept for a while,
+since an answer is lost with the view that it was sent in, and is fetched in pieces, so that nothing else waits for it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import pwd
+import shlex
+import signal
+import tempfile
+import zlib
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import IO
+
+import msgspec
+
+from crmd.asker import one_line
+from crmd.events import DoErrand, ErrandDone
+from crmd.incidents.files import IncidentFiles
+from crmd.messages import Failed, LookAround, Output, ReadIncidents, ReadOutput, RunCommand
+from heartbeat.client import ask_status
+from heartbeat.messages import why_no_commands
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
+from ipc.module_command import child_command
+from ipc.note import Note
+from lrmd.agent_environment import base_environment
+
+PIECE_BYTES = 256 * 1024
+OUTPUT_BYTES_MAX = 1 << 30
+ERRORS_BYTES = 16 * 1024
+"""The end of them is told."""
+RUNNING_MAX = 32
+KEPT_S = 60.0
+"""After the end of a command, or the last piece that was fetched."""
+LOOK_MS = 30_000
+_SIZE_S = 0.5
+_ORDINARY = ("/bin/sh", "-c", '{ echo 0 >/proc/self/oom_score_adj; } 2>/dev/null; exec "$@"', "sh")
+
+
+@dataclass(slots=True)
+class _Ran:
+    code: int
+    out: IO[bytes]
+    err: bytes
+    expiry: asyncio.TimerHandle | None = None
+
+
+class Errands:
+    """Answers each errand with one ErrandDone, given to `post`."""
+
+    def __init__(
+        self,
+        directories: NodeDirectories,
+        incidents: IncidentFiles,
+        post: Callable[[ErrandDone], None],
+        note: Callable[[Note], None],
+    ) -> None:
+        self._directories = directories
+        self._incidents = incidents
+        self._post = post
+        self._note = note
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._commands: dict[int, asyncio.Task[_Ran]] = {}
+        self._running = 0
+        self._reading = asyncio.Lock()
+
+    def begin(self, errand: DoErrand) -> None:
+        """Never waits."""
+        task = asyncio.create_task(self._answer(errand))
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    def close(self) -> None:
+        """Nobody is answered any more; what runs is ended."""
+        for task in (*self._tasks, *self._commands.values()):
+            task.cancel()
+
+    async def _answer(self, errand: DoErrand) -> None:
+        try:
+            reply = await self._do(errand)
+        except OSError as error:
+            reply = Failed(0, exit_codes.IO_ERROR, str(error))
+        self._post(ErrandDone(errand.sender, errand.number, reply))
+
+    async def _do(self, errand: DoErrand) -> Output | Failed:
+        request = errand.request
+        if isinstance(request, ReadIncidents):
+            async with self._reading:
+                return Output(0, 0, await asyncio.to_thread(self._read_incidents, request.since_ms))
+        if isinstance(request, ReadOutput):
+            return await self._piece(request.key, request.offset)
+        if self._running >= RUNNING_MAX:
+            return Failed(0, exit_codes.UNAVAILABLE, f"{RUNNING_MAX} commands of other nodes run there already")
+        if isinstance(request, LookAround):
+            ran = await self._run(child_command("crmsh.tools.surroundings"), b"", LOOK_MS, dict(os.environ))
+            with ran.out:
+                return Output(0, ran.code, os.pread(ran.out.fileno(), PIECE_BYTES, 0), ran.err)
+        return await self._command(request, errand.asker or errand.sender)
+
+    def _read_incidents(self, since_ms: int) -> bytes:
+        return zlib.compress(msgspec.json.encode(self._incidents.account(since_ms)))
+
+    async def _command(self, request: RunCommand, asker: str) -> Output | Failed:
+        line = one_line(shlex.join(request.words), 500)
+        if why := why_no_commands(await ask_status(self._directories)):
+            self._note(Note("notice", "command.refused", f"{asker} may not run a command here: {why}"))
+            return Failed(0, exit_codes.UNAVAILABLE, why)
+        self._note(Note("notice", "command.run", f"{asker} runs here: {line}"))
+        account = pwd.getpwuid(os.geteuid())
+        environment = base_environment(os.environ, self._directories, self._directories.run / "commands")
+        environment |= {"HOME": account.pw_dir, "USER": account.pw_name, "LOGNAME": account.pw_name}
+        work = self._run(request.words, request.given, request.timeout_ms, environment)
+        self._commands[request.key] = asyncio.create_task(work)
+        return await self._piece(request.key, 0)
+
+    async def _piece(self, key: int, offset: int) -> Output | Failed:
+        if key not in self._commands:
+            return Failed(
+                0, exit_codes.NO_SUCH, "the cluster changed meanwhile, and what came of it is not known there"
+            )
+        try:
+            ran = await asyncio.shield(self._commands[key])
+        except OSError:
+            self._commands.pop(key, None)
+            raise
+        if ran.expiry is not None:
+            ran.expiry.cancel()
+        ran.expiry = asyncio.get_running_loop().call_later(KEPT_S, self._forget, key, ran)
+        out = os.pread(ran.out.fileno(), PIECE_BYTES, offset)
+        return Output(0, ran.code, out, ran.err, more=offset + len(out) < os.fstat(ran.out.fileno()).st_size)
+
+    def _forget(self, key: int, ran: _Ran) -> None:
+        del self._commands[key]
+        ran.out.close()
+
+    async def _run(self, words: Sequence[str], given: bytes, limit_ms: int, environment: dict[str, str]) -> _Ran:
+        """Into files, which what it leaves in the background may hold open. Raises OSError."""
+        self._running += 1
+        out = tempfile.TemporaryFile()  # noqa: SIM115 - it is read later
+        try:
+            with os.fdopen(os.memfd_create("given"), "w+b") as taken, tempfile.TemporaryFile() as err:
+                taken.write(given)
+                taken.seek(0)
+                home = environment.get("HOME", "")
+                process = await asyncio.create_subprocess_exec(
+                    *_ORDINARY, *words, stdin=taken, stdout=out, stderr=err, env=environment, umask=0o022,
+                    cwd=home if os.path.isdir(home) else "/", start_new_session=True,  # noqa: ASYNC240
+                )  # fmt: skip
+                why = await _until_its_end(process, limit_ms, (out, err))
+                size = os.fstat(err.fileno()).st_size
+                said = os.pread(err.fileno(), ERRORS_BYTES, max(0, size - ERRORS_BYTES)) + why.encode()
+        except BaseException:
+            out.close()
+            raise
+        finally:
+            self._running -= 1
+        code = process.returncode or 0
+        return _Ran(code if code >= 0 else 128 - code, out, said)
+
+
+async def _until_its_end(process: asyncio.subprocess.Process, limit_ms: int, files: Sequence[IO[bytes]]) -> str:
+    """Why it was ended; empty: it has by itself."""
+    why = f"it was ended after {limit_ms / 1000:g} s"
+    try:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(limit_ms / 1000):
+                while sum(os.fstat(file.fileno()).st_size for file in files) <= OUTPUT_BYTES_MAX:
+                    with suppress(TimeoutError):
+                        await asyncio.wait_for(process.wait(), _SIZE_S)
+                        return ""
+                why = f"it was ended after {OUTPUT_BYTES_MAX >> 20} MiB of output"
+    finally:
+        if process.returncode is None:
+            with suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+    await process.wait()
+    return why

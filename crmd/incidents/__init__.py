@@ -1,0 +1,10 @@
+"""What went wrong and what came of it, as each node saw it: cause, what the cluster did, how long a service was away.
+
+    records     an incident, and the accounts of several nodes as one
+    facts       what happened, from what the controller hears and does
+    chronicle   puts facts together; whether a service is served it takes from `pengine.explain.services`
+    files       what a node keeps of them
+    keeper      has the policy engine's process look, writes, and tells alerts of services
+
+Nothing here decides about the cluster, and the controller waits for none of it.
+"""

@@ -1,0 +1,131 @@
+"""What happened, as far as incidents are made of it. Times are milliseconds since the epoch, by this node's clock."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from msgspec import Struct
+
+from cib.document import Document
+from cib.values.attribute_names import base_name
+from crmd.events import CibPatched, Effect, Event, FencingRecorded, FromHeartbeat
+from heartbeat.messages import ViewInstalled, unheard
+from pengine.explain.service_values import failure_words
+from pengine.wire import Result
+from stonith.messages import MANUAL, FenceRecord
+
+CLOCKS_APART_MS = 120_000
+"""A time that another node names is believed where it is no longer ago than that."""
+
+
+class Done(Struct, frozen=True):
+    """An operation has ended."""
+
+    at: int
+    began: int
+    """At the earliest."""
+    node: str
+    resource: str
+    task: str
+    """`probe`: one has found it running, or failed."""
+    interval_ms: int
+    failure: str
+    """Empty: it did as it should."""
+    said: str
+    key: str
+
+
+class Lost(Struct, frozen=True):
+    """A node is gone without a goodbye."""
+
+    at: int
+    node: str
+    heard_at: int
+    why: str
+
+
+class Fenced(Struct, frozen=True):
+    """An attempt to fence a node has ended."""
+
+    at: int
+    node: str
+    text: str
+    is_off: bool
+
+
+class Came(Struct, frozen=True):
+    """A node is there again."""
+
+    at: int
+    node: str
+
+
+class Occasion(Struct, frozen=True):
+    """Something for which the cluster may move services though nothing has failed."""
+
+    at: int
+    text: str
+
+
+Fact = Done | Lost | Fenced | Came | Occasion
+
+
+def of_result(result: Result) -> Done:
+    """What the policy engine's process has found in a patch."""
+    entry = result.entry
+    latest, named = result.at_ms - entry.exec_ms, entry.last_rc_change * 1000
+    began = min(latest, named) if abs(latest - named) < CLOCKS_APART_MS else latest - 1000
+    task = "probe" if entry.operation == "monitor" and not entry.interval_ms else entry.operation
+    failure = failure_words(entry.exit_reason, entry.rc, entry.status) if entry.has_failed else ""
+    key = f"{entry.node} {entry.resource} {entry.call_id}"
+    resource = base_name(entry.resource)
+    return Done(result.at_ms, began, entry.node, resource, task, entry.interval_ms, failure, entry.exit_reason, key)
+
+
+class Listener:
+    """Takes from the controller's events and effects what is not in the results of operations."""
+
+    def __init__(self, deadtime_ms: int) -> None:
+        self._deadtime_ms = deadtime_ms
+        self._members: frozenset[str] | None = None
+        self._fencing: set[str] = set()
+        """Keys of the records that were seen pending: a node that comes is given those of other days, too."""
+
+    def facts(self, event: Event, effects: Iterable[Effect], document: Document, at: int, now: int) -> Iterator[Fact]:
+        """`now` is the same instant as `at`, on the controller's clock."""
+        if isinstance(event, FromHeartbeat) and isinstance(event.message, ViewInstalled):
+            yield from self._of_view(event.message, at, now)
+        for effect in effects:
+            if isinstance(effect, FencingRecorded):
+                yield from self._of_fencing(effect.record, at)
+            elif isinstance(effect, CibPatched) and effect.patch.changes_configuration:
+                user, program = (document.root.get(name, "") for name in ("update-user", "update-client"))
+                if user and program not in ("", "crmd"):
+                    yield Occasion(at, f"{user} changed the configuration with {program}")
+
+    def _of_view(self, message: ViewInstalled, at: int, now: int) -> Iterator[Fact]:
+        before, self._members = self._members, frozenset(message.view.names)
+        heard_at = at - (now - (message.detected_at or now)) - self._deadtime_ms
+        for node in message.lost:
+            why = unheard(node, message.deaf) or ("it began anew" if node in self._members else "no answer on any link")
+            yield Lost(at, node, heard_at, why)
+        yield from (Occasion(at, f"{node} was stopped") for node in message.left)
+        for node in sorted(self._members - (before - set(message.lost) if before is not None else self._members)):
+            yield Came(at, node)
+            yield Occasion(at, f"{node} joined")
+
+    def _of_fencing(self, record: FenceRecord, at: int) -> Iterator[Fact]:
+        if record.state == "pending":
+            self._fencing.add(record.key)
+            return
+        is_new = record.key in self._fencing or abs(record.completed_at * 1000 - at) < 2000
+        self._fencing.discard(record.key)
+        if not is_new or record.action == "on":
+            return
+        if record.state == "failed":
+            text = f"attempt to fence {record.target} failed ({record.reason or 'no reason was told'})"
+        elif record.device == MANUAL:
+            text = f"{record.target} confirmed to be off by {record.client}"
+        else:
+            text = f"{record.target} fenced{'' if record.why else f' for {record.client}'}"
+        yield Fenced(at, record.target, text, record.state == "success")

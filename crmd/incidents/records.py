@@ -1,0 +1,105 @@
+"""An incident as it is kept and told. Times are milliseconds since the epoch, by the clock of the node that saw it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec import Struct
+
+_HOUR_MS = 3_600_000
+_MARGIN_MS = 1000
+
+
+class Step(Struct, omit_defaults=True):
+    """One thing that happened, or was attempted."""
+
+    at: int
+    text: str
+    times: int = 1
+
+
+class Outage(Struct, omit_defaults=True):
+    """One time that a service was away. Nobody looks all the time, so it has bounds and no length."""
+
+    service: str
+    well_at: int
+    """The last good look."""
+    down_at: int = 0
+    """The first bad one; 0: there was none, as where its node was lost and may have served on."""
+    rising_at: int = 0
+    """When the operation began that brought it back."""
+    back_at: int = 0
+    """The first good look after it; 0: it is still away."""
+    nodes: tuple[str, ...] = ()
+    """Where it came back; none: it was stopped on request instead."""
+    lost_with: str = ""
+    """The node whose loss began it."""
+
+    def bounds(self, since: int, until: int) -> tuple[int, int]:
+        """For how long it was away within a time frame, at least and at most."""
+        least = min(self.rising_at or until, until) - max(self.down_at, since) if self.down_at else 0
+        return max(0, least), max(0, min(self.back_at or until, until) - max(self.well_at, since))
+
+
+class Incident(Struct, omit_defaults=True):
+    """What belongs together. The first step is the cause."""
+
+    seen_by: list[str]
+    steps: list[Step]
+    outages: list[Outage] = []
+    services: list[str] = []
+    nodes: list[str] = []
+    """What it is about."""
+    ended: int = 0
+    """0: it is not over."""
+    is_planned: bool = False
+    """Somebody wanted it, and nothing failed."""
+    is_whole: bool = True
+    """Who saw it was there all the time, and had quorum."""
+    is_resting: bool = False
+    """The cluster has done all that it can; what is still away needs somebody."""
+    left: list[str] = []
+    """What was left to do at its end."""
+    key: str = ""
+    """The first result in it, which is the same for all who saw it, whatever their clocks say."""
+
+    @property
+    def began(self) -> int:
+        """When it was noticed."""
+        return self.steps[0].at
+
+    @property
+    def cause(self) -> str:
+        """What it began with."""
+        return self.steps[0].text
+
+
+def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
+    """Return each incident once, oldest first, as the node tells it that knows best."""
+
+    def doubt(one: Incident) -> tuple[bool, bool, int, int]:
+        widths = [most - least for least, most in (each.bounds(0, now) for each in one.outages)]
+        return not one.is_whole, not one.ended, -len(widths), max(widths, default=0)
+
+    found: list[Incident] = []
+    by_hour: dict[int, list[Incident]] = {}
+    for one in sorted(accounts, key=doubt):
+        hours = range(one.began // _HOUR_MS - 1, (one.ended or now) // _HOUR_MS + 2)
+        near = (other for hour in hours for other in by_hour.get(hour, ()))
+        same = next((other for other in near if _is_same(other, one, now)), None)
+        if same is not None:
+            same.seen_by += [node for node in one.seen_by if node not in same.seen_by and one.is_whole]
+            continue
+        found.append(one)
+        for hour in hours[1:-1]:
+            by_hour.setdefault(hour, []).append(one)
+    return sorted(found, key=lambda one: one.began)
+
+
+def _is_same(one: Incident, other: Incident, now: int) -> bool:
+    if one.seen_by[0] == other.seen_by[0]:
+        return False
+    if one.key and one.key == other.key:
+        return True
+    overlaps = max(one.began, other.began) <= min(one.ended or now, other.ended or now) + _MARGIN_MS
+    return overlaps and not {*one.services, *one.nodes}.isdisjoint({*other.services, *other.nodes})
