@@ -188,6 +188,11 @@ class Kernel:
                 found.append(self._address(message, text))
         return found
 
+    def own_addresses(self) -> list[str]:
+        """All of this machine but the loopback's, those of IPv4 first."""
+        found = [each for each in self._kernel.ask(_GET_ADDRESS, _DUMP, ifaddrmsg()) if each["index"] != LOOPBACK]
+        return [each.get_attr("IFA_LOCAL") or each.get_attr("IFA_ADDRESS") for each in found]
+
     def interface(self, name: str) -> Interface | None:
         """The interface of this name, which may be an alternative one."""
         question = ifinfmsg()

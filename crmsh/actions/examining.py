@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from crmsh.actions.editing import read_copy
 from crmsh.actions.fencing_test import last_test
-from crmsh.actions.machines import about_machines
+from crmsh.actions.machines import MACHINES_WELL, about_machines
 from crmsh.actions.moving import leftovers
 from crmsh.actions.replication import about_replication
 from crmsh.backend import Backend
@@ -13,14 +15,22 @@ from crmsh.configuration.verify import verify_cib
 from crmsh.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
 from crmsh.status.health import findings
 from crmsh.status.live_parts import live_parts
-from crmsh.status.reader import read_status
+from crmsh.status.model import ClusterStatus
+from crmsh.status.served import read_served
 from crmsh.status.standing_still import names_to_explain
 
 
 def examine(backend: Backend) -> list[Finding]:
     """What is wrong now, what would go wrong at the next failure, and what is well. Raises BackendError."""
+    return examined(backend)[1]
+
+
+def examined(
+    backend: Backend, further: Callable[[Backend, list[Finding]], list[Finding]] | None = None
+) -> tuple[ClusterStatus, list[Finding]]:
+    """The same with the status that it is of. `further` looks at a running cluster for what is not found so far."""
     data = backend.read()
-    status = read_status(data)
+    status = read_served(data)
     live = live_parts(backend)
     if live is not None:
         live.complete(status)
@@ -35,4 +45,6 @@ def examine(backend: Backend) -> list[Finding]:
     )
     if status.is_known:
         found += about_replication(status, data, is_live=live is not None)
-    return sorted(found, key=lambda finding: (WRONG, RISK, UNSEEN, WELL).index(finding.level))
+    if further is not None and live is not None and status.is_known and (more := further(backend, found)):
+        found = [*(each for each in found if each.text != MACHINES_WELL), *more]
+    return status, sorted(found, key=lambda finding: (WRONG, RISK, UNSEEN, WELL).index(finding.level))

@@ -12,7 +12,7 @@ from crmsh.joining.machine import addresses_of
 from crmsh.joining.standing import compare, refused_nodes
 from crmsh.status.finding import REMEMBERED_S, RISK, UNSEEN, WELL, WRONG, Finding
 
-_WELL = "links, disks, clocks and files of the nodes are as they should be"
+MACHINES_WELL = "links, disks, clocks and files of the nodes are as they should be"
 
 
 def about_machines(backend: Backend) -> list[Finding]:
@@ -41,7 +41,7 @@ def about_machines(backend: Backend) -> list[Finding]:
         for finding in subject.findings
     ]
     if not found and not told.off:  # of a node that is missing nobody has seen that
-        found = [Finding(WELL, _WELL)]
+        found = [Finding(WELL, MACHINES_WELL)]
     return [*found, *_set_aside(backend)]
 
 

@@ -1,23 +1,41 @@
-"""Running commands on nodes: here directly, elsewhere over ssh, which must let us in without asking."""
+"""Running commands on nodes: here directly, on members over the cluster's own connections, else over ssh.
+
+The connections are for root, where ha.cf lets them carry commands. ssh must let us in without asking.
+"""
 
 from __future__ import annotations
 
+import io
 import os
 import shlex
 import subprocess
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
+from typing import BinaryIO
 
 from msgspec import Struct
+from msgspec.structs import replace
 
+from crmd.client import Client, ClientError
+from crmd.client_errors import NotConnected
+from crmd.remote_access.client import names_server
 from crmsh.backend import Backend, BackendError, FileBackend
 from crmsh.configuration.working_copy import WorkingCopy
+from heartbeat.messages import why_no_commands
+from ipc import exit_codes
 from ipc.directories import NodeDirectories
 
 _CONNECT_S_MAX = 10
 _REFUSED = 255
 """What ssh itself ends with where it could not run anything."""
 AT_ONCE = 16
+GIVEN_BYTES_MAX = 4 << 20
+"""More input goes over ssh: the cluster's own messages would wait for it."""
+_NOT_RUN = (exit_codes.UNAVAILABLE, exit_codes.NO_HOST, exit_codes.INSUFFICIENT_PRIVILEGES, exit_codes.PROTOCOL)
+
+
+class NoWay(Exception):
+    """A command was not run over the cluster's connections; the text says why, unless the cluster does not run here."""
 
 
 class Ran(Struct, frozen=True):
@@ -61,10 +79,49 @@ def known_nodes(backend: Backend) -> list[str]:
     return WorkingCopy.from_bytes(data).node_names()
 
 
-def run_on(nodes: Sequence[str], command: Sequence[str], timeout_s: float, given: bytes = b"") -> list[Ran]:
-    """Run a command on several nodes at once; the results are in the order of the nodes. `given`: its input."""
+def run_on(
+    nodes: Sequence[str], command: Sequence[str], timeout_s: float, given: bytes = b"", *, by_ssh: bool = False
+) -> list[Ran]:
+    """Run a command on several nodes at once; the results are in the order of the nodes.
+
+    `given`: its input. `by_ssh`: it stops the cluster software, or is to outlive it.
+    """
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        return list(pool.map(lambda node: _run(node, command, timeout_s, given), nodes))
+        return list(pool.map(lambda node: _run_anyhow(node, command, timeout_s, given, by_ssh=by_ssh), nodes))
+
+
+def through_cluster(node: str, command: Sequence[str], timeout_s: float, given: bytes, out: BinaryIO) -> Ran:
+    """Have a member run a command, whose output is written to `out`. Raises NoWay."""
+    if names_server() or len(given) > GIVEN_BYTES_MAX:
+        raise NoWay("this machine is no node" if names_server() else f"it is more than {GIVEN_BYTES_MAX >> 20} MiB")
+    is_sent = False
+    try:
+        with Client.connect() as client:
+            if refusal := why_no_commands(client.messaging()):
+                raise NoWay(refusal)
+            is_sent = True
+            done = client.run(node, command, given, round(timeout_s * 1000), out)
+    except ClientError as error:
+        if not is_sent or error.rc in _NOT_RUN:
+            raise NoWay("" if isinstance(error, NotConnected) else error.text) from error
+        return Ran(node, _REFUSED, "", f"it may have run or not: {error.text}")
+    return Ran(node, done.code, "", done.err.decode(errors="replace"))
+
+
+def _run_anyhow(node: str, command: Sequence[str], timeout_s: float, given: bytes, *, by_ssh: bool) -> Ran:
+    if by_ssh or is_here(node):
+        return _run(node, command, timeout_s, given)
+    out = io.BytesIO()
+    try:
+        ran = through_cluster(node, command, timeout_s, given, out)
+    except NoWay as refusal:
+        ran = _run(node, command, timeout_s, given)
+        return (
+            ran
+            if ran.reached or not str(refusal)
+            else replace(ran, err=f"{ran.err.strip()} (nor through the cluster: {refusal})")
+        )
+    return replace(ran, out=out.getvalue().decode(errors="replace"))
 
 
 def put_file(nodes: Sequence[str], path: str, content: bytes, mode: int, timeout_s: float) -> list[Ran]:

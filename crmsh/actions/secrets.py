@@ -12,7 +12,7 @@ from typing import TypeVar
 
 from msgspec import Struct
 
-from crmsh.actions.other_nodes import Ran, is_here, run_on
+from crmsh.actions.other_nodes import Ran, is_here, run_on, why
 from crmsh.ground.failure import Failure
 from crmsh.ground.whole_files import write_whole
 from ipc import exit_codes
@@ -67,7 +67,7 @@ class Secret(Struct, frozen=True):
         for ran in run_on(others, ["sh", "-c", script, "sh", self.path], _TIMEOUT_S):
             said = ran.out.split()[:1]
             if ran.code:
-                found[ran.node] = ran.err.strip() or f"exit code {ran.code}"
+                found[ran.node] = f"could not be looked at: {why(ran)}"
             elif said == [_ABSENT]:
                 found[ran.node] = "there is no value"
             else:

@@ -17,7 +17,7 @@ from lrmd.exit_words import CODE_WORDS
 from lrmd.messages import AgentName, Operation
 from pengine.local_zone import zone_here
 from pengine.run.nodes import find_node
-from pengine.run.working import Cluster, Resource
+from pengine.run.working import Cluster, Node, Resource
 from pengine.status.cluster import read_cluster
 from pengine.status.digest_check import current_parameters
 from pengine.unpack import unpack
@@ -49,6 +49,11 @@ def operation_of(data: bytes, name: str, action: str, node: str, timeout_ms: int
     where = find_node(cluster, node, node) or next(iter(cluster.nodes), None)
     if where is None:
         raise Failure(exit_codes.NO_SUCH, f"the configuration has no node, so that nothing says what {name} gets there")
+    return operation_on(cluster, resource, action, where, timeout_ms)
+
+
+def operation_on(cluster: Cluster, resource: Resource, action: str, where: Node, timeout_ms: int = 0) -> Operation:
+    """The same for a primitive of a cluster that was read."""
     values, _ = current_parameters(cluster, resource, "monitor" if action == "validate-all" else action, 0, where)
     meta = {each: value for each, value in values.items() if each.startswith("CRM_meta_")}
     parameters = {each: value for each, value in values.items() if each not in meta}

@@ -11,6 +11,8 @@ from importlib import import_module
 from msgspec import Struct
 
 from crmsh.agents.agent_process import INHERITED, Answered, ask_agent, finder
+from crmsh.ground.durations import seconds
+from crmsh.ground.failure import Failure
 from crmsh.language.xml import Element, MalformedXml, children, descendants, parse_xml
 from ipc.agent_classes import RUN
 from lrmd.classes.agent_class import AgentNotFound, Launch
@@ -18,6 +20,7 @@ from lrmd.classes.systemd import Systemd
 from lrmd.messages import AgentName, Operation
 
 METADATA_TIMEOUT_MS = 20_000
+_COSTLY_S = 60
 _TRUE = ("1", "true", "yes")
 
 
@@ -54,6 +57,8 @@ class AgentMetadata(Struct, frozen=True):
     long: str
     parameters: tuple[Parameter, ...]
     actions: tuple[Action, ...]
+    has_costly_monitor: bool = False
+    """It says `<special tag="monitor-cost">high</special>`, or advises more than a minute for a monitor."""
 
     @property
     def promotable(self) -> bool:
@@ -127,7 +132,19 @@ def parse_metadata(data: bytes) -> AgentMetadata:
         _text(root, "longdesc"),
         tuple(parameters),
         tuple(actions),
+        any(_is_costly(e) for e in descendants(root)),
     )
+
+
+def _is_costly(element: Element) -> bool:
+    if element.tag == "special":
+        return element.get("tag") == "monitor-cost" and (element.text or "").strip() == "high"
+    if element.tag != "action" or element.get("name") != "monitor" or element.get("depth", "0") != "0":
+        return False
+    try:
+        return seconds(element.get("timeout", "0"), "timeout") > _COSTLY_S
+    except Failure:
+        return False
 
 
 def _text(element: Element, tag: str) -> str:

@@ -50,6 +50,13 @@ _PACKAGED = {
 """OCF agents, and the units by which the packages of distributions run the same server."""
 
 
+def units_of(standard: str, kind: str) -> list[str]:
+    """The units by which somebody could run by hand what an agent runs."""
+    if standard in _OF_UNITS:
+        return [unit_of(kind) if standard in SCRIPTS else unit_name(kind)]
+    return [unit_name(name) for name in _PACKAGED.get(kind, ())]
+
+
 def check_units(cib: Element) -> list[Report]:
     """The warnings for all primitives of a configuration that name their agent themselves."""
     check = UnitsCheck(cib)

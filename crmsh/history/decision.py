@@ -5,10 +5,11 @@ from __future__ import annotations
 from cib.catalogue.runners import is_of_pacekeeper
 from cib.errors import CibError
 from crmsh.ground.failure import Failure
+from crmsh.history.done import listed
 from crmsh.history.kept_inputs import KeptInput
 from crmsh.simulation.document import read_document
 from crmsh.simulation.explanation import explain
-from crmsh.simulation.plans import plans
+from crmsh.simulation.plans import plans, subject_of
 from crmsh.simulation.source import read_to_look_at
 from crmsh.simulation.summary import Summary, summarize
 from crmsh.simulation.text import TextWriter
@@ -18,9 +19,11 @@ from pengine.local_zone import zone_here
 from pengine.run.working import Cluster
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
+from pengine.status.resource_state import is_multiply_active
 from pengine.transition.graph_builder import build_graph
 from pengine.transition.graph_dot import graph_to_dot
 from pengine.unpack import unpack_element
+from pengine.vocabulary import PRIMITIVE
 
 
 class Decision:
@@ -36,6 +39,11 @@ class Decision:
                 # What the cluster that kept it could not run, it left alone.
                 state = unpack_element(root, zone_here(), histories, as_run=is_of_pacekeeper(root))
                 self._cluster: Cluster = read_cluster(state, kept.at, sanitized=True)
+                self._twice = {
+                    each.id: [node.name for node in each.found.running_on]
+                    for each in self._cluster.by_id.values()
+                    if each.kind == PRIMITIVE and is_multiply_active(each) and each.found.migration_target is None
+                }
                 decide(self._cluster, complete=complete)
                 build_graph(self._cluster)
         except CibError as error:
@@ -44,7 +52,12 @@ class Decision:
 
     def words(self) -> list[str]:
         """What was to be done, a few words for each plan."""
-        return plans(self.summary)
+        ends = {each.resource: each.destination for each in self.summary.resources}
+        found = [text for text in plans(self.summary) if subject_of(text) not in self._twice]
+        for name, nodes in self._twice.items():
+            plan = f"keep it on {ends[name]} alone" if ends.get(name) else "stop it" if name in ends else "leave it"
+            found.insert(0, f"{name} ran on {listed(nodes)} at once: {plan}")
+        return found
 
     def text(self, *, details: bool, scores: bool) -> str:
         """As crm_simulate shows it: the status before and what was to be done and why; what nodes got for resources."""

@@ -1,4 +1,7 @@
-"""What a transition did, in words: `Moved db and web from n1 to n2`. Made of the orders that its log has."""
+"""What a transition did, in words: `Moved db and web from n1 to n2`. Made of the orders that its log has.
+
+What has failed is called an attempt.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +14,9 @@ ORDER = re.compile(
     r"(?P<resource>\S+)_(?P<task>start|stop|promote|demote|migrate_to|migrate_from|monitor|notify|reload|reload-agent"
     r"|delete|cancel)_(?P<interval>\d+) on (?P<node>\S+)"
 )
+_WHY_MAX = 200
+FAILURES = ("result.failed", "result.unexpected", "action.lost")
+"""Events of the log."""
 _QUIET = ("monitor", "notify", "delete", "cancel")
 """They change nothing that people would call by its name."""
 
@@ -24,6 +30,10 @@ class Orders:
     def __init__(self) -> None:
         self._tasks: dict[str, list[tuple[str, str]]] = {}
         self._probed: dict[str, None] = {}
+        self._failed: dict[str, str] = {}
+        """By resource, in words."""
+        self.fenced: list[str] = []
+        """The nodes whose fencing was ordered."""
 
     def take(self, text: str) -> None:
         """One line about an order; others count for nothing."""
@@ -34,6 +44,21 @@ class Orders:
             self._tasks.setdefault(found["resource"], []).append((found["task"], found["node"]))
         elif found["task"] == "monitor" and found["interval"] == "0":
             self._probed[found["node"]] = None
+
+    def take_failure(self, text: str) -> bool:
+        """One line about a result that was not expected; returns whether it is that of one of these orders."""
+        found = ORDER.search(text)
+        if found is None or (found["task"], found["node"]) not in self._tasks.get(found["resource"], ()):
+            return False
+        why = text[found.end() :].strip(" :").partition("\n")[0][:_WHY_MAX]
+        task = found["task"].partition("_")[0]
+        self._failed.setdefault(found["resource"], f"Tried to {task} {found['resource']} on {found['node']}: {why}")
+        return True
+
+    @property
+    def failures(self) -> list[str]:
+        """A sentence for each resource with which something failed."""
+        return list(self._failed.values())
 
     @property
     def resources(self) -> tuple[str, ...]:
@@ -49,8 +74,11 @@ class Orders:
         """All of it in short sentences; empty where nothing was ordered but what only looks."""
         together: dict[Fate, list[str]] = {}
         for resource, tasks in self._tasks.items():
-            together.setdefault(_fate(tasks), []).append(resource)
-        said = ". ".join(_clause(fate, names) for fate, names in together.items())
+            if resource not in self._failed:
+                together.setdefault(_fate(tasks), []).append(resource)
+        fenced = [f"Waited for the fencing of {listed(self.fenced)}"] if self.fenced else []
+        done = (_clause(fate, names) for fate, names in together.items())
+        said = ". ".join((*fenced, *done, *self.failures[:NAMED_MAX]))
         if not said and self._probed:
             return f"Looked what runs on {listed(self._probed)}"
         return said

@@ -29,6 +29,8 @@ LOG_NAMES = ("ha-log.txt", "ha-log", "pacemaker.log", "journal.log", "messages")
 INPUTS = "pengine"
 VERSIONS = "cib"
 """In a node's directory: earlier versions of the configuration, as the node keeps them."""
+INCIDENTS = "incidents.json"
+"""In a node's directory: its account of incidents."""
 ZONE_FILE = "timezone.txt"
 """In a node's directory: the zone in which its logs mean their times."""
 UNPACKED_BYTES_MAX = 4 << 30

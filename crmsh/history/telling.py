@@ -10,12 +10,14 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from crmsh.ground.packing import plain_name
-from crmsh.history.done import ORDER, Orders, listed
+from crmsh.history.done import FAILURES, ORDER, Orders, listed
 from crmsh.history.happening import Happening, Kind, without_repetition
 from crmsh.history.log_entry import Entry
 
 TEXT_MAX = 300
 """Characters of a sentence that somebody else wrote; the log has all."""
+OPEN_MAX = 50
+"""Among so many of the last transitions the one is looked for that a failure belongs to."""
 _SERIOUS = {"warning": "risk", "error": "wrong", "critical": "wrong"}
 _DEED = re.compile(r"(?:done for )?\S+ \(.*?\)(?: may not|:)? (?P<deed>.*)", re.DOTALL)
 _OUTCOME = re.compile(r"\((?P<outcome>.*)\), \d+ actions? not done", re.DOTALL)
@@ -62,14 +64,19 @@ class Telling:
         elif entry.event == "view.installed":
             self._view(entry)
         elif (found := _happening(entry)) is not None:
+            self.end(entry)
             self._others.append(found)
 
     def end(self, entry: Entry) -> None:
         """What belongs to a transition that was taken before; all else counts for nothing."""
+        if entry.event in FAILURES:
+            any(each.orders.take_failure(entry.text) for each in reversed(self._all_runs[-OPEN_MAX:]) if not each.over)
         run = self._runs.get(entry.fields.get("transition", ""))
         if run is None:
             return
-        if entry.event == "order":
+        if entry.event == "fence.ordered" and not entry.text.endswith("(on)"):
+            run.orders.fenced.append(entry.fields.get("target", "a node"))
+        elif entry.event == "order":
             run.orders.take(entry.text)
         elif entry.event == "pengine.input":
             run.kept = plain_name(entry.fields.get("file", ""))
@@ -91,11 +98,13 @@ class Telling:
 
     def _transition(self, run: _Run) -> Happening:
         outcome = run.outcome or "its end is not in the log"
+        if run.orders.failures and run.outcome:
+            outcome = "failed"
         if run.undone:
             outcome += f", {run.undone} {'actions were' if run.undone > 1 else 'action was'} not done"
         return Happening(
             run.began, "transition", run.orders.words() or "Nothing but monitors and clean-up",
-            "risk" if run.undone else "", (self._node,), run.over, outcome=outcome,
+            "risk" if run.undone or run.orders.failures else "", (self._node,), run.over, outcome=outcome,
             transition=f"{self._node}:{run.kept}" if run.kept else "", resources=run.orders.resources,
             nodes=run.orders.nodes,
         )  # fmt: skip

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from crmsh.ground.durations import in_words
 from crmsh.ground.packing import plain_name
+from crmsh.history.done import FAILURES, NAMED_MAX, Orders
 from crmsh.history.kept_inputs import KeptInput
 from crmsh.history.log_entry import Entry
 
 
 class Run(Struct):
-    """What the controller's log says of a transition. `number` is the controller's own, not the file's."""
+    """What the controller's log says of a transition. In logs of earlier versions `number` is not the file's."""
 
     number: int
     began: float
@@ -22,6 +23,7 @@ class Run(Struct):
     """`complete`, or `aborted: ` and why."""
     undone: int = 0
     """How many of its actions were never done."""
+    orders: Orders = field(default_factory=Orders)
 
 
 class Transition(Struct, frozen=True):
@@ -37,25 +39,39 @@ class Transition(Struct, frozen=True):
             return "not in the log"
         if self.run.over is None:
             return "not over, or its end is not in the log"
-        undone = self.run.undone
+        undone, failures = self.run.undone, self.run.orders.failures
         left = f", but {undone} {'actions were' if undone > 1 else 'action was'} not done" if undone else ""
-        return f"{in_words(self.run.over - self.run.began)}, {self.run.outcome}{left}"
+        return f"{in_words(self.run.over - self.run.began)}, {'failed' if failures else self.run.outcome}{left}"
+
+    def told(self, plans: str) -> str:
+        """Its plans; where they did not all come true they are called so, after what has failed."""
+        failures = self.run.orders.failures if self.run is not None else []
+        if not failures and (self.run is None or not self.run.undone):
+            return plans
+        return "; ".join((*(f"t{each[1:]}" for each in failures[:NAMED_MAX]), f"the plan was: {plans}"))
 
 
 def runs_in(entries: Iterable[Entry]) -> dict[tuple[str, str], Run]:
     """The runs that logs tell of, by node and name of the kept input."""
     running: dict[tuple[str, str], Run] = {}
+    unfinished: dict[tuple[str, str], Run] = {}
     found: dict[tuple[str, str], Run] = {}
     for entry in entries:
+        if entry.event in FAILURES:
+            runs = (run for (node, _), run in reversed(unfinished.items()) if node == entry.node)
+            any(run.orders.take_failure(entry.text) for run in runs)
         number = entry.fields.get("transition", "")
         if not number.isdecimal():
             continue
         key = entry.node, number
         if entry.event == "transition.begins":
-            running[key] = Run(int(number), entry.at)
+            running[key] = unfinished[key] = Run(int(number), entry.at)
         elif (run := running.get(key)) is None:
             continue
+        elif entry.event == "order":
+            run.orders.take(entry.text)
         elif entry.event == "transition.over":
+            unfinished.pop(key, None)
             run.over = entry.at
             run.outcome = entry.text.partition("(")[2].rpartition("),")[0] or "complete"
             undone = entry.fields.get("unfinished", "")

@@ -57,6 +57,9 @@ def _example(kind: Kind, node: str) -> AlertEvent:
             "exec_time": "1", "desc": "ok",
         },
         "attribute": {"nodeid": node, "attribute_name": "test", "attribute_value": "1"},
+        "service": {
+            "service": "test", "service_state": "runs", "served": "1", "desc": f"test runs on {node}", "state": "0.0.0",
+        },
     }  # fmt: skip
     return AlertEvent(kind, {"node": node, **values[kind]})
 

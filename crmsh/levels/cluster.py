@@ -9,16 +9,22 @@ import sys
 import time
 from pathlib import Path
 
+import msgspec
+
+from crmd.remote_access.client import names_server
 from crmsh.actions.editing import set_property
-from crmsh.actions.examining import examine
+from crmsh.actions.examining import examined
 from crmsh.actions.other_nodes import is_here, known_nodes, put_file, run_on
 from crmsh.backend import BackendError
 from crmsh.comparison import differences
 from crmsh.levels.framework import Command, CommandError, Level, Run, Session, commands, completed_by, later
 from crmsh.levels.waiting import wait_until_idle
-from crmsh.status.finding import WRONG
+from crmsh.status.finding import WELL, WRONG
 
 COMMAND_TIMEOUT_S = 300
+_ABSENT = 66
+_SHOW = f'[ -e "$1" ] || [ -e "${{1%/*}}/" -a ! -x "${{1%/*}}/" ] || exit {_ABSENT}; exec cat "$1"'
+_QUIET = ("--quiet", "-q")
 
 
 def _heartbeat(session: Session, *arguments: str) -> None:
@@ -38,7 +44,7 @@ def _heartbeat(session: Session, *arguments: str) -> None:
 def _service(action: str) -> Run:
     def run(session: Session, arguments: list[str]) -> None:
         if arguments:
-            _everywhere(session, _nodes(session, arguments), ["heartbeat", action])
+            _everywhere(session, _nodes(session, arguments), ["heartbeat", action], by_ssh=True)
         else:
             _heartbeat(session, action)
 
@@ -61,10 +67,10 @@ def _nodes(session: Session, arguments: list[str]) -> list[str]:
     return known_nodes(session.backend)
 
 
-def _everywhere(session: Session, nodes: list[str], command: list[str]) -> None:
+def _everywhere(session: Session, nodes: list[str], command: list[str], *, by_ssh: bool = False) -> None:
     """Run a command on nodes and tell what each said. Raises CommandError where it failed on any."""
     failed = []
-    for ran in run_on(nodes, command, COMMAND_TIMEOUT_S):
+    for ran in run_on(nodes, command, COMMAND_TIMEOUT_S, by_ssh=by_ssh):
         for line in ran.out.splitlines():
             session.out(f"{ran.node}: {line}")
         if ran.code:
@@ -79,7 +85,9 @@ def _everywhere(session: Session, nodes: list[str], command: list[str]) -> None:
 
 def run_command(session: Session, arguments: list[str]) -> None:
     """Run a command line on nodes."""
-    _everywhere(session, _nodes(session, arguments[1:] or ["--all"]), ["sh", "-c", arguments[0]])
+    by_ssh = arguments[0] == "--ssh" and len(arguments) > 1
+    line, *nodes = arguments[by_ssh:]
+    _everywhere(session, _nodes(session, nodes or ["--all"]), ["sh", "-c", line], by_ssh=by_ssh)
 
 
 def copy_file(session: Session, arguments: list[str]) -> None:
@@ -111,28 +119,44 @@ def compare_file(session: Session, arguments: list[str]) -> None:
     except OSError as error:
         raise CommandError(f"cannot read {name}: {error.strerror}") from None
     nodes = [node for node in _nodes(session, named or ["--all"]) if not is_here(node)]
-    different = []
-    for ran in run_on(nodes, ["cat", name], COMMAND_TIMEOUT_S):
-        if ran.code:
-            session.error(f"{ran.node}: {ran.err.strip() or f'exit code {ran.code}'}")
+    different, unseen = [], []
+    for ran in run_on(nodes, ["sh", "-c", _SHOW, "sh", name], COMMAND_TIMEOUT_S):
+        if ran.code == _ABSENT:
+            session.out(f"{ran.node}: there is no such file")
             different.append(ran.node)
+        elif ran.code:
+            session.error(f"{ran.node}: {ran.err.strip() or f'exit code {ran.code}'}")
+            unseen.append(ran.node)
         elif ran.out == ours.decode(errors="replace"):
             session.out(f"{ran.node}: the same")
         else:
             different.append(ran.node)
             lines = differences(ours.decode(errors="replace"), ran.out, ("here", ran.node), context=1)
             session.out(f"{ran.node}: differs" if brief else "\n".join(lines))
-    if different:
-        raise CommandError(f"{name} is not the same on {', '.join(different)}")
+    verdicts = (("is not the same", different), ("could not be looked at", unseen))
+    if said := [f"{verdict} on {', '.join(nodes)}" for verdict, nodes in verdicts if nodes]:
+        raise CommandError(f"{name} {', and '.join(said)}")
 
 
 def health(session: Session, arguments: list[str]) -> None:
     """What is wrong now, what would go wrong at the next failure, and what to do about it."""
-    found, now = examine(session.backend), int(time.time())
-    session.out("\n".join(finding.line(now) for finding in found))
-    wrong = sum(finding.level == WRONG for finding in found)
+    if unknown := [word for word in arguments if word not in (*_QUIET, "--json")]:
+        raise CommandError(f"health: unknown word '{unknown[0]}': expected --quiet or --json")
+    from crmsh.actions.surroundings import about_surroundings  # noqa: PLC0415 - other commands need no netlink
+
+    seen, found = examined(session.backend, None if names_server() else about_surroundings)
+    if any(word in _QUIET for word in arguments):
+        found = [each for each in found if each.level != WELL]
+    if "--json" in arguments:
+        told = {"state": seen.summary.state, "services": seen.services, "findings": found}
+        session.out(msgspec.json.format(msgspec.json.encode(told)).decode())
+    else:
+        session.out("\n".join(finding.line(int(time.time())) for finding in found))
+    wrong = [each for each in found if each.level == WRONG]
+    if count := sum(not each.is_mending for each in wrong):
+        raise CommandError(f"{count} thing{'s' if count > 1 else ''} need{'' if count > 1 else 's'} somebody now")
     if wrong:
-        raise CommandError(f"{wrong} thing{'s' if wrong > 1 else ''} need{'' if wrong > 1 else 's'} somebody now")
+        raise CommandError("not all is served; the cluster is at work on it")
 
 
 def status(session: Session, arguments: list[str]) -> None:
@@ -172,6 +196,16 @@ def wait(session: Session, arguments: list[str]) -> None:
                 raise
             time.sleep(0.1)
     wait_until_idle(session, max(1000, int((deadline - time.monotonic()) * 1000)))
+
+
+def _about_running() -> str:
+    return """\
+For root it goes through the cluster's own connections, and is logged on both
+nodes. Where that can't be done ('remote-commands off' in ha.cf, a node that is
+no member now, another user) it goes over ssh.
+
+What goes through the cluster ends with the cluster software of that node. Give
+--ssh for a command that stops or restarts it, or leaves something running."""
 
 
 def _about_removal() -> str:
@@ -252,6 +286,14 @@ def _about_address() -> str:
 For clusters whose ha.cf has 'ucast' lines, as 'crm cluster init' writes them.
 Change the address on the machine, then enter this on any node; the members hear
 each other meanwhile. With bcast and mcast links there is nothing to be entered."""
+
+
+def _about_health() -> str:
+    return """\
+The exit code is 1 while a service is not served, also while the cluster is at
+work on it, and where anything else needs somebody. --quiet leaves out what is
+well, and so prints nothing where all is. --json has each service, too, and the
+number of the state that it is said of."""
 
 
 def _about_check() -> str:
@@ -360,8 +402,8 @@ LEVEL = Level(
         Command("check", later("crmsh.levels.cluster_check", "check"), "check",
                 "whether machines, files and network are fit for the cluster", maximum=0, example="check",
                 more=_about_check),
-        Command("health", health, "health", "what is wrong, what may go wrong, and what to do", maximum=0,
-                example="health"),
+        Command("health", health, "health [--quiet] [--json]", "what is wrong, what may go wrong, and what to do",
+                arguments=("--quiet|--json",), repeat=True, example="health --quiet", more=_about_health),
         Command("fence-setup", later("crmsh.levels.fencing_wizard", "set_up"),
                 "fence-setup [AGENT [[NODE:]NAME=VALUE…]]",
                 "find a fencing device, try it out, configure it and switch fencing on", changes=True,
@@ -369,8 +411,8 @@ LEVEL = Level(
         Command("fence-test", later("crmsh.levels.fence_test", "fence_test"), "fence-test [--reset NODE]",
                 "ask every fencing device from every node whether it would work", maximum=2,
                 arguments=("--reset", "node"), changes=True, example="fence-test", more=_about_fence_test),
-        Command("run", run_command, "run COMMAND [NODE…]", "run a command line on all nodes, over ssh", minimum=1,
-                arguments=("", "node"), repeat=True, example="run 'uptime'"),
+        Command("run", run_command, "run [--ssh] COMMAND [NODE…]", "run a command line on all nodes", minimum=1,
+                arguments=("", "node"), repeat=True, example="run 'uptime'", more=_about_running),
         Command("copy", copy_file, "copy FILE [NODE…]", "give other nodes this node's copy of a file", minimum=1,
                 arguments=("file", "node"), repeat=True, example="copy /etc/ha.d/ha.cf"),
         Command("diff", compare_file, "diff FILE [--checksum] [NODE…]", "say where a file differs from this node's",

@@ -25,7 +25,7 @@ from crmsh.language.xml import to_line
 from crmsh.levels.framework import Command, CommandError, Level, Session, commands, completed_by, later
 from crmsh.levels.resource import LEVEL as RESOURCE
 from crmsh.levels.trying import try_out
-from crmsh.levels.waiting import settle
+from crmsh.levels.waiting import followed
 from crmsh.shell.programs import draw
 
 
@@ -293,12 +293,12 @@ def leave(session: Session) -> None:
         try_out(session, lambda: commit(session, []))
         session.drop_copy()
         return
-    try:
-        commit(session, [])
-    finally:
-        if session.by_line:
-            session.drop_copy()  # a refused line leaves nothing behind
-    settle(session)
+    with followed(session, acts=False):
+        try:
+            commit(session, [])
+        finally:
+            if session.by_line:
+                session.drop_copy()  # a refused line leaves nothing behind
 
 
 _texts = partial(later, "crmsh.levels.texts")

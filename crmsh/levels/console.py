@@ -60,7 +60,7 @@ What is wrong, why, and what helps; then all resources and nodes. A button says 
 what it would lead to, and does it when you agree.
 
 'enable' has it run on this node, where it follows the cluster, and prints its
-address; with --all it runs on all nodes, which are told by ssh. 'open' prints an
+address; with --all it runs on all nodes, which this one tells. 'open' prints an
 address that lets you in as root, once, within a minute; 'crm cluster remote password
 USER' lets in others. 'disable' ends it.
 

@@ -1,4 +1,4 @@
-"""`crm console enable --all`: the other nodes, over the ssh of the person who types it."""
+"""`crm console enable --all`: the other nodes."""
 
 from __future__ import annotations
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import nullcontext
 
 from cib.errors import CibError
 from crmsh.ground.errors import LanguageError, did_you_mean
@@ -17,7 +18,7 @@ from crmsh.levels.root import LEVEL as ROOT
 from crmsh.levels.skills import refuse_unskilled
 from crmsh.levels.trying import acts_at_once, is_tried, refuse_in_trial, try_out
 from crmsh.levels.unexpected import tell_unexpected
-from crmsh.levels.waiting import settle, tell_consequences
+from crmsh.levels.waiting import followed
 
 _ACTING = ("resource", "node", "maintenance")
 """Levels whose commands change what runs; `configure` tells it before it commits."""
@@ -152,11 +153,8 @@ def _command(session: Session, command: Command, level: Level, arguments: list[s
         if session.dry_run and is_tried(level.name, command, arguments):
             try_out(session, lambda: command.run(session, arguments))
             return
-        command.run(session, arguments)
-        if command.changes:
-            if level.name in _ACTING:
-                tell_consequences(session)
-            settle(session)
+        with followed(session, acts=level.name in _ACTING) if command.changes else nullcontext():
+            command.run(session, arguments)
     finally:
         if answers:
             session.agree, session.silent, session.dry_run, session.wait = before

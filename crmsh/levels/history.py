@@ -9,6 +9,7 @@ from crmsh.levels.framework import Command, Level, commands, later
 _choice = partial(later, "crmsh.shell.history_choice")
 _logs = partial(later, "crmsh.shell.history_log")
 _transitions = partial(later, "crmsh.shell.history_transition")
+_incidents = partial(later, "crmsh.shell.history_incidents")
 _configurations = partial(later, "crmsh.shell.history_configuration")
 
 
@@ -16,7 +17,16 @@ def _naming() -> str:
     return "N is a transition's number, -1 for the one before the last, NODE:NUMBER where several have it, or a file."
 
 
+def _about_outages() -> str:
+    return """\
+Without --since or a 'limit' the last 30 days are told; nodes keep two years.
+A service was away at least from the first look that found it bad until what
+brought it back began, and at most from the last good look to the next one.
+Time in maintenance, or stopped on request for more than 5 minutes, is no outage."""
+
+
 _N = "transition"
+_OUTAGES = "[--since TIME] [--json|--csv] [SERVICE…]"
 LEVEL = Level(
     name="history",
     summary="what happened when, and why",
@@ -40,6 +50,12 @@ LEVEL = Level(
         Command("log", _logs("log"), "log [NODE…]", "the logs of all nodes in one", arguments=("past-node",),
                 repeat=True, example="log n1"),
         Command("events", _logs("events"), "events", "what changed or went wrong", maximum=0, example="events"),
+        Command("incidents", _incidents("incidents"), f"incidents {_OUTAGES}",
+                "what went wrong, what the cluster did, and what was away", arguments=("--since|--json|--csv",),
+                repeat=True, example="incidents --since yesterday", more=_about_outages),
+        Command("availability", _incidents("availability"), f"availability {_OUTAGES}",
+                "how often, how long and why each service was away", arguments=("--since|--json|--csv",),
+                repeat=True, example="availability --since 2026-01-01 --csv", more=_about_outages),
         Command("resource", _logs("resource"), "resource RSC…", "what happened to resources", minimum=1,
                 arguments=("resource",), repeat=True, example="resource vip"),
         Command("node", _logs("node"), "node NODE…", "what happened to nodes", minimum=1, arguments=("node",),

@@ -149,7 +149,7 @@ def _addresses(session: Session, name: str) -> tuple[str, ...]:
 
 def _stop(session: Session, name: str, ha_cf: str, force: bool) -> None:
     """Stop a node and keep it from starting again. Raises CommandError where it may still be running."""
-    stopped = run_on([name], ["heartbeat", "stop"], STOP_S_MAX)[0]
+    stopped = run_on([name], ["heartbeat", "stop"], STOP_S_MAX, by_ssh=True)[0]
     if stopped.code:
         _accept_unstopped(session, stopped, ha_cf, force)
         return

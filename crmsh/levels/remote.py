@@ -98,7 +98,7 @@ def keep_users(session: Session, text: str) -> None:
 
 
 def copy(session: Session, arguments: list[str]) -> None:
-    """Give the other nodes the certificates and the users of this one, over ssh."""
+    """Give the other nodes the certificates and the users of this one."""
     others = [node for node in arguments or known_nodes(session.backend) if not is_here(node)]
     refused = copy_to(session, others)
     if refused:
@@ -247,7 +247,7 @@ LEVEL = Level(
         Command("trust", trust, "trust USER FILE", "let a user in by a certificate that exists", minimum=2, maximum=2,
                 arguments=("", "file"), example="trust alice alice.crt"),
         Command("delete", delete, "delete USER…", "let users in no more", minimum=1, example="delete alice"),
-        Command("copy", copy, "copy [NODE…]", "give the other nodes the same certificates and users, over ssh",
+        Command("copy", copy, "copy [NODE…]", "give the other nodes the same certificates and users",
                 example="copy node2"),
         Command("role", role, "role USER look|operate|all|none", "what a user may do, by a ready access list",
                 minimum=2, maximum=2, arguments=("", "look|operate|all|none"), changes=True,

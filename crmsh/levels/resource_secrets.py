@@ -67,13 +67,11 @@ def _reaches_files(session: Session, instead: str) -> bool:
 
 
 def _spread(session: Session, of: Secret, value: str) -> None:
-    """Put the value on all nodes before the CIB says that it is there."""
+    """Put the value on all nodes before the CIB says that it is there. One that lacks it makes the command fail."""
     if not _reaches_files(session, f"the value of '{of.name}' would be written to a file on each node"):
         return
     for failure in of.write(value, _nodes(session)):
-        session.warning(
-            f"{failure}: it can't start there before 'secret {of.resource} set {of.name}' reaches that node"
-        )
+        session.error(f"{failure}: it can't start there before 'secret {of.resource} set {of.name}' reaches that node")
 
 
 def _set(session: Session, of: Secret, words: list[str]) -> None:

@@ -24,6 +24,7 @@ STATUS_OPTIONS = {
     "detail": "-R",
     "brief": "-b",
     "full": "-ncrft",
+    "services": "--include=services",
 }
 """Words of `status`, and the crm_mon options that they stand for."""
 
@@ -33,7 +34,8 @@ LEVEL = Level(
     summary="the top of the shell",
     commands=commands(
         Command(
-            "status", later(COMMANDS, "status"), "status [bynode|inactive|ops|timing|failcounts|full|xml|html|json …]",
+            "status", later(COMMANDS, "status"),
+            "status [bynode|inactive|ops|timing|failcounts|full|services|xml|json …]",
             "what the cluster is doing", aliases=("st",), arguments=("|".join(STATUS_OPTIONS),), repeat=True,
             example="status full",
         ),

@@ -24,6 +24,8 @@ def status(session: Session, arguments: list[str]) -> None:
         if name is None:
             raise CommandError(f"status: unknown word '{word}'{did_you_mean(word, list(STATUS_OPTIONS))}")
         options.append(STATUS_OPTIONS[name])
+    if session.backend.live:
+        options.append("--include=unserved")
     session.out_stream.flush()
     code = crm_mon.run(options, session.backend, session.out_stream, session.err_stream, colours=session.colours)
     if code:

@@ -245,7 +245,7 @@ def _all_known(session: Session) -> list[Watcher]:
         if watcher.problem:
             session.error(f"{watcher.node}: {watcher.problem}")
     if any(watcher.problem for watcher in watchers):
-        raise CommandError("nothing was changed: every node has to be reached over ssh and to have sbd installed")
+        raise CommandError("nothing was changed: every node has to be reached and to have sbd installed")
     return watchers
 
 

@@ -1,4 +1,4 @@
-"""The parts of other nodes, fetched with ssh: `crm report --stream` there writes its part as a tar file."""
+"""The parts of other nodes, through the cluster or by ssh: `crm report --stream` there writes one as a tar file."""
 
 from __future__ import annotations
 
@@ -7,10 +7,11 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import BinaryIO
 
-from crmsh.actions.other_nodes import over_ssh
+from crmsh.actions.other_nodes import NoWay, over_ssh, through_cluster
 from crmsh.ground.durations import in_words
 from crmsh.ground.failure import Failure
 from crmsh.history.source import unpack
@@ -54,14 +55,10 @@ def _fetch(node: str, into: Path, request: Request) -> list[str]:
     packed = into / f".{node}.tar"
     try:
         with packed.open("wb") as file:
-            done = subprocess.run(
-                over_ssh(node, _command(request), request.user, request.ssh_options),
-                stdin=subprocess.DEVNULL, stdout=file, stderr=subprocess.PIPE, timeout=NODE_S_MAX, check=False,
-            )  # fmt: skip
-        said = done.stderr.decode(errors="replace").strip().splitlines()
-        if done.returncode == 0:
+            code, said = _stream(node, request, file)
+        if code == 0:
             return [f"{node}: {problem}" for problem in _take_in(packed, into / node)]
-        why = said[-1] if said else f"ssh ended with {done.returncode}"
+        why = (said.strip().splitlines() or [f"it ended with {code}"])[-1]
     except subprocess.TimeoutExpired:
         why = f"it took more than {NODE_S_MAX} s"
     except (OSError, Failure) as error:
@@ -70,6 +67,19 @@ def _fetch(node: str, into: Path, request: Request) -> list[str]:
         packed.unlink(missing_ok=True)
     there = f"crm report -S -d -f @{request.since} -t @{request.until} /tmp/report"
     return [f"nothing of {node}: {why}. On {node}: '{there}'; then put /tmp/report/{node} beside the others"]
+
+
+def _stream(node: str, request: Request, file: BinaryIO) -> tuple[int, str]:
+    """Exit code and errors. Who names a user or options of ssh means ssh."""
+    if not request.user and not request.ssh_options:
+        with suppress(NoWay):
+            ran = through_cluster(node, _command(request), NODE_S_MAX, b"", file)
+            return ran.code, ran.err
+    done = subprocess.run(
+        over_ssh(node, _command(request), request.user, request.ssh_options),
+        stdin=subprocess.DEVNULL, stdout=file, stderr=subprocess.PIPE, timeout=NODE_S_MAX, check=False,
+    )  # fmt: skip
+    return done.returncode, done.stderr.decode(errors="replace")
 
 
 def _take_in(packed: Path, part: Path) -> list[str]:

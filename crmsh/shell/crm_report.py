@@ -38,7 +38,10 @@ TOOL = Tool(
     usage="[options] [DEST]",
     formats=("text",),
     words=True,
-    refused={"rsh": "other nodes are asked over ssh", "cts": "there are no tests of Pacemaker's here"},
+    refused={
+        "rsh": "other nodes are asked through the cluster or over ssh",
+        "cts": "there are no tests of Pacemaker's here",
+    },
 )
 
 

@@ -65,7 +65,7 @@ def _line(each: Transition, several_nodes: bool) -> str:
     if len(plans) > PLANS_SHOWN + 1:
         plans[PLANS_SHOWN:] = [f"and {len(plans) - PLANS_SHOWN} more"]
     words = ", ".join(plans) or "nothing but monitors and clean-up"
-    return f"{name:>5}  {show_time(each.kept.at, zone_here())}  {each.label}: {words}"
+    return f"{name:>5}  {show_time(each.kept.at, zone_here())}  {each.label}: {each.told(words)}"
 
 
 def transition(session: Session, arguments: list[str]) -> None:
@@ -80,6 +80,8 @@ def transition(session: Session, arguments: list[str]) -> None:
     decision = Decision(kept)
     session.out(f"Transition {kept.number} of {kept.node}, {show_time(kept.at, zone_here())}: {each.label}")
     session.out("\n".join(f"  {line}" for line in decision.words()) or "  nothing but monitors and clean-up")
+    for failure in each.run.orders.failures if each.run is not None else ():
+        session.out(failure)
     text = decision.text(details="v" in arguments, scores="scores" in arguments)
     session.out(f"\n{text}" if text else "")
 

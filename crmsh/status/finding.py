@@ -6,6 +6,8 @@ from msgspec import Struct
 
 from crmsh.ground.durations import in_words
 from crmsh.ground.remedy import Remedy
+from crmsh.status.service_words import clock
+from pengine.local_zone import zone_here
 
 WRONG, RISK, UNSEEN, WELL = "wrong", "risk", "?", "well"
 REMEMBERED_S = 24 * 3600
@@ -26,8 +28,14 @@ class Finding(Struct, frozen=True):
     resources: tuple[str, ...] = ()
     node: str = ""
     """What it is about, where it is about any: the one that has the cause comes first."""
+    is_mending: bool = False
+    """It is wrong, and the cluster is at work on it: nobody is needed yet."""
+    well_at: int = 0
+    """Of what is well: when it was seen so, in seconds since the epoch; 0: just now, or that is not known."""
 
     def line(self, now: int) -> str:
         """For people."""
         since = f", last {in_words(max(0, now - self.last))} ago" if self.last else ""
+        if self.well_at:
+            since = f", as last seen at {clock(self.well_at, now, zone_here())} or later"
         return f"{self.level:<5}  {self.text}{since}{f': {self.remedy}' if self.remedy is not None else ''}"

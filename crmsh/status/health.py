@@ -9,13 +9,14 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from cib.values.reports import Report
 from crmsh.actions.moving import Leftover
-from crmsh.ground.remedy import remedy
+from crmsh.ground.remedy import Remedy, remedy
 from crmsh.simulation.standstill import Standstill
 from crmsh.status.fencing_attempts import failed_attempts
 from crmsh.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
 from crmsh.status.model import ClusterStatus
 from crmsh.status.node_findings import about_fenced_nodes, about_fencing, about_nodes
 from crmsh.status.resource_findings import about_failures, about_resources
+from crmsh.status.service_findings import about_services, about_troubled, without_what_moves
 from crmsh.status.standing_still import Idle, idle_resources, listed
 from crmsh.status.told_once import is_told, with_doubts
 
@@ -41,22 +42,26 @@ def findings(
         return _before_the_first_decision(status, reports, machines)
     attempts = {each.newest.target.lower(): each for each in failed_attempts(status.fencing) if not each.overcome}
     doubts = reports
-    idle, reports = with_doubts(status, idle_resources(status, why or {}), doubts)
+    idle, reports = with_doubts(status, without_what_moves(status, idle_resources(status, why or {})), doubts)
+    is_stuck = not status.summary.coordinator.quorate or any(
+        node.unclean and node.name.lower() in attempts for node in status.nodes
+    )
+    cut_off = _cut_off(status)
     failed = any(history.fail_count > 0 for _, histories in status.history for history in histories)
     unwatched = status.summary.maintenance_mode
     told_of = {"fencing.none"} if any(each.kind == "no-fence-device" for each in idle) else set()
     untrue = {
-        ALL_THERE: any(each.node for each in machines),
-        ALL_RUN: bool(idle) or unwatched,
+        ALL_THERE: any(each.node for each in machines) or bool(cut_off),
+        ALL_RUN: bool(idle) or unwatched or any(each.state == "unknown" for each in status.services),
         NONE_FAILED: failed or unwatched,
         VALID: len(reports) < len(doubts),
         FENCED: not status.summary.fencing_enabled or bool(told_of) or any(node.unclean for node in status.nodes),
     }
     found: list[Finding] = []
     for subject, sentences in (
-        (ALL_THERE, about_nodes(status, attempts, {each.node for each in machines})),
-        ("the partition has quorum", _quorum(status, idle)),
-        (ALL_RUN, about_resources(status, idle)),
+        (ALL_THERE, about_nodes(status, attempts, {*cut_off, *(each.node for each in machines)})),
+        ("the partition has quorum", _quorum(status, idle, cut_off)),
+        (ALL_RUN, (*about_services(status, idle, is_fencing_stuck=is_stuck), *about_resources(status, idle))),
         (NONE_FAILED, (*about_failures(status, idle), *about_fenced_nodes(status))),
         (
             FENCED,
@@ -70,7 +75,10 @@ def findings(
         ("no constraint is left of a move", _leftovers(leftovers)),
     ):
         told = list(sentences)
-        found += told or ([] if untrue.get(subject) else [Finding(WELL, subject)])
+        well = Finding(WELL, subject, well_at=_well_at(status) if subject == ALL_RUN else 0)
+        found += told or ([] if untrue.get(subject) else [well])
+    if troubled := list(about_troubled(status, found)):
+        found = [*(each for each in found if each.text != NONE_FAILED), *troubled]
     found += machines
     texts = [finding.text for finding in found]
     failing = {name for finding in found for name in finding.resources}
@@ -92,13 +100,32 @@ def _before_the_first_decision(
     return sorted(found, key=lambda finding: (WRONG, RISK, UNSEEN, WELL).index(finding.level))
 
 
-def _quorum(status: ClusterStatus, idle: list[Idle]) -> Iterator[Finding]:
+def _well_at(status: ClusterStatus) -> int:
+    return min((each.well_at for each in status.services if each.well_at), default=0)
+
+
+def _cut_off(status: ClusterStatus) -> list[str]:
+    """The nodes that this part has lost together with its quorum: they may well go on without it."""
+    if status.summary.coordinator.quorate or status.summary.quorum_policy == "ignore":
+        return []
+    if not any(each.online for each in status.nodes):
+        return []
+    return [each.name for each in status.nodes if not each.online and (each.unclean or each.expected_up)]
+
+
+def _quorum(status: ClusterStatus, idle: list[Idle], cut_off: list[str]) -> Iterator[Finding]:
     if not status.summary.coordinator.name:
         yield Finding(WRONG, "there is no DC: nothing is decided")
     if not status.summary.coordinator.quorate:
         stopped = [name for each in idle if each.for_quorum for name in each.names]
         so = f", so {listed(stopped)} can't run" if stopped else ""
-        yield Finding(WRONG, f"there is no quorum (no-quorum-policy {status.summary.quorum_policy}){so}")
+        text = f"there is no quorum (no-quorum-policy {status.summary.quorum_policy}){so}"
+        if not cut_off:
+            yield Finding(WRONG, text)
+            return
+        here = listed([each.name for each in status.nodes if each.online])
+        way = Remedy("", (), "ask there; 'heartbeat status' says on which links this node hears nobody")
+        yield Finding(WRONG, f"{text} on {here}: it is cut off from {listed(cut_off)}, where all may go on", way)
 
 
 def _is_about_fencing(report: Report) -> bool:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from msgspec import Struct, field
 
+from pengine.explain.service_values import Service
+
 UNKNOWN = "unknown"
 """What a status shows where the CIB does not say it."""
 
@@ -41,6 +43,8 @@ class Summary(Struct):
     maintenance_mode: bool
     stop_all: bool
     priority_fencing_delay_ms: int
+    state: str = ""
+    """The number of the state that all this is of: the version of the CIB, as `0.12.34`."""
 
 
 class NodeView(Struct, eq=False):
@@ -65,6 +69,8 @@ class NodeView(Struct, eq=False):
     container: str = ""
     running: list[ResourceView] = field(default_factory=list)
     attributes: list[AttributeView] = field(default_factory=list)
+    has_history: bool = False
+    """Anything is recorded of its resources. A fencing erases all of that."""
 
     @property
     def label(self) -> str:
@@ -281,3 +287,5 @@ class ClusterStatus(Struct):
     """False: the cluster has no DC yet, and so nobody has written what runs where."""
     advice: list[str] = field(default_factory=list)
     """Sentences from the controller and the policy engine: risks, and what is waited for."""
+    services: list[Service] = field(default_factory=list)
+    """Empty where nobody has asked for them (`crmsh.status.served`)."""

@@ -16,7 +16,7 @@ from crmsh.status.finding import RISK, WELL, WRONG
 
 _BY_ITSELF = frozenset({"", "crmd", "attrd"})
 """Clients that nobody has called."""
-_PENDING, _DONE, _CANCELLED = -1, 0, 1
+_DONE = 0
 _SHOWN_MAX = 3
 
 
@@ -37,21 +37,11 @@ def news(patch: Patch, nodes: Document, at: int) -> list[News]:
     """What a patch has to tell. `nodes`: a document that has the names of the nodes, if nothing else."""
     found = dict.fromkeys(_of_people(patch, nodes, at))
     for change in classify(patch, nodes):
-        if isinstance(change, OperationRecorded) and _has_failed(change):
+        if isinstance(change, OperationRecorded) and change.has_failed and not change.is_probe:
             found[_failure(change, at)] = None  # it is recorded twice, and told once
         elif isinstance(change, NodeStateChanged):
             found.update(dict.fromkeys(_of_node(change, at)))
     return list(found)
-
-
-def _has_failed(change: OperationRecorded) -> bool:
-    """Whether it ended as nobody expected; whatever a probe finds is no failure."""
-    if change.operation == "monitor" and not change.interval_ms:
-        return False
-    if change.status != _DONE:
-        return change.status not in (_PENDING, _CANCELLED)
-    _, _, expected, *_ = *change.transition_key.split(":"), "", "", ""
-    return change.rc != (int(expected) if expected.isdecimal() else 0)
 
 
 def _failure(change: OperationRecorded, at: int) -> News:

@@ -60,19 +60,22 @@ def about_fencing(status: ClusterStatus, attempts: dict[str, Attempts]) -> Itera
 def _trouble(node: NodeView, status: ClusterStatus, attempts: Attempts | None) -> Finding | None:
     name = f"{node.label.replace('Node', ' node').strip().lower() if node.kind != 'cluster' else 'node'} {node.name}"
     failed = f"; {_failed(attempts)}" if attempts is not None else ""
+    is_fenced_now = attempts is None and status.summary.fencing_enabled and status.summary.coordinator.quorate
     if node.unclean and node.online:
         stops = [each for each in status.failures if (each.node, each.task) == (node.name, "stop")]
         why = f"{stops[0].resource} could not be stopped there" if stops else "its controller is gone"
         text = f"{name} has to be fenced: {why}{failed}"
-        return Finding(WRONG, text, remedy("crm node fence", node.name))
+        return Finding(WRONG, text, remedy("crm node fence", node.name), is_mending=is_fenced_now)
     if node.unclean:
         return Finding(
             WRONG,
             f"{name} is lost and not fenced yet{failed}",
             Remedy("crm node clearstate", (node.name,), "if it is off, 'crm node clearstate' says so"),
+            is_mending=is_fenced_now,
         )
     if not node.online:
-        fenced = next((each for each in status.fencing if _has_fenced(each, node)), None)
+        # Who has a history has been a member since.
+        fenced = None if node.has_history else next((each for each in status.fencing if _has_fenced(each, node)), None)
         if fenced is None and node.expected_up:
             text = "see whether it has power and network; if so, 'crm cluster start' on it"
             way = Remedy("crm cluster start", (node.name,), text)

@@ -15,9 +15,13 @@ GROUPS = {
     "fencing": ("fencing-failed", "fencing-pending", "fencing-succeeded"),
     "all": SECTIONS,
     "none": (),
-    "default": (*SUMMARY, "nodes", "resources", "failures", "fencing-failed", "fencing-pending", "advice", "activity"),
-}
-ALWAYS_KNOWN = (*SECTIONS, "advice", "activity")
+    "default": (
+        *SUMMARY, "nodes", "resources", "failures", "fencing-failed", "fencing-pending", "advice", "activity",
+        "unserved",
+    ),
+}  # fmt: skip
+ALWAYS_KNOWN = (*SECTIONS, "advice", "activity", "services", "unserved")
+"""The last ones are ours: notes, what is under way, all services, and those that are not served or on their way."""
 
 
 class ShowOptions(Struct):

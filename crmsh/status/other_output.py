@@ -33,6 +33,7 @@ def render_json(status: ClusterStatus, options: ShowOptions) -> str:
         body["history"] = {
             node.name: [plain(view) for view in views] for node, views in status.history if shown_node(options, node)
         }
+    body["services"] = plain(status.services)
     body["under_way"] = [plain(operation) for operation in status.under_way]
     body["fencing"] = [plain(record) for record in status.fencing]
     body["notes"] = status.advice

@@ -131,6 +131,7 @@ class StatusReader:
             maintenance_mode=options.maintenance_mode,
             stop_all=options.stop_all_resources,
             priority_fencing_delay_ms=options.priority_fencing_delay_s * 1000,
+            state=".".join(attributes.get(name, "0") for name in ("admin_epoch", "epoch", "num_updates")),
         )
 
     def _option_values(self) -> dict[str, str]:
@@ -153,6 +154,7 @@ class StatusReader:
     def _read_nodes(self) -> None:
         cluster = self._cluster
         dc = find_node(cluster, self._state.attributes.get("dc-uuid"), None)
+        recorded = {each.id for each in self._state.node_status if each.resources}
         for node in cluster.nodes:
             host = container = ""
             if node.is_guest and node.connection is not None and node.connection.launcher is not None:
@@ -178,6 +180,7 @@ class StatusReader:
                 host=host,
                 container=container,
                 attributes=self._attributes(node),
+                has_history=node.id in recorded,
             )
 
     def _health(self, node: Node) -> str:

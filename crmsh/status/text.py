@@ -15,6 +15,8 @@ from crmsh.status.model import ClusterStatus
 from crmsh.status.node_text import node_blocks
 from crmsh.status.options import ShowOptions
 from crmsh.status.resource_text import resource_blocks
+from crmsh.status.service_words import sentence
+from pengine.local_zone import zone_here
 
 
 def render_text(status: ClusterStatus, options: ShowOptions) -> str:
@@ -25,6 +27,7 @@ def render_text(status: ClusterStatus, options: ShowOptions) -> str:
         parts.append("Cluster Summary:\n" + item_lines(summary, 1))
     parts += _disabled_notice(status, options)
     blocks = [
+        *_services(status, options),
         *_advice(status, options),
         *_activity(status, options),
         *node_blocks(status, options),
@@ -121,6 +124,19 @@ def _disabled_notice(status: ClusterStatus, options: ShowOptions) -> list[str]:
     if status.summary.stop_all:
         return [head + "  The cluster will keep all resources stopped\n"]
     return []
+
+
+def _services(status: ClusterStatus, options: ShowOptions) -> list[Block]:
+    if options.shows("services"):
+        shown = status.services
+    elif options.shows("unserved") and options.headers and not status.summary.maintenance_mode:
+        shown = [each for each in status.services if each.state not in ("runs", "troubled", "off")]
+    else:
+        return []
+    wanted = options.only_resources
+    named = [each for each in shown if wanted is None or options.parts & {part.name for part in each.parts}]
+    items = [Item(sentence(each, status.summary.updated, zone_here())) for each in named]
+    return [Block(f"Services (state {status.summary.state})", items)]
 
 
 def _advice(status: ClusterStatus, options: ShowOptions) -> list[Block]:

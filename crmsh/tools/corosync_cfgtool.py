@@ -7,10 +7,9 @@ import sys
 from crmsh.caller.frame import Call, Tool, run
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, UsageError
-from crmsh.joining.machine import interfaces
+from crmsh.status.links import rings
 from crmsh.tools.corosync_quorumtool import node_ids
 from crmsh.tools.messaging import ask_heartbeat
-from heartbeat.messages import Status
 from ipc import exit_codes
 
 TOOL = Tool(
@@ -50,24 +49,13 @@ def _answer(call: Call) -> int:
     if status is None:
         raise Failure(exit_codes.ERROR, "heartbeat does not run on this machine, or does not answer")
     call.say(f"Local node ID {node_ids().get(status.node, '0')}\n")
-    silent = _silent(status)
-    for number, (device, names) in enumerate(silent.items()):
-        address = next((each.address for each in interfaces() if each.device == device), device)
+    found = rings(status)
+    for number, ring in enumerate(found):
+        address, names = ring.address, ring.silent
         state = f"FAULTY: nothing is heard of {', '.join(names)}" if names else "active with no faults"
         # Corosync has no blanks before the tabs, without which ha_cluster_exporter finds no link.
         call.say(f"RING ID {number}\n\tid \t= {address}\n\tstatus \t= ring {number} {state}\n")
-    return _FAULTY if any(silent.values()) else exit_codes.OK
-
-
-def _silent(status: Status) -> dict[str, list[str]]:
-    """By the device of each link: the other members that are not heard there."""
-    others = [name for name in (status.view.names if status.view else ()) if name != status.node]
-    heard: dict[str, set[str]] = {}
-    for link in status.links:
-        kind, device, *_ = link.name.split()
-        if not kind.startswith("ping"):
-            heard.setdefault(device, set()).update(link.peers_heard)
-    return {device: [name for name in others if name not in peers] for device, peers in heard.items()}
+    return _FAULTY if any(ring.silent for ring in found) else exit_codes.OK
 
 
 if __name__ == "__main__":

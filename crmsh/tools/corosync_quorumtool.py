@@ -11,6 +11,7 @@ from crmsh.caller.opening import acting_user
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option
 from crmsh.status.blocks import when
+from crmsh.status.links import votes_needed
 from crmsh.tools.live_elements import elements_at
 from crmsh.tools.messaging import ask_heartbeat
 from heartbeat.messages import Status
@@ -89,7 +90,7 @@ def _quorum(status: Status, own_id: str) -> str:
         "Expected votes": quorum.expected,
         "Highest expected": quorum.expected,
         "Total votes": quorum.votes,
-        "Quorum": f"{1 if two else quorum.expected // 2 + 1}{'' if quorum.quorate else ' Activity blocked'}",
+        "Quorum": f"{votes_needed(quorum)}{'' if quorum.quorate else ' Activity blocked'}",
         "Flags": " ".join(flags),
     })  # fmt: skip
 

@@ -22,6 +22,7 @@ from crmsh.status.model import ClusterStatus
 from crmsh.status.options import ALWAYS_KNOWN, GROUPS, ShowOptions, nodes_named, parts_of, resources_named
 from crmsh.status.other_output import Page, render_html, render_json
 from crmsh.status.reader import read_status
+from crmsh.status.served import read_served
 from crmsh.status.text import render_text
 from crmsh.status.xml_output import add_status
 from crmsh.tools.background_view import keep_written
@@ -136,9 +137,11 @@ def _answer(call: Call, backend: Backend, colours: bool) -> int:
     elif given.has("as-html") or given.has("html-cgi"):
         call.form = "html"
     show_options = _sections(given, call.form)
-    if call.form == "text" and not sys.stdout.isatty() and not _asks_for_advice(given):
+    if call.form == "text" and not sys.stdout.isatty():
         # Programs search this text for words such as "stopped" or "offline".
-        show_options.sections.discard("advice")
+        show_options.sections -= {"advice", "unserved"} - _asked_for(given)
+    if not backend.live:
+        show_options.sections -= {"unserved"} - _asked_for(given)
     simple = given.has("simple")
     # A pipe or a file gets one picture after the other only where that was asked for: not with an answer in a form.
     if backend.live and not given.has("once") and call.form in ("text", "console") and not simple:
@@ -190,9 +193,9 @@ def _sections(given: Parsed, form: str) -> ShowOptions:
     return options
 
 
-def _asks_for_advice(given: Parsed) -> bool:
-    named = [word.strip(" +") for value in given.all("include") for word in value.split(",")]
-    return "advice" in named or "all" in named
+def _asked_for(given: Parsed) -> set[str]:
+    named = {word.strip(" +") for value in given.all("include") for word in value.split(",")}
+    return named | {"advice"} if "all" in named else named
 
 
 def _change_sections(sections: set[str], value: str, include: bool, options: ShowOptions) -> None:
@@ -224,7 +227,8 @@ def _change_sections(sections: set[str], value: str, include: bool, options: Sho
 def _rendered(call: Call, data: bytes, options: ShowOptions, live: LiveParts | None, colours: bool) -> str:
     """The status in the form that is wanted; empty for XML in its envelope, which the frame writes."""
     given = call.given
-    status = read_status(data)
+    with_services = call.form == "json" or (call.form != "xml" and {"services", "unserved"} & options.sections)
+    status = read_served(data) if with_services else read_status(data)
     if live is None:
         # A file shows what its text says, as the classic tool does.
         status.advice = []

@@ -11,14 +11,17 @@ import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import msgspec
+
 from cib.disk.archives import archived
+from crmd.incidents.files import DIRECTORY, IncidentFiles
 from crmsh.backend import Backend, BackendError
 from crmsh.comparison import configuration_text
 from crmsh.ground.failure import Failure
 from crmsh.ground.packing import packed
 from crmsh.history.kept_inputs import kept_inputs
 from crmsh.history.log_files import lines_between
-from crmsh.history.source import INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, log_of, zone_name
+from crmsh.history.source import INCIDENTS, INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, log_of, zone_name
 from crmsh.report.masking import Masking
 from crmsh.report.request import Request
 from crmsh.tools.crm_mon import status_text
@@ -52,6 +55,7 @@ class NodePart:
             self._log(Path(name), f"{Path(name).name}.txt")
         self._write(ZONE_FILE, zone_name(os.environ.get("TZ", "")))
         self._inputs()
+        self._incidents()
         self._cib()
         self._earlier_versions()
         self._configuration_files()
@@ -87,6 +91,18 @@ class NodePart:
                 os.utime(target, (each.at, max(each.at, int(each.path.stat().st_mtime))))
         except (PermissionError, ValueError) as error:
             self.problems.append(f"not all inputs of the policy engine could be read: {error}")
+
+    def _incidents(self) -> None:
+        since = self._request.since * 1000
+        try:
+            account = IncidentFiles(self._directories.state / DIRECTORY).account(since)
+        except PermissionError as error:
+            self.problems.append(f"{error.filename} can't be read by this user")
+            return
+        account.since = account.since and max(account.since, since)
+        for step in (step for incident in account.incidents for step in incident.steps):
+            step.text = self._masking.text(step.text)
+        self._write(INCIDENTS, msgspec.json.encode(account).decode())
 
     def _cib(self) -> None:
         """The document that is in force, or the one on the disk, and both ways to read it."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import io
 import os
+import re
 from pathlib import Path
 
 import pytest
@@ -31,7 +32,7 @@ def transcript(path: Path, commands: list[str]) -> str:
         out.write(f"> {command}\n")
         run_line(session, command)
     leave_all(session)
-    return out.getvalue().replace(str(path.parent), "@DIR@")
+    return re.sub(r"for [\d dh]+ now", "for … now", out.getvalue().replace(str(path.parent), "@DIR@"))
 
 
 class Marked(io.StringIO):

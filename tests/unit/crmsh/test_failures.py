@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -83,13 +84,14 @@ def test_tracing_adds_a_parameter_to_operations_and_takes_it_away_again(cib: Pat
 
 def test_health_names_what_is_wrong_and_what_to_do_the_worst_first(cib: Path) -> None:
     ran = run(cib, "cluster health")
-    assert ran.out.splitlines() == [
+    assert re.sub(", for .* now", "", ran.out).splitlines() == [
         "wrong  node beta is offline: 'crm cluster start' on it",
-        "wrong  db runs nowhere: it is to be started on alpha: 'crm explain db' says more",
+        "wrong  site is down, and is being restarted on alpha: monitor of vip failed on alpha: the address is gone",
+        "wrong  db is down, and is being started on alpha",
         "risk   vip has failed on alpha (monitor: the address is gone): 'crm resource failures vip'",
         "risk   fencing is off: shared data may be damaged when a node is lost: 'crm help fencing'",
         "well   the partition has quorum",
         "well   the configuration is valid",
         "well   no constraint is left of a move",
     ]
-    assert "2 things need somebody now" in ran.err
+    assert "1 thing needs somebody now" in ran.err

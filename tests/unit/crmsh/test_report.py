@@ -58,7 +58,7 @@ def test_a_report_holds_what_happened_and_no_secret(cib: Path, tmp_path: Path) -
     names = {path.name for path in part.iterdir()}
     assert names == {
         "cib.xml", "configuration.txt", "crm_mon.txt", "ha-log.txt", "ha.cf", "pengine", "system.txt", "timezone.txt",
-        "versions.txt",
+        "versions.txt", "incidents.json",
     }  # fmt: skip
     kept = [kept_input(path, HERE).read() for path in sorted((part / "pengine").iterdir())]
     assert len(kept) == 2

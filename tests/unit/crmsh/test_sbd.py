@@ -209,7 +209,7 @@ def test_a_node_without_sbd_is_named_and_nothing_is_changed(root: Path) -> None:
     (root / "beta/default/sbd").unlink()
     ran = run(root / "cib.xml", f"sbd device add {root}/one -y")
     assert "ERROR: 1: beta: cat: " in ran.err
-    assert "every node has to be reached over ssh and to have sbd installed" in ran.err
+    assert "every node has to be reached and to have sbd installed" in ran.err
     assert (root / "one").read_text() == ""
 
 

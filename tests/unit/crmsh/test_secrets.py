@@ -64,7 +64,11 @@ sys.exit(subprocess.run(["sh", "-c", command.replace(state, "{tmp_path}/" + node
     assert secret.write("it's $HOME", nodes) == ["gamma: no route to host"]
     assert (tmp_path / "alpha/secrets/db/passwd").read_text() == "it's $HOME"
     (tmp_path / "beta/secrets/db/passwd").write_text("other")
-    assert secret.compare(nodes) == {"alpha": "", "beta": "another value", "gamma": "no route to host"}
+    assert secret.compare(nodes) == {
+        "alpha": "",
+        "beta": "another value",
+        "gamma": "could not be looked at: no route to host",
+    }
     assert secret.remove(nodes) == ["gamma: no route to host"]
     assert not (tmp_path / "alpha/secrets/db/passwd").exists()
 

@@ -1,0 +1,74 @@
+"""What has come of an order: what failed, what was fenced for it, and where each service that it touched is now."""
+
+from __future__ import annotations
+
+import time
+
+from msgspec import Struct
+
+from crmsh.backend import Backend
+from crmsh.status.event_text import failure_line
+from crmsh.status.live_parts import live_parts
+from crmsh.status.model import ClusterStatus
+from crmsh.status.served import read_served
+from crmsh.status.service_words import headline
+from pengine.explain.service_values import Service
+
+SERVICES_MAX = 20
+"""Of those that are as they should be; more are counted."""
+
+
+class Before(Struct, frozen=True):
+    """The cluster when the order was given. It is read only when there is something to compare it with."""
+
+    data: bytes
+    at: int
+
+    @classmethod
+    def now(cls, backend: Backend) -> Before:
+        """Raises BackendError."""
+        return cls(backend.read(), int(time.time()))
+
+
+class Outcome(Struct, frozen=True):
+    """Sentences."""
+
+    mishaps: list[str]
+    """Nothing foretells these: operations that failed, and nodes that the cluster has fenced."""
+    unserved: list[str]
+    """Services that were served, or off, and are neither now; that may have been foretold."""
+    others: list[str]
+
+
+def outcome(backend: Backend, before: Before) -> Outcome:
+    """What is other than before. Raises BackendError, CibError."""
+    then, now = read_served(before.data, before.at), read_served(backend.read())
+    live = live_parts(backend)
+    known = {(each.node, each.key, each.call) for each in then.failures}
+    failed = [each for each in now.failures if (each.node, each.key, each.call) not in known]
+    fencings = [each for each in live.fencing if each.why and each.asked >= before.at] if live is not None else []
+    mishaps = [failure_line(each) for each in failed if not each.interval_ms]
+    for each in reversed(fencings):
+        how = {"success": "was fenced", "failed": "could not be fenced"}.get(each.state, "is being fenced")
+        mishaps.append(f"{each.target} {how}: {each.why}")
+    earlier = {each.name: _gist(each) for each in then.services}
+    touched = {each.resource.partition(":")[0] for each in failed}
+    changed = [
+        each
+        for each in now.services
+        if earlier.get(each.name) != _gist(each) or not touched.isdisjoint(part.name for part in each.parts)
+    ]
+    unserved = [_told(each, now) for each in changed if each.state in ("down", "waits")]
+    others = [_told(each, now) for each in changed if each.state not in ("down", "waits")]
+    if len(others) > SERVICES_MAX:
+        others[SERVICES_MAX:] = [f"{len(others) - SERVICES_MAX} more services have changed: 'crm status services'"]
+    noticed = [failure_line(each) for each in failed if each.interval_ms]
+    return Outcome(list(dict.fromkeys(mishaps)), [*noticed, *unserved], others)
+
+
+def _gist(service: Service) -> tuple[str, str]:
+    return service.state, service.text
+
+
+def _told(service: Service, status: ClusterStatus) -> str:
+    return headline(service, status.summary.updated) + (f": {service.cause}" if service.cause else "")

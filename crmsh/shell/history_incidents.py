@@ -1,0 +1,163 @@
+"""Commands of the history level that tell incidents, and how long each service was away."""
+
+from __future__ import annotations
+
+import csv
+import io
+import time
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from datetime import datetime
+
+import msgspec
+
+from cib.errors import CibError
+from cib.values.scalars import ValueFormatError
+from crmsh.actions.other_nodes import known_nodes
+from crmsh.ground.errors import did_you_mean
+from crmsh.ground.failure import Failure
+from crmsh.ground.packing import read_file
+from crmsh.history import incidents as account
+from crmsh.history.source import Source
+from crmsh.history.times import parse_time, show_time
+from crmsh.levels.framework import CommandError, Session
+from crmsh.shell.history_saved import history_of
+from crmsh.status.served import read_served
+from pengine.local_zone import zone_here
+
+USUAL_S = 30 * 86400
+CAUSES_MAX = 3
+"""Of a service, in the text."""
+
+
+class _Asked(msgspec.Struct, frozen=True):
+    told: account.Incidents
+    form: str
+    """`--json`, `--csv`, or empty."""
+    services: list[str]
+    """Those that are meant."""
+    is_all: bool
+
+
+def incidents(session: Session, arguments: list[str]) -> None:
+    """A line for each incident."""
+    asked = _ask(session, arguments)
+    told, meant = asked.told, set(asked.services)
+    found = [each for each in told.incidents if asked.is_all or not meant.isdisjoint(each.services)]
+    if asked.form == "--json":
+        stories = [{**msgspec.structs.asdict(each), "text": account.story(each, told.until)} for each in found]
+        _json(session, told, incidents=stories)
+    elif asked.form == "--csv":
+        rows = [
+            (_iso(each.began), _iso(each.ended), each.cause, int(each.is_planned), *outage)
+            for each in found
+            for outage in [(o.service, *(ms / 1000 for ms in o.bounds(0, told.until))) for o in each.outages]
+            or [("", 0, 0)]
+        ]
+        _csv(session, ("began", "ended", "cause", "planned", "service", "away_at_least_s", "away_at_most_s"), rows)
+    else:
+        for each in found:
+            session.out(f"{_time(each.began)}  {account.story(each, told.until)}")
+        if not found:
+            session.info(f"no incidents from {_time(told.since)} to {_time(told.until)}")
+
+
+def availability(session: Session, arguments: list[str]) -> None:
+    """How often, how long and why each service was away."""
+    asked = _ask(session, arguments)
+    told, meant = asked.told, set(asked.services)
+    found = [each for each in account.availability(told, asked.services) if asked.is_all or each.service in meant]
+    if asked.form == "--json":
+        _json(session, told, services=found)
+    elif asked.form == "--csv":
+        frame = _iso(told.since), _iso(told.until)
+        rows = [(*msgspec.structs.astuple(each)[:-1], "; ".join(_causes(each)), *frame) for each in found]
+        _csv(session, (*account.Availability.__struct_fields__, "since", "until"), rows)
+    else:
+        session.out(f"From {_time(told.since)} to {_time(told.until)}:")
+        session.out("\n".join(_table(found)))
+
+
+def _table(found: list[account.Availability]) -> Iterable[str]:
+    rows = [("Service", "Outages", "Away", "Available")]
+    for each in found:
+        count = f"{each.outages}{f' ({each.planned} planned)' if each.planned else ''}"
+        away = account.bounds_in_words(each.away_at_least_s * 1000, each.away_at_most_s * 1000)
+        percent = f"{each.percent_at_least:.4f} to {each.percent_at_most:.4f} %" if each.outages else "100 %"
+        rows.append((each.service, count, away, percent))
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    for row, causes in zip(rows, [[], *map(_causes, found)], strict=True):
+        yield "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
+        yield from (f"    {cause}" for cause in causes[:CAUSES_MAX])
+        if causes[CAUSES_MAX:]:
+            yield f"    and {len(causes) - CAUSES_MAX} more: 'crm history incidents {row[0]}'"
+
+
+def _causes(one: account.Availability) -> list[str]:
+    return [f"{cause}{f', {times} times' if times > 1 else ''}" for cause, times in one.causes.items()]
+
+
+def _ask(session: Session, arguments: list[str]) -> _Asked:
+    history, now = history_of(session), time.time()
+    source, form, names = history.source, "", []
+    since = history.since if history.since is not None else now - USUAL_S if source.live else 0
+    words = iter(arguments)
+    for word in words:
+        option, _, value = word.partition("=")
+        if option == "--since":
+            try:
+                since = parse_time(value or next(words, ""), int(now), zone_here())
+            except ValueFormatError as error:
+                raise CommandError(f"--since: {error}") from None
+        elif word in ("--json", "--csv"):
+            form = word
+        elif word.startswith("-"):
+            raise CommandError(f"unknown option '{word}': expected --since, --json or --csv")
+        else:
+            names.append(word)
+    nodes: list[str] = []
+    with suppress(Failure, CibError):
+        nodes = known_nodes(session.backend) if source.live and session.backend.live else []
+    told = account.gather(source, nodes, int(since * 1000), int((history.until or now) * 1000))
+    for node, why in told.missing.items():
+        session.warning(f"what only {node} has seen is missing: {why}")
+    services = _services(session, source)
+    if not names:
+        return _Asked(told, form, list(dict.fromkeys(services.values())), is_all=True)
+    services = {name: name for each in told.incidents for name in each.services} | services
+    if unknown := [name for name in names if name not in services]:
+        raise CommandError(f"there is no service '{unknown[0]}'{did_you_mean(unknown[0], list(services))}")
+    return _Asked(told, form, [services[name] for name in names], is_all=False)
+
+
+def _services(session: Session, source: Source) -> dict[str, str]:
+    """The service of each resource, as far as a configuration can be had."""
+    kept = next((node.cib for node in source.nodes if node.cib is not None), None)
+    for read in (session.backend.read if source.live else None, lambda: read_file(str(kept))):
+        with suppress(Failure, CibError):
+            if read is not None:
+                found = read_served(read()).services
+                return {name: s.name for s in found for name in (*s.resources, *(part.name for part in s.parts))}
+    return {}
+
+
+def _json(session: Session, told: account.Incidents, **rest: object) -> None:
+    whole = {"since": told.since, "until": told.until, "missing": told.missing, **rest}
+    session.out(msgspec.json.format(msgspec.json.encode(whole)).decode())
+
+
+def _csv(session: Session, head: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
+    text = io.StringIO()
+    writer = csv.writer(text, lineterminator="\n")
+    for row in (head, *rows):
+        # A spreadsheet would take such a text for a formula.
+        writer.writerow([f"'{c}" if isinstance(c, str) and c.startswith(("=", "+", "-", "@")) else c for c in row])
+    session.out(text.getvalue())
+
+
+def _time(at_ms: int) -> str:
+    return show_time(at_ms // 1000, zone_here())
+
+
+def _iso(at_ms: int) -> str:
+    return datetime.fromtimestamp(at_ms / 1000, zone_here()).isoformat(timespec="seconds") if at_ms else ""

@@ -1,0 +1,140 @@
+"""Facts become incidents; what several nodes have seen is told once, with bounds that hold."""
+
+import time
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from crmd.incidents import files
+from crmd.incidents.chronicle import Chronicle, Unfinished
+from crmd.incidents.facts import Done, Fenced, Lost, Occasion
+from crmd.incidents.files import IncidentFiles
+from crmd.incidents.records import Incident, Outage, Step, merged
+from crmsh.history.incidents import Incidents, availability, bounds_in_words, story
+from lab.soak.bounds import compare
+from pengine.explain.service_values import Part, Service
+
+
+def mail(node="", state="", **more):
+    part = Part("mail", (node,) if node else (), False, True, 2000)
+    return Service("mail", state or ("runs" if node else "changing"), bool(node), "", ("mail",), (part,), **more)
+
+
+def done(at, task, node, failure="", took=100):
+    interval = 2000 if task == "monitor" else 0
+    return Done(at, at - took, node, "mail", task, interval, failure, failure, f"{node} mail {at}")
+
+
+def watching(node="n1"):
+    chronicle = Chronicle(node, Unfinished(0), 0)
+    look(chronicle, [], mail("n3"), 1000)
+    return chronicle
+
+
+def look(chronicle, facts, service, at, idle=True):
+    return chronicle.take(facts, [service], at, changed_at=at - 250, is_idle=idle, quorate=True)
+
+
+def test_a_lost_node_is_told_with_its_fencing_and_what_was_away():
+    chronicle = watching()
+    lost = Lost(100_000, "n3", 99_000, "no answer on any link")
+    assert look(chronicle, [lost], mail(state="waits", awaited=("n3",)), 100_250, idle=False) == []
+    assert story(chronicle.open[0], 100_500).endswith("mail still away, for at most 4 s so far")
+
+    facts = [Fenced(101_000, "n3", "n3 fenced", True), done(103_000, "start", "n2", took=500)]
+    (incident,) = look(chronicle, facts, mail("n2"), 103_250)
+    assert story(incident, 200_000) == (
+        "n3 lost (no answer on any link); fenced after 1.0 s; mail on n2 after 3.0 s, away for 1 to 6 s. "
+        "Left to do then: start n3 again"
+    )
+    assert chronicle.open == []
+
+
+def test_a_recovery_between_two_looks_is_not_missed():
+    facts = [done(10_000, "monitor", "n3", "it does not run"), done(10_050, "stop", "n3"), done(10_200, "start", "n3")]
+    (incident,) = look(watching(), facts, mail("n3", "troubled"), 10_300)
+    assert incident.outages == [Outage("mail", 7900, 10_000, 10_100, 10_200, ("n3",))]
+    assert incident.left == ["'crm resource cleanup mail'"]
+
+
+def test_attempts_are_called_attempts_and_the_incident_lasts_until_somebody_helps():
+    chronicle = watching()
+    facts = [done(10_000, "monitor", "n3", "gone"), *(done(at, "start", "n2", "no disk") for at in (11_000, 12_000))]
+    assert look(chronicle, facts, mail(state="down"), 12_250) == []
+    (incident,) = look(chronicle, [done(500_000, "start", "n2")], mail("n2"), 500_250)
+    assert "attempt to start mail on n2 failed (no disk) after 1.0 s, 2 times" in story(incident, 600_000)
+    assert incident.outages[0].bounds(0, 600_000) == (489_900, 492_100)
+
+
+@pytest.mark.parametrize(("back_at", "outages"), [(70_000, 1), (900_000, 0)])
+def test_a_short_stop_on_request_is_a_planned_outage_and_a_long_one_none(back_at, outages):
+    chronicle = watching()
+    stop = [Occasion(9000, "root changed the configuration with crm"), done(10_000, "stop", "n3")]
+    off = Service("mail", "off", False, "", ("mail",))
+    assert look(chronicle, stop, off, 10_250) == look(chronicle, [], off, back_at - 5000) == []
+    over = look(chronicle, [done(back_at, "start", "n3")], mail("n3"), back_at + 250)
+    assert [each.is_planned for each in over] == [True] * outages
+
+
+def test_a_start_on_request_that_fails_is_an_incident():
+    chronicle = Chronicle("n1", Unfinished(0), 0)
+    look(chronicle, [], Service("mail", "off", False, "", ("mail",)), 1000)
+    assert look(chronicle, [done(10_000, "start", "n2", "no disk")], mail(state="down"), 10_250) == []
+    (incident,) = look(chronicle, [done(20_000, "start", "n2")], mail("n2"), 20_250)
+    assert (incident.is_planned, incident.outages[0].bounds(0, 30_000)) == (False, (9900, 10_100))
+
+
+def test_when_all_nodes_were_off_that_is_an_outage_from_the_last_sign_of_life():
+    chronicle = Chronicle("n1", watching().unfinished, 60_000)
+    look(chronicle, [], mail(), 300_000, idle=False)
+    (incident,) = look(chronicle, [done(301_000, "start", "n1")], mail("n1"), 301_250)
+    assert (incident.cause, incident.outages[0].bounds(0, 400_000)[1]) == ("the cluster software did not run", 241_000)
+
+
+def test_a_node_that_was_away_alone_makes_no_outage_of_that():
+    assert look(Chronicle("n1", watching().unfinished, 60_000), [], mail("n3"), 300_000) == []
+
+
+def seen(by, at, most=3000, **more):
+    outage = Outage("mail", at - most + 1000, at, at + 500, at + 1000, ("n2",))
+    return Incident([by], [Step(at, "it failed")], [outage], ["mail"], ended=at + 1000, **more)
+
+
+def test_each_incident_is_told_once_by_who_knows_best_whatever_the_clocks_say():
+    accounts = [
+        seen("n1", 10_000, key="a"), seen("n2", 310_000, most=2000, key="a"), seen("n3", 310_200, is_whole=False),
+        seen("n1", 900_000),
+    ]  # fmt: skip
+    assert [each.seen_by for each in merged(accounts, 1_000_000)] == [["n2", "n1"], ["n1"]]
+
+
+def test_no_time_counts_twice_nor_outside_of_the_frame():
+    told = Incidents(9000, 109_000, [seen("n1", 10_000), seen("n1", 12_000)], {})
+    quiet, away = availability(told, ["web"])
+    assert (quiet.outages, quiet.percent_at_least) == (0, 100)
+    assert (away.outages, away.away_at_least_s, away.away_at_most_s, away.causes) == (2, 1, 4, {"it failed": 2})
+    assert (away.percent_at_least, away.percent_at_most) == (96, 99)
+    assert bounds_in_words(59_900, 3_600_001) == "59 s to 1 h 1 s"
+
+
+def test_the_file_is_bounded_by_size_and_age_and_survives_a_line_that_was_cut(tmp_path: Path, monkeypatch):
+    monkeypatch.setattr(files, "BYTES_MAX", 4000)
+    now, kept = int(time.time() * 1000), IncidentFiles(tmp_path)
+    start = msgspec.json.encode(Unfinished(1))
+    kept.keep([msgspec.json.encode(seen("n1", now - files.AGE_MAX_MS - 9000)), b'{"seen_by":["n'], start)
+    assert kept.account(0).incidents == []
+    for number in range(100):
+        kept.keep([msgspec.json.encode(seen("n1", now + number * 10_000))], None)
+        assert (tmp_path / files.ENDED).stat().st_size <= 4000
+    account = kept.account(0)
+    assert account.incidents[-1].began == now + 990_000
+    assert account.since == account.incidents[0].ended - 10_000, "what was dropped is not told as a time without any"
+
+
+def test_the_soak_finds_bounds_that_do_not_hold():
+    rows = [*(n / 10 for n in range(100)), *(20 + n / 10 for n in range(100))]
+    assert compare(rows, [Outage("db", 8000, 11_000, 19_000, 20_000)]) == (1, [])
+    assert "rows were taken" in compare(rows, [Outage("db", 4000, 5000, 19_000, 20_000)])[1][0]
+    assert "at most 4.0 s told" in compare(rows, [Outage("db", 16_000, 17_000, 19_000, 20_000)])[1][0]
+    assert "at most 0.0 s told" in compare(rows, [])[1][0]
