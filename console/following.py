@@ -17,6 +17,7 @@ from console.engine import Engine
 from console.origin import Contact, Reading
 from crmd.messages import (
     AskClusterState,
+    AskMessaging,
     CibChanged,
     CibContent,
     ClientRequest,
@@ -24,6 +25,7 @@ from crmd.messages import (
     Failed,
     FenceHistory,
     FenceRecords,
+    Messaging,
     QueryCib,
     Subscribe,
 )
@@ -31,6 +33,7 @@ from crmd.wire import MalformedClientMessage, decode_reply, encode
 from crmsh.ground.failure import Failure
 from crmsh.status.live_parts import LiveParts, fencing_views
 from crmsh.status.sent_document import SentDocument
+from heartbeat.messages import Status
 from ipc import exit_codes, unix
 from pengine.local_zone import zone_here
 
@@ -46,7 +49,7 @@ LASTS_S = 5.0
 """A connection that has lasted so long was a good one."""
 WAITING_MAX = 200
 """More changes are not kept until somebody looks."""
-_SUBSCRIPTION, _STATE, _FENCING, _DOCUMENT = range(1, 5)
+_SUBSCRIPTION, _STATE, _FENCING, _DOCUMENT, _MESSAGING = range(1, 6)
 
 
 class Connector(Protocol):
@@ -75,6 +78,7 @@ class Follower:
         self._loop = asyncio.get_running_loop()
         self._state: ClusterState | None = None
         self._fencing: FenceRecords | None = None
+        self._messaging: Status | None = None
         self._is_asking = False
         self._connection: unix.Connection | None = None
         self._seen = 0
@@ -83,6 +87,8 @@ class Follower:
         """Of a large document."""
         self._known = asyncio.Event()
         """Set once there is something to show, or a reason why not."""
+        self._looked = asyncio.Event()
+        """For whom the answer was no, it is asked again only when he looks: each no is logged."""
         self._changes = asyncio.Condition()
         self.number = 0
         """Of changes."""
@@ -93,7 +99,7 @@ class Follower:
         is_lost = self._connection is None or time.time() - self._seen > LOST_S
         node = self._state.node if self._state is not None else self._node
         trouble, news = self._trouble if is_lost else "", self.news.latest(int(time.time()))
-        return Contact(node, self._seen, is_lost, trouble, f"{self._begun}-{self._shown}", news)
+        return Contact(node, self._seen, is_lost, trouble, f"{self._begun}-{self._shown}", news, self._messaging)
 
     async def begin(self) -> None:
         """Wait until there is something to show, or a reason why there is not."""
@@ -129,6 +135,9 @@ class Follower:
             if attempt:
                 self._known.set()
                 await self._tell()
+            if attempt and self._rc == exit_codes.INSUFFICIENT_PRIVILEGES:
+                self._looked.clear()
+                await self._looked.wait()
             await asyncio.sleep(PAUSES_S[min(attempt, len(PAUSES_S) - 1)])
             attempt += 1
 
@@ -167,7 +176,12 @@ class Follower:
                 return isinstance(reply, CibContent) or bool(reply.patch)
             case ClusterState():
                 before, self._state = self._state, reply
+                if before is None or (before.view, before.quorate) != (reply.view, reply.quorate):
+                    self._ask(AskMessaging(_MESSAGING))
                 return before is None or _lasting(before) != _lasting(reply)
+            case Messaging() | Failed() if reply.id == _MESSAGING:
+                self._messaging = reply.status if isinstance(reply, Messaging) else None
+                return False
             case FenceRecords():
                 before_, self._fencing = self._fencing, reply
                 self._is_asking = False
@@ -194,6 +208,7 @@ class Follower:
         while True:
             await asyncio.sleep(TICK_S)
             self._ask(AskClusterState(_STATE))
+            self._ask(AskMessaging(_MESSAGING))
             self._ask_fencing()  # one that fails changes nothing in the document
             if self._sent.is_missing:
                 self._sent.is_missing = False
@@ -207,6 +222,7 @@ class Follower:
     def read(self, known: Reading | None) -> Reading:
         """See `Origin`; by the engine."""
         number, sent = self.number, self._sent
+        self._loop.call_soon_threadsafe(self._looked.set)
         if sent.too_large:
             text = f"the console may take too little memory on {self._node} to read this cluster ({sent.too_large})"
             raise self._refusal(text, "'crm status' and 'crm cluster health' read it in a terminal.")

@@ -22,6 +22,7 @@ from crmsh.history.kept_inputs import kept_input, kept_inputs
 from crmsh.history.source import NodeFiles, Source, open_source
 from crmsh.status.live_parts import LiveParts
 from crmsh.status.news import News
+from heartbeat.messages import Status
 from ipc import exit_codes
 from pengine.document.state import ClusterState
 from pengine.local_zone import zone_here
@@ -67,6 +68,8 @@ class Contact(Struct, frozen=True):
     """Another one after each change; events name it."""
     news: tuple[News, ...] = ()
     """Of the last minutes, the newest first."""
+    messaging: Status | None = None
+    """Votes and links of that node; None: it has not told them."""
 
 
 @contextmanager

@@ -25,11 +25,13 @@ from crmsh.status.finding import Finding
 from crmsh.status.health import findings
 from crmsh.status.model import ClusterStatus
 from crmsh.status.reader import glance_at, operations_of, status_in
+from crmsh.status.served import decided
 from crmsh.status.standing_still import names_to_explain
 from ipc import exit_codes
 from pengine.collector import paused_collector
 from pengine.document.state import ClusterState, LocationDefinition
 from pengine.explain import resource as engine
+from pengine.explain.services import services
 from pengine.explain.values import Explanation
 from pengine.local_zone import zone_here
 from pengine.run.working import Cluster
@@ -102,8 +104,11 @@ class Picture:
     def glance(self) -> ClusterStatus:
         """What the first page is made of: the status without what only says that all is well. Raises Failure."""
         with paused_collector():
-            self._undecided = self._read()
-            return self._completed(glance_at(self.reading.document, self._undecided, NEWEST))
+            cluster = self._read()
+            found = services(cluster, lambda: decided(self._state, self.at, sanitized=self.reading.masked))
+            status = glance_at(self.reading.document, cluster, NEWEST)
+            self._undecided, status.services = cluster, found
+            return self._completed(status)
 
     @cached_property
     def status(self) -> ClusterStatus:

@@ -1,6 +1,7 @@
 """Figures for Prometheus, by the names of ha_cluster_exporter, so that what people have built on those goes on.
 
-The format is Prometheus' text format 0.0.4. A line is there for each state that holds, as the exporter has them.
+The format is Prometheus' text format 0.0.4. A line is there for each possible state, with 1 or 0, as the
+exporter has them. What begins with `pacekeeper_` is our own.
 """
 
 from __future__ import annotations
@@ -11,8 +12,12 @@ from email.utils import parsedate
 
 from cib.document import Document
 from cib.values.scalars import INFINITY, score_or
+from console.origin import Contact
 from console.picture import Picture
-from crmsh.status.model import ClusterStatus, NodeView, ResourceView
+from crmsh.status.links import rings, votes_needed
+from crmsh.status.model import ClusterStatus, ResourceView
+from heartbeat.messages import Status
+from pengine.explain.service_values import STATES
 
 TYPE = "text/plain; version=0.0.4; charset=utf-8"
 _KINDS = {"cluster": "member"}
@@ -25,13 +30,18 @@ def metrics(picture: Picture) -> str:
     contact = picture.contact
     lines = [
         *_family("corosync_quorate", "Whether the cluster is quorate", [_flag(status.summary.coordinator.quorate)]),
-        *_family("pacemaker_nodes", "The nodes; one line for each state that holds", _nodes(status)),
-        *_family("pacemaker_resources", "The resources; one line for each state that holds", _resources(status)),
+        *_family("pacemaker_nodes", "The nodes; one line for each state", _nodes(status)),
+        *_family("pacemaker_resources", "The resources; one line for each state", _resources(status)),
         *_family("pacemaker_stonith_enabled", "Whether fencing is on", [_flag(status.summary.fencing_enabled)]),
         *_family("pacemaker_fail_count", "Failures by node and resource", _fail_counts(status)),
         *_family("pacemaker_migration_threshold", "So many failures are too many", _thresholds(status)),
         *_family("pacemaker_location_constraints", "Scores of location constraints", _locations(document)),
+        *_family("pacemaker_node_attributes", "Attributes of the nodes", _attributes(status)),
+        *_family("scrape_success", "Whether that part of the cluster answers", _answering(contact)),
+        *_services(picture.glance),
     ]
+    if contact is not None and contact.messaging is not None and not contact.is_lost:
+        lines += _messaging(contact.messaging, {node.name: node.id for node in status.nodes})
     if written := parsedate(document.root.get("cib-last-written", "")):
         at = datetime(*written[:6], tzinfo=picture.reading.zone).timestamp()
         text = "When the configuration was changed last"
@@ -84,17 +94,25 @@ def _nodes(status: ClusterStatus) -> Iterator[Sample]:
             "dc": node.coordinator,
         }
         for state, holds in states.items():
-            if holds:
-                yield {"node": node.name, "type": _KINDS.get(node.kind, node.kind), "status": state}, "1"
+            yield {"node": node.name, "type": _KINDS.get(node.kind, node.kind), "status": state}, str(int(holds))
+
+
+def _attributes(status: ClusterStatus) -> Iterator[Sample]:
+    for node in status.nodes:
+        for attribute in node.attributes:
+            yield {"node": node.name, "name": attribute.name, "value": attribute.value}, "1"
 
 
 def _resources(status: ClusterStatus) -> Iterator[Sample]:
-    for node in status.nodes:
-        for resource in node.running:
-            yield from _resource(node, resource)
+    for top in status.resources:
+        clone = top.id if top.kind == "clone" else ""
+        for inner in top.children if clone else (top,):
+            group = inner.id.partition(":")[0] if inner.kind == "group" else ""
+            for primitive in inner.primitives():
+                yield from _resource(primitive, {"group": group, "clone": clone})
 
 
-def _resource(node: NodeView, resource: ResourceView) -> Iterator[Sample]:
+def _resource(resource: ResourceView, within: dict[str, str]) -> Iterator[Sample]:
     states = {
         "active": resource.is_active(everything=True),
         "orphaned": resource.orphaned,
@@ -102,16 +120,64 @@ def _resource(node: NodeView, resource: ResourceView) -> Iterator[Sample]:
         "failed": resource.failed,
         "failure_ignored": resource.failure_ignored,
     }
-    labels = {
-        "node": node.name,
-        "resource": resource.id,
-        "role": resource.role.lower(),
-        "managed": str(resource.managed).lower(),
-        "agent": resource.agent,
+    for node in [each.name for each in resource.nodes] or [""]:
+        labels = {
+            "node": node,
+            "resource": resource.id,
+            "role": resource.role.lower(),
+            "managed": str(resource.managed).lower(),
+            "agent": resource.agent,
+            **within,
+        }
+        for state, holds in states.items():
+            yield {**labels, "status": state}, str(int(holds))
+
+
+def _answering(contact: Contact | None) -> Iterator[Sample]:
+    is_lost = contact is not None and contact.is_lost
+    yield {"collector": "pacemaker"}, str(int(not is_lost))
+    if contact is not None:
+        yield {"collector": "corosync"}, str(int(not is_lost and contact.messaging is not None))
+
+
+def _messaging(status: Status, ids: dict[str, str]) -> Iterator[str]:
+    quorum, view, own_id = status.quorum, status.view, ids.get(status.node, "0")
+    votes = {
+        "expected_votes": quorum.expected,
+        "highest_expected": quorum.expected,
+        "total_votes": quorum.votes,
+        "quorum": votes_needed(quorum),
     }
-    for state, holds in states.items():
-        if holds:
-            yield {**labels, "status": state}, "1"
+    yield from _family("corosync_quorum_votes", "Votes", [({"type": kind}, str(n)) for kind, n in votes.items()])
+    members: list[Sample] = [
+        ({"node_id": ids.get(name, "0"), "node": name, "local": str(name == status.node).lower()}, "1")
+        for name in (view.names if view else ())
+    ]
+    yield from _family("corosync_member_votes", "The votes of each member", members)
+    found, ring_id = rings(status), f"{own_id}.{view.number if view else 0}"
+    well: list[Sample] = [
+        ({"ring_id": ring_id, "node_id": own_id, "number": str(n), "address": ring.address}, str(int(not ring.silent)))
+        for n, ring in enumerate(found)
+    ]
+    yield from _family("corosync_rings", "Whether all members are heard on a link", well)
+    faulty = sum(bool(ring.silent) for ring in found)
+    yield from _family("corosync_ring_errors", "Links on which a member is not heard", [({}, str(faulty))])
+
+
+def _services(status: ClusterStatus) -> Iterator[str]:
+    states = (
+        ({"service": each.name, "state": state}, str(int(state == each.state)))
+        for each in status.services
+        for state in STATES
+    )
+    yield from _family("service_state", "The services; one line for each state", states, prefix="pacekeeper_")
+    wanted = (each for each in status.services if each.state not in ("off", "unknown"))
+    served = (({"service": each.name}, str(int(each.is_served))) for each in wanted)
+    text = "Whether a service is served; no line where it is off on request, or nobody knows"
+    yield from _family("service_served", text, served, prefix="pacekeeper_")
+    parts = zip(("admin_epoch", "epoch", "num_updates"), status.summary.state.split("."), strict=False)
+    text = "The number of the state that all this is of"
+    yield from _family("state", text, (({"part": part}, number) for part, number in parts), prefix="pacekeeper_")
 
 
 def _fail_counts(status: ClusterStatus) -> Iterator[Sample]:

@@ -68,5 +68,5 @@ def overview(picture: Picture) -> Overview:
         writable=not picture.read_only,
         read_only=picture.read_only,
         choices=choices(picture, for_cluster(picture)),
-        urgent=[each.text for each in found.findings if each.level == WRONG],
+        urgent=[each.text for each in found.findings if each.level == WRONG and not each.is_mending],
     )

@@ -10,6 +10,8 @@ from msgspec import Struct
 from console.answers.ways import Way, way
 from console.picture import Picture
 from crmsh.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
+from crmsh.status.model import ClusterStatus
+from crmsh.status.standing_still import listed
 
 _LEVELS = (WRONG, RISK, UNSEEN, WELL)
 _WAYS_MAX = 3
@@ -31,6 +33,8 @@ class Trouble(Struct, frozen=True):
     resources: tuple[str, ...]
     node: str
     """What it is about, where it is about any: the one that has the cause comes first."""
+    is_mending: bool = False
+    """It is wrong, and the cluster is at work on it: nobody is needed yet."""
 
 
 class Health(Struct, frozen=True):
@@ -39,6 +43,8 @@ class Health(Struct, frozen=True):
     sentence: str
     level: str
     findings: list[Trouble]
+    state: str = ""
+    """The number of the state that this is of."""
 
 
 @lru_cache(maxsize=1)  # every page begins with it
@@ -47,17 +53,25 @@ def health(picture: Picture) -> Health:
     troubles = [_trouble(picture, finding) for finding in picture.findings]
     # What only has to be waited for comes after what somebody can do something about.
     troubles.sort(key=lambda each: (_LEVELS.index(each.level), bool(each.resources) and not each.ways))
-    return Health(_sentence(troubles), troubles[0].level if troubles else WELL, troubles)
+    status = picture.glance
+    return Health(_sentence(troubles, status), troubles[0].level if troubles else WELL, troubles, status.summary.state)
 
 
-def _sentence(troubles: list[Trouble]) -> str:
-    """The state of the cluster in one sentence."""
+def _sentence(troubles: list[Trouble], status: ClusterStatus) -> str:
+    """The state of the cluster in one sentence. What is on its way or waits comes first: it is what clients feel."""
     wrong = [trouble for trouble in troubles if trouble.level == WRONG]
+    needing = [trouble for trouble in wrong if not trouble.is_mending]
     risks = sum(trouble.level == RISK for trouble in troubles)
-    if len(wrong) == 1:
-        return wrong[0].text
+    if away := [each for each in status.services if each.targets or each.awaited]:
+        more = f"; {len(away) - 1} more {'is' if len(away) == 2 else 'are'} down" if away[1:] else ""
+        return f"{away[0].name} {away[0].text}{more}"
+    if len(needing) > 1:
+        return f"{len(needing)} things need somebody now"
     if wrong:
-        return f"{len(wrong)} things need somebody now"
+        return (needing or wrong)[0].text
+    if unknown := [each for each in status.services if each.state == "unknown"]:
+        which = "all runs" if len(unknown) == len(status.services) else f"{listed([each.name for each in unknown])} run"
+        return f"It is not known whether {which}{'s' * (len(unknown) == 1 < len(status.services))}: {unknown[0].cause}"
     if risks:
         return f"Nothing is wrong now; {'one thing is' if risks == 1 else f'{risks} things are'} at risk"
     return "All is well"
@@ -79,6 +93,7 @@ def _trouble(picture: Picture, finding: Finding) -> Trouble:
         last=finding.last or max(failed, default=0) or None,
         resources=finding.resources,
         node=finding.node,
+        is_mending=finding.is_mending,
     )
 
 

@@ -45,7 +45,7 @@ def main(arguments: list[str] | None = None) -> int:
         listener = _listen(options.address, options.port)
         keeper = Keeper(NodeDirectories.from_environment(), listener, account, options.behind or "", options.at or "")
     except KeyError:
-        return _refuse(f"there is no user '{options.user}': 'crm console enable' makes {USER}")
+        return _refuse(f"there is no user '{options.user}': 'crm console enable' makes {USER}; --user names another")
     except (OSError, OverflowError) as error:
         return _refuse(f"port {options.port} can't be opened: {getattr(error, 'strerror', None) or error}")
     except Unusable as error:

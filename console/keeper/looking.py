@@ -8,6 +8,7 @@ from contextlib import suppress
 
 from crmd.messages import (
     AskClusterState,
+    AskMessaging,
     CheckFencing,
     ClientRequest,
     Failed,
@@ -31,7 +32,7 @@ def only_reads(request: ClientRequest) -> bool:
     match request:
         case QueryCib() | QueryNode() | QueryPrivate() | Subscribe():
             return True
-        case AskClusterState() | ListDivergences() | ReadMetadata() | WaitIdle():
+        case AskClusterState() | AskMessaging() | ListDivergences() | ReadMetadata() | WaitIdle():
             return True
         case FenceHistory():
             return not request.cleanup

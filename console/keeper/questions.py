@@ -27,10 +27,10 @@ from console.keeper.messages import (
 )
 from console.keeper.people import People
 from console.keeper.register import Certificate
-from crmd.counted_notes import CountedNotes
 from crmd.remote_access.files import CA
 from crmd.remote_access.limits import Limits, block_of
 from crmd.remote_access.session import WRONG_LOGIN_PAUSE_S, PasswordCheck
+from ipc.counted_notes import CountedNotes
 from ipc.directories import NodeDirectories
 from ipc.note import Level, Note
 from ipc.units import Milliseconds

@@ -94,6 +94,7 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
             page("/nodes/{name:path}", "node.html", lambda p, r: {"details": node_details(p, _name(r))}),
             data("/cluster", lambda p, r: overview(p)),
             data("/health", lambda p, r: health(p)),
+            data("/services", lambda p, r: {"state": p.glance.summary.state, "services": p.glance.services}),
             data("/resources", lambda p, r: chosen(p, _choice(r))),
             data("/resources/{name}", lambda p, r: resource_details(p, _name(r))),
             data("/resources/{name}/explanation", _explanation),

@@ -30,6 +30,7 @@ from console.web.elsewhere import Seen
 from console.web.problems import API, Problem
 from console.web.supposing import Question
 from ipc.version import VERSION
+from pengine.explain.service_values import Service
 
 
 class _Nodes(msgspec.Struct):
@@ -40,6 +41,11 @@ class _Operations(msgspec.Struct):
     operations: list[Event]
 
 
+class _Services(msgspec.Struct):
+    state: str
+    services: list[Service]
+
+
 class _Plans(msgspec.Struct):
     plans: list[str]
 
@@ -47,6 +53,7 @@ class _Plans(msgspec.Struct):
 _ANSWERS: dict[str, tuple[str, type]] = {
     "/cluster": ("The cluster at a glance", Overview),
     "/health": ("All findings, the worst first", Health),
+    "/services": ("Whether each service is served", _Services),
     "/resources": ("Resources, 500 at once", Chosen),
     "/resources/{name}": ("All about one resource", ResourceDetails),
     "/nodes": ("All nodes", _Nodes),

@@ -31,6 +31,7 @@ from crmd.messages import (
     ActFor,
     ApplyCib,
     AskClusterState,
+    AskMessaging,
     CibApplied,
     CibContent,
     ClientRequest,
@@ -109,6 +110,8 @@ class Controller:
                     connection.send(encode(replace(self.state, id=request.id)))
                 case AskClusterState():
                     connection.send(encode(replace(self.state, id=request.id)))
+                case AskMessaging():
+                    connection.send(encode(Failed(request.id, 69, "the messaging layer does not answer")))
                 case FenceHistory():
                     connection.send(encode(FenceRecords(request.id, self.fencings)))
                 case _:

@@ -46,6 +46,9 @@ def test_prometheus_gets_the_figures_by_the_names_that_dashboards_know(tmp_path:
     lines = answer.text.splitlines()
     assert 'ha_cluster_pacemaker_nodes{node="n1",type="member",status="online"} 1' in lines
     assert 'ha_cluster_pacemaker_fail_count{node="n2",resource="web"} +Inf' in lines
+    assert 'ha_cluster_pacemaker_nodes{node="n1",type="member",status="unclean"} 0' in lines
+    assert any(line.startswith('ha_cluster_pacemaker_resources{node="",resource="web"') for line in lines)
+    assert 'pacekeeper_service_served{service="web"} 0' in lines
     assert "ha_cluster_pacemaker_stonith_enabled 1" in lines
     assert "ha_cluster_corosync_quorate 1" in lines
     assert any(line.startswith("ha_cluster_pacemaker_config_last_change ") for line in lines)
