@@ -32,11 +32,15 @@ class Result(msgspec.Struct):
     """Why the cluster did not come to rest; that ends a soak."""
     defects: list[str] = []
     """What the logs tell of daemons that failed by themselves."""
+    bounded: int = 0
+    """Outages that lasted for the client as long as the cluster's history says."""
+    misjudged: list[str] = []
+    """The others."""
 
     @property
     def good(self) -> bool:
         """Whether every promise was kept."""
-        return not (self.lost or self.twice or self.unrest or self.defects)
+        return not (self.lost or self.twice or self.unrest or self.defects or self.misjudged)
 
     @property
     def worst(self) -> RoundResult | None:
@@ -68,6 +72,7 @@ def as_text(result: Result) -> str:
         lines.append(
             f"outages: median {median:.1f} s, worst {worst.outage_s:.1f} s in round {worst.number}: {worst.cause}"
         )
+    lines.append(f"outages within the bounds that history gives: {result.bounded}, others: {_listed(result.misjudged)}")
     if result.unrest:
         lines.append(f"the cluster did not come to rest: {result.unrest}")
     if result.defects:

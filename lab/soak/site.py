@@ -13,6 +13,7 @@ from lab.namespaces.node import LabError, Node
 from lab.soak.client import noted
 
 ADDRESS = "172.16.20.100"
+SERVICE = "service"
 PLACE = "/var/lib/soak"
 AGENT = Path("/usr/lib/ocf/resource.d/heartbeat/pgsql")
 MARKERS = ("marker", "other", "third")
@@ -109,7 +110,7 @@ class Site:
             lab=lab.directory, names=names, device=device, place=PLACE, binaries=binaries(), address=ADDRESS
         )
         text += "".join(MARKER.format(name=name, lab=lab.directory) for name in MARKERS)
-        text += f"group service fs db ip {MARKERS[0]}\nlocation prefer service 5: node1\n"
+        text += f"group {SERVICE} fs db {MARKERS[0]} ip\nlocation prefer {SERVICE} 5: node1\n"
         load = ["crm", "-F", "configure", "load", "update", "-"]
         lab.wait_for(
             "the configuration is taken", lambda: not lab["node1"].run(load, stdin=text, check=False).returncode

@@ -8,9 +8,10 @@ from pathlib import Path
 from lab.namespaces.lab import boottime
 from lab.namespaces.node import LabError
 from lab.namespaces.settled import LOG, Judge, NotSettled
+from lab.soak.bounds import compare, outages_in
 from lab.soak.report import Result, RoundResult
 from lab.soak.rounds import Harm, Round, draw
-from lab.soak.site import MARKERS, Site
+from lab.soak.site import MARKERS, SERVICE, Site
 
 REST_S = 180.0
 """How long a cluster may take after the last fault: a slow device may be asked twice, failures expire after 60 s."""
@@ -39,6 +40,15 @@ class Soak:
         self.result.minutes = (boottime() - self._begun) / 60
         self.result.rows = len(self._site.rows())
         self.result.twice = self._site.twice()
+        if not self.result.unrest:
+            self._compare_outages()
+
+    def _compare_outages(self) -> None:
+        """What the cluster says of the database's outages, beside what the client has seen."""
+        ahead = time.time() - boottime()
+        rows = [at + ahead for _, at in self._site.rows()]
+        told = self._site.lab["node1"].run(["crm", "history", "incidents", "--json", SERVICE]).stdout
+        self.result.bounded, self.result.misjudged = compare(rows, outages_in(told, SERVICE))
 
     def _round(self, planned: Round) -> None:
         self._say(f"{planned.number}: {planned}")
