@@ -83,7 +83,7 @@ class _Notes(msgspec.Struct, frozen=True):
 def look() -> Theirs:
     """Read all that is needed of the running cluster. Raises Failure."""
     try:
-        corosync = read_corosync_conf(COROSYNC_CONF.read_text(encoding="utf-8"), str(COROSYNC_CONF))
+        corosync = read_corosync_conf(COROSYNC_CONF.read_text("utf-8-sig", "replace"), str(COROSYNC_CONF))
         key_file = Path(corosync.key_file)
         key = key_file.read_bytes() if key_file.exists() else b""
     except (OSError, UnicodeError) as error:
