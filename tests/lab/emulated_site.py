@@ -82,6 +82,7 @@ class EmulatedSite:
 
     def wait_online(self, on: str) -> None:
         """Until all nodes are."""
+        self.everywhere("until [ -S /run/systemd/private ]; do sleep 1; done")
         self.everywhere("systemctl start multi-user.target")  # its end is that of the boot, and costs nothing
         self.says("crm_mon -1", f"Online: [ {' '.join(self.names)} ]", on=on)
 

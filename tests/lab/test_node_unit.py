@@ -100,6 +100,8 @@ def test_the_node_does_what_it_was_told_last_by_whichever_name(site: Site) -> No
         site.do("systemd-run --unit=login heartbeat restart")
         site.wait("the service stops", lambda: noted(site)[-1] == "stop-begin")
         site.do(f"systemctl stop login; {last}")
+        if state == "inactive":
+            site.says("systemctl list-jobs --no-legend heartbeat.service", " stop ")
         held.unlink()
         assert at_rest(site) == [state] * 3
 

@@ -106,7 +106,7 @@ def site() -> Iterator[Site]:
         site.as_postgres("node1", f"pg_ctl -D {DATA} -w stop")
         lab.start()
         load, text = ["crm", "configure", "load", "update", "-"], CONFIGURATION.format(lab=lab.directory)
-        lab["node1"].run(["crm_resource", "--wait"])
+        lab["node1"].run(["crm", "cluster", "wait_for_startup", "600"])
         lab["node1"].run(load, stdin=text)
         yield site
 

@@ -90,7 +90,7 @@ def pair(agent: Path) -> Iterator[Pair]:
 def test_tools_and_agents_have_them_on_all_nodes_and_in_no_cib(tmp_path: Path) -> None:
     with pair(tmp_path / "agent") as nodes:
         nodes.lab.start()
-        nodes.do("node1", "crm_resource --wait")
+        nodes.do("node1", "crm cluster wait_for_startup 600; crm_resource --wait")
         nodes.promote()
         nodes.do("node1", "attrd_updater -p -n lsn -B 'a \"b\" <c>' -d 1h; attrd_updater -p -n lsn -Y -d 5s")
         nodes.do("node1", "attrd_updater -R -p -l forever -n lsn -N node2 -U 6; attrd_updater -n lsn -N 2 -U value++")
@@ -150,7 +150,7 @@ def test_they_are_in_the_cib_just_as_long_as_a_released_member_is_there(tmp_path
 def test_a_standby_until_the_reboot_by_debians_crmsh_ends_there_and_can_be_deleted(tmp_path: Path) -> None:
     with pair(tmp_path / "agent") as nodes:
         nodes.lab.start()
-        nodes.do("node1", "crm_resource --wait")
+        nodes.do("node1", "crm cluster wait_for_startup 600; crm_resource --wait")
         for end in ("heartbeat stop", "crm_attribute -N node2 -l reboot -n standby -D"):
             nodes.do("node1", f"{DEBIANS_CRM} node standby node2 reboot")
             assert "standby" in nodes.do("node1", "crm_mon -1")
