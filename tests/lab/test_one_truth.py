@@ -116,6 +116,7 @@ def doors() -> Iterator[Doors]:
         yield Doors(lab)
 
 
+@pytest.mark.long(seconds=60, watches=("pengine/explain/service", "crmd/incidents/", "crmsh/status/service"))
 def test_no_door_contradicts_another_or_a_client(doors: Doors) -> None:
     lab, fault, agree = doors.lab, doors.fault, doors.agree
     (lab.directory / "told").touch()
@@ -177,7 +178,7 @@ def transitions(lab: Lab) -> str:
     return "".join(node.run(["crm", "history", "transitions"]).stdout for node in lab.nodes.values())
 
 
-@pytest.mark.long(seconds=45, watches=("crmsh/actions/surroundings.py", "heartbeat/succession.py"))
+@pytest.mark.long(seconds=20, watches=("crmsh/actions/surroundings.py", "heartbeat/succession.py"))
 def test_what_no_monitor_sees_is_named(doors: Doors) -> None:
     lab = doors.lab
 
