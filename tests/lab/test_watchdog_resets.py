@@ -18,9 +18,9 @@ def prepare(site: Site) -> None:
 def test_a_node_that_is_cut_off_is_reset_before_its_service_starts_elsewhere() -> None:
     with emulated(3, before=prepare) as site:
         site.wait_online("node2")
-        said = site.do(block("fencing.md", "watchdog /dev/watchdog"), "node2")
-        assert "armed, and resets this node when it is cut off" in said
-        site.says("heartbeat status", "resets this node when it is cut off", on="node1")
+        site.do(block("fencing.md", "watchdog /dev/watchdog"), "node2")
+        for name in site.names:
+            site.says("heartbeat status", "armed, and resets this node when it is cut off", on=name)
         site.says(RUNS, "job", on="node1")
         site["node1"].unplug()
         site.wait("it runs elsewhere", lambda: any("job" in site.ask(RUNS, name) for name in site.names[1:]), "node2")
