@@ -97,7 +97,8 @@ def _check_options(document: Document, options: ClusterOptions) -> Iterable[Repo
 
 
 def _check_fencing(document: Document, options: ClusterOptions) -> Iterable[Report]:
-    if options.stonith_enabled and not any(each.standard == "stonith" for each in resources(document)):
+    needs_device = options.stonith_enabled and not options.watchdog_timeout_ms
+    if needs_device and not any(each.standard == "stonith" for each in resources(document)):
         text = (
             "no resource will be started: fencing is enabled (stonith-enabled, on by default), but there is no fencing "
             "device. Configure a resource of class stonith, or set stonith-enabled=false if no data is shared "
