@@ -163,7 +163,7 @@ class Chronicle:
             incident = incident or self._planned(fact.at, name)
             self._goes(incident, Outage(name, fact.began - fact.interval_ms))
         elif fact.failure and incident is not None and not self._is_served(name):  # it was to come up, and does not
-            self._goes(incident, self._stopped.pop(name, None) or Outage(name, fact.began, fact.at))
+            self._goes(incident, self._stopped.pop(name, Outage(name, fact.began, fact.at)))
         if name in self._away and not self._is_served(name):
             outage = self._away[name][1]
             if fact.failure and fact.task == "stop":  # it may serve on, until its node is fenced
