@@ -170,8 +170,8 @@ def test_the_shell_tells_later_what_the_node_did_and_why(node: Node) -> None:
         return shell(node, "history", *words)
 
     wait_for(lambda: "complete" in told("transitions"))
-    assert re.fullmatch(r" +0  \S+ \S+  \S+ \S+, complete: start web_site on n1\n", told("transitions"))
-    assert told("explain", "0", "web_site").startswith("web_site is started on n1 because")
+    assert re.fullmatch(r" +1  \S+ \S+  \S+ \S+, complete: start web_site on n1\n", told("transitions"))
+    assert told("explain", "1", "web_site").startswith("web_site is started on n1 because")
     assert "web_site_start_0 on n1 [order transition=" in told("transition", "log")
 
 
