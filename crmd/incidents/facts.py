@@ -9,6 +9,7 @@ from msgspec import Struct
 from cib.document import Document
 from cib.values.attribute_names import base_name
 from crmd.events import CibPatched, Effect, Event, FencingRecorded, FromHeartbeat
+from crmd.incidents.records import SILENT
 from heartbeat.messages import ViewInstalled, unheard
 from pengine.explain.service_values import failure_words
 from pengine.wire import Result
@@ -107,7 +108,7 @@ class Listener:
         before, self._members = self._members, frozenset(message.view.names)
         heard_at = at - (now - (message.detected_at or now)) - self._deadtime_ms
         for node in message.lost:
-            why = unheard(node, message.deaf) or ("it began anew" if node in self._members else "no answer on any link")
+            why = unheard(node, message.deaf) or ("it began anew" if node in self._members else SILENT)
             yield Lost(at, node, heard_at, why)
         yield from (Occasion(at, f"{node} was stopped") for node in message.left)
         for node in sorted(self._members - (before - set(message.lost) if before is not None else self._members)):

@@ -6,6 +6,8 @@ from collections.abc import Iterable
 
 from msgspec import Struct
 
+SILENT = "no answer on any link"
+"""All that a node can say of one that it does not hear; another node may know that it spoke to the end."""
 _HOUR_MS = 3_600_000
 _MARGIN_MS = 1000
 
@@ -77,9 +79,9 @@ class Incident(Struct, omit_defaults=True):
 def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
     """Return each incident once, oldest first, as the node tells it that knows best."""
 
-    def doubt(one: Incident) -> tuple[bool, bool, int, int]:
+    def doubt(one: Incident) -> tuple[bool, bool, bool, int, int]:
         widths = [most - least for least, most in (each.bounds(0, now) for each in one.outages)]
-        return not one.is_whole, not one.ended, -len(widths), max(widths, default=0)
+        return not one.is_whole, not one.ended, SILENT in one.cause, -len(widths), max(widths, default=0)
 
     found: list[Incident] = []
     by_hour: dict[int, list[Incident]] = {}

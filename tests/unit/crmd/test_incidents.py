@@ -109,6 +109,12 @@ def test_each_incident_is_told_once_by_who_knows_best_whatever_the_clocks_say():
     assert [each.seen_by for each in merged(accounts, 1_000_000)] == [["n2", "n1"], ["n1"]]
 
 
+def test_the_node_that_did_not_hear_is_not_the_one_to_tell_why():
+    deaf, witness = seen("n2", 10_000, most=2000), seen("n3", 10_000)
+    deaf.steps[0].text, witness.steps[0].text = "n1 lost (no answer on any link)", "n1 lost (n2 did not hear n1)"
+    assert [each.cause for each in merged([deaf, witness], 20_000)] == ["n1 lost (n2 did not hear n1)"]
+
+
 def test_no_time_counts_twice_nor_outside_of_the_frame():
     told = Incidents(9000, 109_000, [seen("n1", 10_000), seen("n1", 12_000)], {})
     quiet, away = availability(told, ["web"])
