@@ -41,7 +41,8 @@ KEPT_S = 60.0
 """After the end of a command, or the last piece that was fetched."""
 LOOK_MS = 30_000
 _SIZE_S = 0.5
-_ORDINARY = ("/bin/sh", "-c", '{ echo 0 >/proc/self/oom_score_adj; } 2>/dev/null; exec "$@"', "sh")
+_ORDINARY = ("/bin/sh", "-c", '{ echo 0 >/proc/self/oom_score_adj; } 2>/dev/null; cd 2>/dev/null; exec "$@"', "sh")
+"""The home directory is entered by the child: it may be on a server that hangs."""
 
 
 @dataclass(slots=True)
@@ -148,10 +149,9 @@ class Errands:
             with os.fdopen(os.memfd_create("given"), "w+b") as taken, tempfile.TemporaryFile() as err:
                 taken.write(given)
                 taken.seek(0)
-                home = environment.get("HOME", "")
                 process = await asyncio.create_subprocess_exec(
                     *_ORDINARY, *words, stdin=taken, stdout=out, stderr=err, env=environment, umask=0o022,
-                    cwd=home if os.path.isdir(home) else "/", start_new_session=True,  # noqa: ASYNC240
+                    cwd="/", start_new_session=True,
                 )  # fmt: skip
                 why = await _until_its_end(process, limit_ms, (out, err))
                 size = os.fstat(err.fileno()).st_size

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
+from crmd.remote_access.client import names_server
 from crmsh.actions.editing import read_copy
 from crmsh.actions.fencing_test import last_test
 from crmsh.actions.machines import MACHINES_WELL, about_machines
 from crmsh.actions.moving import leftovers
 from crmsh.actions.replication import about_replication
+from crmsh.actions.surroundings import about_surroundings
 from crmsh.backend import Backend
 from crmsh.configuration.plan import standstills_of
 from crmsh.configuration.verify import verify_cib
@@ -20,15 +20,8 @@ from crmsh.status.served import read_served
 from crmsh.status.standing_still import names_to_explain
 
 
-def examine(backend: Backend) -> list[Finding]:
-    """What is wrong now, what would go wrong at the next failure, and what is well. Raises BackendError."""
-    return examined(backend)[1]
-
-
-def examined(
-    backend: Backend, further: Callable[[Backend, list[Finding]], list[Finding]] | None = None
-) -> tuple[ClusterStatus, list[Finding]]:
-    """The same with the status that it is of. `further` looks at a running cluster for what is not found so far."""
+def examine(backend: Backend) -> tuple[ClusterStatus, list[Finding]]:
+    """The status, and what is wrong now, would go wrong at the next failure, or is well. Raises BackendError."""
     data = backend.read()
     status = read_served(data)
     live = live_parts(backend)
@@ -45,6 +38,6 @@ def examined(
     )
     if status.is_known:
         found += about_replication(status, data, is_live=live is not None)
-    if further is not None and live is not None and status.is_known and (more := further(backend, found)):
+    if live is not None and status.is_known and not names_server() and (more := about_surroundings(backend, found)):
         found = [*(each for each in found if each.text != MACHINES_WELL), *more]
     return status, sorted(found, key=lambda finding: (WRONG, RISK, UNSEEN, WELL).index(finding.level))

@@ -9,7 +9,6 @@ from msgspec import Struct
 from crmsh.backend import Backend
 from crmsh.status.event_text import failure_line
 from crmsh.status.live_parts import live_parts
-from crmsh.status.model import ClusterStatus
 from crmsh.status.served import read_served
 from crmsh.status.service_words import headline
 from pengine.explain.service_values import Service
@@ -58,8 +57,8 @@ def outcome(backend: Backend, before: Before) -> Outcome:
         for each in now.services
         if earlier.get(each.name) != _gist(each) or not touched.isdisjoint(part.name for part in each.parts)
     ]
-    unserved = [_told(each, now) for each in changed if each.state in ("down", "waits")]
-    others = [_told(each, now) for each in changed if each.state not in ("down", "waits")]
+    unserved = [headline(each, now.summary.updated) for each in changed if each.state in ("down", "waits")]
+    others = [headline(each, now.summary.updated) for each in changed if each.state not in ("down", "waits")]
     if len(others) > SERVICES_MAX:
         others[SERVICES_MAX:] = [f"{len(others) - SERVICES_MAX} more services have changed: 'crm status services'"]
     noticed = [failure_line(each) for each in failed if each.interval_ms]
@@ -68,7 +67,3 @@ def outcome(backend: Backend, before: Before) -> Outcome:
 
 def _gist(service: Service) -> tuple[str, str]:
     return service.state, service.text
-
-
-def _told(service: Service, status: ClusterStatus) -> str:
-    return headline(service, status.summary.updated) + (f": {service.cause}" if service.cause else "")

@@ -25,6 +25,7 @@ from crmsh.agents.metadata import read_metadata
 from crmsh.backend import Backend
 from crmsh.configuration.units_check import check_units, units_of
 from crmsh.ground.remedy import Remedy, remedy
+from crmsh.joining.comparison import about_resolving
 from crmsh.status.finding import RISK, UNSEEN, WRONG, Finding
 from crmsh.status.standing_still import listed
 from ipc import exit_codes
@@ -32,6 +33,7 @@ from lrmd.messages import Operation
 from ocf import arp
 from ocf.agent import Exit
 from ocf.netlink import Kernel
+from pengine.explain.services import ADDRESSES
 from pengine.local_zone import zone_here
 from pengine.run.nodes import find_node
 from pengine.run.working import Cluster, Node, Resource
@@ -44,7 +46,6 @@ MONITOR_MS_MAX = 10_000
 FULL_PERCENT = 99
 _ARP_MS = 300
 _ON = "on {}: "
-_ADDRESSES = ("IPaddr", "IPaddr2", "IPv6addr")
 _DIRECTORIES = ("directory", "pgdata", "datadir", "rundir")
 _PID_FILES = ("pid", "pidfile", "pid_file", "state")
 _PROGRAMS = ("binfile", "binary", "httpd")
@@ -104,9 +105,8 @@ def _astray(sights: dict[str, list[Sight]]) -> Iterator[Finding]:
     own = {member: addresses for member, seen in sights.items() for sight in seen if (addresses := sight.own)}
     for member, seen in sights.items():
         for name, address in (each for sight in seen for each in sight.names.items()):
-            if name in own and address not in own[name]:
-                text = f"on {member} the name {name} leads to {address}, and that is not {name}"
-                yield Finding(RISK, text, Remedy("", (), f"put '{own[name][0]} {name}' into /etc/hosts on {member}"))
+            for found in about_resolving(member, name, [address], own.get(name, ())):
+                yield Finding(RISK, found.text, Remedy("", (), found.remedy))
 
 
 def look_around(read: Callable[[], bytes], name: str) -> Iterator[Sight]:
@@ -162,7 +162,7 @@ def _in_hosts(names: Sequence[str]) -> dict[str, str]:
 def _station(kernel: Kernel, probe: Operation) -> Iterator[tuple[str, arp.Station]]:
     ip = probe.parameters.get("ip", "")
     with suppress(ValueError, OSError):
-        if probe.agent.type in _ADDRESSES and ip_address(ip).version == 4:
+        if probe.agent.type in ADDRESSES and ip_address(ip).version == 4:
             for address in kernel.addresses(ip):
                 interface = kernel.interface(address.interface)
                 if interface is not None and interface.resolves:
@@ -219,7 +219,7 @@ def _programs() -> set[str]:
 
 def _has_traces(probe: Operation, own: Sequence[str], programs: set[str]) -> bool:
     given, agent = probe.parameters, probe.agent
-    if agent.type in _ADDRESSES:
+    if agent.type in ADDRESSES:
         return given.get("ip", given.get("ipv6addr")) in own
     if agent.type == "Filesystem":
         return f" {given.get('directory', '').rstrip('/')} " in Path("/proc/mounts").read_text(errors="replace")

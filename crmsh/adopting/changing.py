@@ -86,7 +86,7 @@ def look() -> Theirs:
         corosync = read_corosync_conf(COROSYNC_CONF.read_text("utf-8-sig", "replace"), str(COROSYNC_CONF))
         key_file = Path(corosync.key_file)
         key = key_file.read_bytes() if key_file.exists() else b""
-    except (OSError, UnicodeError) as error:
+    except OSError as error:
         raise Failure(exit_codes.CONFIG, f"there is no cluster of Corosync here that can be read: {error}") from None
     document = other_manager.read_cib()
     return Theirs(corosync, key, document, stashed.of_pacemaker(), unit_settings.of_pacemaker(document))

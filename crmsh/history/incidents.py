@@ -16,13 +16,12 @@ import msgspec
 from crmd.client import Client, ClientError
 from crmd.incidents.files import DIRECTORY, Account, IncidentFiles
 from crmd.incidents.records import Incident, Outage, merged
+from crmsh.actions.other_nodes import AT_ONCE
 from crmsh.ground.durations import in_words
 from crmsh.ground.failure import Failure
 from crmsh.history.done import listed
 from crmsh.history.source import INCIDENTS, NodeFiles, Source
 from ipc import exit_codes
-
-AT_ONCE = 16
 
 
 class Incidents(msgspec.Struct, frozen=True):

@@ -9,22 +9,16 @@ import sys
 import time
 from pathlib import Path
 
-import msgspec
-
-from crmd.remote_access.client import names_server
 from crmsh.actions.editing import set_property
-from crmsh.actions.examining import examined
 from crmsh.actions.other_nodes import is_here, known_nodes, put_file, run_on
 from crmsh.backend import BackendError
 from crmsh.comparison import differences
 from crmsh.levels.framework import Command, CommandError, Level, Run, Session, commands, completed_by, later
 from crmsh.levels.waiting import wait_until_idle
-from crmsh.status.finding import WELL, WRONG
 
 COMMAND_TIMEOUT_S = 300
 _ABSENT = 66
 _SHOW = f'[ -e "$1" ] || [ -e "${{1%/*}}/" -a ! -x "${{1%/*}}/" ] || exit {_ABSENT}; exec cat "$1"'
-_QUIET = ("--quiet", "-q")
 
 
 def _heartbeat(session: Session, *arguments: str) -> None:
@@ -136,27 +130,6 @@ def compare_file(session: Session, arguments: list[str]) -> None:
     verdicts = (("is not the same", different), ("could not be looked at", unseen))
     if said := [f"{verdict} on {', '.join(nodes)}" for verdict, nodes in verdicts if nodes]:
         raise CommandError(f"{name} {', and '.join(said)}")
-
-
-def health(session: Session, arguments: list[str]) -> None:
-    """What is wrong now, what would go wrong at the next failure, and what to do about it."""
-    if unknown := [word for word in arguments if word not in (*_QUIET, "--json")]:
-        raise CommandError(f"health: unknown word '{unknown[0]}': expected --quiet or --json")
-    from crmsh.actions.surroundings import about_surroundings  # noqa: PLC0415 - other commands need no netlink
-
-    seen, found = examined(session.backend, None if names_server() else about_surroundings)
-    if any(word in _QUIET for word in arguments):
-        found = [each for each in found if each.level != WELL]
-    if "--json" in arguments:
-        told = {"state": seen.summary.state, "services": seen.services, "findings": found}
-        session.out(msgspec.json.format(msgspec.json.encode(told)).decode())
-    else:
-        session.out("\n".join(finding.line(int(time.time())) for finding in found))
-    wrong = [each for each in found if each.level == WRONG]
-    if count := sum(not each.is_mending for each in wrong):
-        raise CommandError(f"{count} thing{'s' if count > 1 else ''} need{'' if count > 1 else 's'} somebody now")
-    if wrong:
-        raise CommandError("not all is served; the cluster is at work on it")
 
 
 def status(session: Session, arguments: list[str]) -> None:
@@ -402,7 +375,8 @@ LEVEL = Level(
         Command("check", later("crmsh.levels.cluster_check", "check"), "check",
                 "whether machines, files and network are fit for the cluster", maximum=0, example="check",
                 more=_about_check),
-        Command("health", health, "health [--quiet] [--json]", "what is wrong, what may go wrong, and what to do",
+        Command("health", later("crmsh.levels.cluster_health", "health"), "health [--quiet] [--json]",
+                "what is wrong, what may go wrong, and what to do",
                 arguments=("--quiet|--json",), repeat=True, example="health --quiet", more=_about_health),
         Command("fence-setup", later("crmsh.levels.fencing_wizard", "set_up"),
                 "fence-setup [AGENT [[NODE:]NAME=VALUE…]]",

@@ -35,7 +35,7 @@ LEVEL = Level(
     commands=commands(
         Command(
             "status", later(COMMANDS, "status"),
-            "status [bynode|inactive|ops|timing|failcounts|full|services|xml|json …]",
+            "status [bynode|inactive|ops|timing|failcounts|full|services|xml|html|json …]",
             "what the cluster is doing", aliases=("st",), arguments=("|".join(STATUS_OPTIONS),), repeat=True,
             example="status full",
         ),

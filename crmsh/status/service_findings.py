@@ -59,7 +59,7 @@ def _is_told_here(service: Service) -> bool:
 
 
 def _not_served(service: Service, status: ClusterStatus, *, is_fencing_stuck: bool) -> Finding:
-    text = headline(service, status.summary.updated) + (f": {service.cause}" if service.cause else "")
+    text = headline(service, status.summary.updated)
     is_mending = bool(service.targets) or (bool(service.awaited) and not is_fencing_stuck)
     way = None
     if not is_mending and not service.awaited:

@@ -13,14 +13,14 @@ _HALF_A_DAY_S = 12 * 3600
 def sentence(service: Service, now: int, zone: tzinfo) -> str:
     """`db is down, and is being started on n2, for 3 s now: monitor of db failed on n1: …`."""
     well = f"; it was well at {clock(service.well_at, now, zone)}" if service.well_at else ""
-    return f"{headline(service, now)}{f': {service.cause}' if service.cause else ''}{well}"
+    return headline(service, now) + well
 
 
 def headline(service: Service, now: int) -> str:
-    """The same without why, and without when it was well."""
+    """The same without when it was well."""
     hanging = f" with {', '.join(service.resources[1:])}" if service.resources[1:] else ""
     since = f", for {in_words(max(0, now - service.since))} now" if service.since else ""
-    return f"{service.name}{hanging} {service.text}{since}"
+    return f"{service.name}{hanging} {service.text}{since}{f': {service.cause}' if service.cause else ''}"
 
 
 def clock(at: float, now: float, zone: tzinfo) -> str:

@@ -26,7 +26,7 @@ from pengine.status.operation_result import DONE, PENDING, is_masked_probe_failu
 from pengine.status.resource_state import is_multiply_active
 from pengine.vocabulary import BUNDLE, CLONE, IN_GRAPH, PRIMITIVE, PROMOTED, PSEUDO, STOPPED, UNPROMOTED
 
-_ADDRESSES = ("IPaddr", "IPaddr2", "IPv6addr")
+ADDRESSES = ("IPaddr", "IPaddr2", "IPv6addr")
 _INTERRUPTING = ("start", "stop", "promote", "demote")
 _BEGINNING = ("start", "promote", "migrate_from")
 _NAMED_MAX = 4
@@ -79,7 +79,7 @@ def _tied(constraint: ColocationDefinition) -> list[str]:
 
 
 def _is_address(resource: Resource) -> bool:
-    return resource.kind == PRIMITIVE and resource.type in _ADDRESSES
+    return resource.kind == PRIMITIVE and resource.type in ADDRESSES
 
 
 def _is_for_clients(top: Resource) -> bool:

@@ -86,6 +86,13 @@ def test_units_of_every_kind_run(machine: Machine) -> None:
     assert "Failed" not in status(machine)
 
 
+def test_the_lines_of_the_daemons_are_in_the_journal_with_the_node(machine: Machine) -> None:
+    def journal_has(process: str) -> bool:
+        return bool(re.search(rf" {process}\[\d+\]: .*on=node1\]", machine.run("journalctl", "-u", "heartbeat").stdout))
+
+    wait_for("both have logged", lambda: journal_has("heartbeat") and journal_has("crmd"))
+
+
 def test_a_unit_that_dies_is_recovered_by_the_cluster_alone_however_often(machine: Machine) -> None:
     for _ in range(2):
         begun = machine.journal().count("web start")

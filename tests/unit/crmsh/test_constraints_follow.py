@@ -269,7 +269,7 @@ def test_no_configuration_with_a_void_constraint_is_well(
     assert crm_verify.main(["-V", "-x", str(cib)]) == 78
     assert reason in capsys.readouterr().err
     assert reason in run(cib, "configure verify").err
-    told = [each.text for each in examine(FileBackend(str(cib)))]
+    told = [each.text for each in examine(FileBackend(str(cib)))[1]]
     assert "the configuration is valid" not in told
     assert [reason in each for each in told if "ignored" in each] == [True]
 

@@ -6,6 +6,7 @@ import pytest
 
 from cib.document import Document
 from crmsh.agents.metadata import parse_metadata
+from crmsh.configuration.verify import verify_cib
 from crmsh.history.log_entry import Entry
 from crmsh.history.telling import tell
 from heartbeat.messages import unheard
@@ -95,3 +96,12 @@ def test_a_member_of_an_unmanaged_group_is_managed_again_with_its_group():
     data = TWO_NODES.replace('<group id="site">', f'<group id="site">{meta}')
     cluster = read_cluster(unpack(Document.from_bytes(data.encode())), 1767600200)
     assert left_alone(cluster.by_id["web"]) == "site"
+
+
+def test_where_watchdogs_fence_no_device_is_missed():
+    def codes(option):
+        data = TWO_NODES.replace('name="stonith-enabled" value="false"', option)
+        return {each.code for each in verify_cib(data.encode())}
+
+    assert "fencing.none" in codes('name="stonith-enabled" value="true"')
+    assert "fencing.none" not in codes('name="fencing-watchdog-timeout" value="-1"')

@@ -1,0 +1,32 @@
+"""`crm cluster health`: the findings for people, for cron and for programs."""
+
+from __future__ import annotations
+
+import time
+
+import msgspec
+
+from crmsh.actions.examining import examine
+from crmsh.levels.framework import CommandError, Session
+from crmsh.status.finding import WELL, WRONG
+
+_QUIET = ("--quiet", "-q")
+
+
+def health(session: Session, arguments: list[str]) -> None:
+    """What is wrong now, what would go wrong at the next failure, and what to do about it."""
+    if unknown := [word for word in arguments if word not in (*_QUIET, "--json")]:
+        raise CommandError(f"health: unknown word '{unknown[0]}': expected --quiet or --json")
+    seen, found = examine(session.backend)
+    if any(word in _QUIET for word in arguments):
+        found = [each for each in found if each.level != WELL]
+    if "--json" in arguments:
+        told = {"state": seen.summary.state, "services": seen.services, "findings": found}
+        session.out(msgspec.json.format(msgspec.json.encode(told)).decode())
+    else:
+        session.out("\n".join(finding.line(int(time.time())) for finding in found))
+    wrong = [each for each in found if each.level == WRONG]
+    if count := sum(not each.is_mending for each in wrong):
+        raise CommandError(f"{count} thing{'s' if count > 1 else ''} need{'' if count > 1 else 's'} somebody now")
+    if wrong:
+        raise CommandError("not all is served; the cluster is at work on it")
