@@ -56,8 +56,10 @@ def _deaf(me: Member, view: View, gone: list[Member], detector: Detector, now: M
     hears = {each.sender: each.hears for each in detector.heard.values()} | {me: detector.hears}
     for other in gone:
         if other in hears and not detector.is_late(other.name, now):
-            yield from ((other.name, each.name) for each in view.members if each not in hears[other])
-            yield from ((each.name, other.name) for each in view.members if other not in hears.get(each, (other,)))
+            found = [(other.name, each.name) for each in view.members if each not in hears[other]]
+            found += [(each.name, other.name) for each in view.members if other not in hears.get(each, (other,))]
+            # Whom the others hear all have been told; the coordinator's view may be here before its own word of that.
+            yield from found or ([(view.coordinator, other.name)] if view.coordinator != me.name else [])
 
 
 def note_installed(installed: Installed) -> Note:
