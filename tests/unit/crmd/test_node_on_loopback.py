@@ -170,9 +170,11 @@ def test_the_shell_tells_later_what_the_node_did_and_why(node: Node) -> None:
         return shell(node, "history", *words)
 
     wait_for(lambda: "complete" in told("transitions"))
-    assert re.fullmatch(r" +1  \S+ \S+  \S+ \S+, complete: start web_site on n1\n", told("transitions"))
-    assert told("explain", "1", "web_site").startswith("web_site is started on n1 because")
-    assert "web_site_start_0 on n1 [order transition=" in told("transition", "log")
+    # Not always 1: the DC may have decided about its empty configuration before haresources was imported.
+    listed = re.fullmatch(r" +(\d+)  \S+ \S+  \S+ \S+, complete: start web_site on n1\n", told("transitions"))
+    assert listed
+    assert told("explain", listed[1], "web_site").startswith("web_site is started on n1 because")
+    assert f"web_site_start_0 on n1 [order transition={listed[1]} " in told("transition", "log")
 
 
 def test_a_reloadable_parameter_is_taken_over_without_a_restart_and_any_other_with_one(node: Node) -> None:
