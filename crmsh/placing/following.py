@@ -8,7 +8,10 @@ later order of somebody's.
 
 from __future__ import annotations
 
+import contextlib
+import os
 import subprocess
+from pathlib import Path
 
 from heartbeat import by_systemd
 from heartbeat.by_systemd import UNIT, Unit
@@ -17,20 +20,22 @@ PACEMAKER, COROSYNC = "pacemaker.service", "corosync.service"
 SCRIPT_OF_PACKAGE = "[/]dpkg/info/(pacemaker|corosync)[.]|[/]rpm-tmp[.]"
 """For `pgrep -f`: some call `systemctl` by themselves, where `package_scripts` does not see it."""
 _SBD = "sbd.service"
+_ORDERED_BY = Path("/run/pacekeeper/stand-ins-stopped-by")
+"""Has the number of the last process of `node_ends` that has ordered a stop: systemd does not tell whose a job is."""
 _FOLLOWS_S_MAX = 20.0
 _MORE_TIME_S = 60.0
 
 
-def order_for_node(asked: str, node: Unit) -> str:
+def order_for_node(asked: str, node: Unit, *, ordered_by: int = 0) -> str:
     """What the job of `pacemaker` means for the node: `stop`, `restart`, or nothing.
 
     A start of the node turns a stop job of `pacemaker` into a start. So where the node has a start job beside that stop
-    job, the stop is the later order.
+    job, the stop is the later order, unless the node's own end has ordered it: `ordered_by` is that process.
     """
     if asked == "restart":
         return asked if node.active == "active" and not node.job else ""
     is_down = node.active in ("inactive", "failed") and not node.job
-    return asked if asked == "stop" and not (is_down or node.job == "stop" or _has_ended(node)) else ""
+    return asked if asked == "stop" and not (is_down or node.job == "stop" or _is_followed(node, ordered_by)) else ""
 
 
 def unit_to_stop(node: Unit, *, ended_well: bool, sbd_runs: bool) -> str:
@@ -47,9 +52,10 @@ def pacemaker_ends() -> str:
     """Pass a stop or restart on to the node, and wait until that has stopped. Returns what systemd has refused."""
     node = by_systemd.look()  # first: if it has been started again, the next look shows that as well
     asked = by_systemd.look(PACEMAKER).job
-    if asked not in ("stop", "restart") or (asked == "stop" and _has_ended(node)):
+    ordered_by = _ordered_by()
+    if asked not in ("stop", "restart") or (asked == "stop" and _is_followed(node, ordered_by)):
         return ""
-    order = order_for_node(asked, node)
+    order = order_for_node(asked, node, ordered_by=ordered_by)
     refusal = by_systemd.order("--no-block", order, UNIT) if order and not _is_by_package() else ""
     by_systemd.wait_while(_is_still_stopping)
     return refusal
@@ -65,15 +71,27 @@ def node_ends(*, ended_well: bool) -> str:
     unit = unit_to_stop(by_systemd.look(), ended_well=ended_well, sbd_runs=sbd_runs)
     if not unit:
         return ""
+    with contextlib.suppress(OSError):
+        _ORDERED_BY.write_text(str(os.getpid()))
     refusal = by_systemd.order("--no-block", "--job-mode=fail", "stop", unit)
     if not has_job:
         by_systemd.wait_while(lambda pacemaker: pacemaker.job == "stop", PACEMAKER, seconds=_FOLLOWS_S_MAX)
     return refusal
 
 
-def _has_ended(node: Unit) -> bool:
-    """Whether nothing is left of it but `node_ends`, which may be waiting for `pacemaker`."""
-    return node.sub == "stop-post"
+def _is_followed(node: Unit, ordered_by: int) -> bool:
+    """Whether a stop of `pacemaker` only follows its end: nothing is left of it but `node_ends`, which may be waiting.
+
+    Not so where the node is to come back, and somebody else has ordered the stop.
+    """
+    return node.sub == "stop-post" and (node.job not in ("start", "restart") or ordered_by == node.control_pid)
+
+
+def _ordered_by() -> int:
+    try:
+        return int(_ORDERED_BY.read_text())
+    except (OSError, ValueError):
+        return 0
 
 
 def _is_still_stopping(node: Unit) -> bool:

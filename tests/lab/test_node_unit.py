@@ -105,6 +105,17 @@ def test_the_node_does_what_it_was_told_last_by_whichever_name(site: Site) -> No
         held.unlink()
         assert at_rest(site) == [state] * 3
 
+    # Also in the last moment, when the node's processes are gone.
+    site.do("systemctl start heartbeat; d=/run/systemd/system/heartbeat.service.d; mkdir -p $d; cat >$d/held.conf",
+            stdin="[Service]\nExecStopPost=/bin/sh -c 'while [ -e /run/held ]; do sleep 0.1; done'\n")  # fmt: skip
+    at_rest(site)
+    site.do("touch /run/held; systemctl daemon-reload; systemctl --no-block restart heartbeat")
+    site.says("ps -o args= -p $(systemctl show heartbeat --value -p ControlPID)", "/run/held")
+    site.do("systemctl --no-block stop pacemaker")
+    site.says("systemctl list-jobs --no-legend heartbeat.service", " stop ")
+    site.do("rm /run/held")
+    assert at_rest(site)[:2] == ["inactive"] * 2
+
     # sbd has to read the message for a node that has died.
     site.do("systemctl start heartbeat")
     at_rest(site)

@@ -5,6 +5,8 @@ import pytest
 from crmsh.placing.following import COROSYNC, PACEMAKER, order_for_node, unit_to_stop
 from heartbeat.by_systemd import Unit
 
+ORDERED_BY = 400
+
 
 @pytest.mark.parametrize(
     ("asked", "node", "order"),
@@ -18,8 +20,12 @@ from heartbeat.by_systemd import Unit
         ("stop", Unit("deactivating", "stop", "stop"), ""),
         # it follows a node that has ended, whatever is to come there
         ("stop", Unit("deactivating", "stop-post"), ""),
-        ("stop", Unit("deactivating", "stop-post", "start", job_waits=True), ""),
+        ("stop", Unit("deactivating", "stop-post", "start", job_waits=True, control_pid=ORDERED_BY), ""),
+        ("stop", Unit("deactivating", "stop-post", "restart", control_pid=ORDERED_BY), ""),
         ("stop", Unit("failed", "failed"), ""),
+        # somebody's, in the last moment of a restart
+        ("stop", Unit("deactivating", "stop-post", "restart", control_pid=ORDERED_BY + 1), "stop"),
+        ("stop", Unit("deactivating", "stop-post", "start", job_waits=True, control_pid=ORDERED_BY + 1), "stop"),
         # the next node is there, and has called the stop off
         ("start", Unit("active", "running"), ""),
         # the node's restart has reached it by way of sbd
@@ -28,7 +34,7 @@ from heartbeat.by_systemd import Unit
     ],
 )
 def test_only_what_nobody_has_ordered_is_passed_on_to_the_node(asked, node, order):
-    assert order_for_node(asked, node) == order
+    assert order_for_node(asked, node, ordered_by=ORDERED_BY) == order
 
 
 @pytest.mark.parametrize(
