@@ -13,6 +13,7 @@ from pathlib import Path
 
 from cib.configuration import resources
 from cib.document import Document
+from cib.values.scalars import score_or
 from crmsh.ground.remedy import Remedy
 from crmsh.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
 from crmsh.status.model import ClusterStatus, NodeView
@@ -39,9 +40,12 @@ def about_replication(status: ClusterStatus, cib: bytes, *, is_live: bool) -> It
             continue
         parameters = next((each.parameters for each in resources(Document.from_bytes(cib)) if each.id == name), {})
         try:
-            yield from about_redis(name, leaders[0].name, names, here, _ask_redis(parameters))
+            found = list(about_redis(name, leaders[0].name, names, here, _ask_redis(parameters)))
         except OSError as error:
-            yield _unseen(name, f"Redis can't be asked here ({error.strerror or error})")
+            found = [_unseen(name, f"Redis can't be asked here ({error.strerror or error})")]
+        yield from found
+        if all(each.level == WELL for each in found):
+            yield from _without_score(name, followers)
 
 
 def _instances(status: ClusterStatus) -> dict[tuple[str, str], tuple[list[NodeView], list[NodeView]]]:
@@ -60,6 +64,14 @@ def _about_pgsql(name: str, leader: NodeView, followers: list[NodeView]) -> Iter
         if any((each.name, each.value) == (f"{name}-status", "HS:alone") for each in node.attributes):
             text = f"{name} on {node.name} does not follow {leader.name}, so it can't take over"
             yield Finding(WRONG, text, _PGSQL_WAY, resources=(name,), node=node.name)
+
+
+def _without_score(name: str, followers: list[NodeView]) -> Iterator[Finding]:
+    """Redis' agent lets a replica be promoted only when its monitor has seen it in step."""
+    for node in followers:
+        if not any(each.name == f"master-{name}" and score_or(each.value) > 0 for each in node.attributes):
+            text = f"{name} on {node.name} can't take over yet: its agent has given it no promotion score"
+            yield Finding(RISK, text, resources=(name,), node=node.name)
 
 
 def about_redis(name: str, leader: str, followers: list[str], here: str, info: Mapping[str, str]) -> Iterator[Finding]:

@@ -121,12 +121,16 @@ def give_to_the_cluster(site: Site) -> str:
     return promoted(site, "caches")
 
 
+def is_ready(health: str) -> bool:
+    return "well   cache is replicated from" in health and "can't take over yet" not in health
+
+
 def write(site: Site, client: str, value: str) -> None:
     """When both nodes say that it is replicated, and until the other instance has it."""
     for name in site.names:
-        site.says("crm cluster health", "well   cache is replicated from", on=name)
-        # The agent lets a replica be promoted once its monitor has seen it in step.
-        site.says("crm_attribute -l reboot -n master-cache -G", "value=1", on=name)
+        site.wait(
+            f"{name} says that it is replicated", lambda name=name: is_ready(site.ask("crm cluster health", name))
+        )
     site.settle()
     assert site.do(client, stdin=f"SET orders {value}\nWAIT 1 0\n").split() == ["OK", "1"]
 

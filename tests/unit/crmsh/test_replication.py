@@ -87,6 +87,13 @@ def test_redis_is_asked_as_its_agent_asks_it(redis: dict[str, str]) -> None:
     assert (level, "NOAUTH" in text) == ("?", True)
 
 
+@pytest.mark.parametrize(("score", "levels"), [("", ["well", "risk"]), ("1", ["well"])])
+def test_a_replica_without_a_promotion_score_can_not_take_over(monkeypatch, score: str, levels: list[str]) -> None:
+    monkeypatch.setattr("crmsh.actions.replication._ask_redis", lambda _: {"role": "master", "slave0": ONLINE})
+    data = cib("redis", {}, noted=score).replace(b"db-status", b"master-db" if score else b"other")
+    assert [level for level, _ in said(data)] == levels
+
+
 def test_redis_that_can_not_be_asked_is_not_called_well(tmp_path: Path) -> None:
     missing = {"config": str(tmp_path / "redis.conf"), "rundir": str(tmp_path)}
     assert [level for level, _ in said(cib("redis", missing))] == ["?"]
