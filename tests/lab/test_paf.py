@@ -20,6 +20,7 @@ listen_addresses = '*'
 unix_socket_directories = '/run/postgresql'
 wal_keep_size = 32MB
 wal_retrieve_retry_interval = 500ms
+wal_receiver_timeout = 10s
 shared_buffers = 16MB
 fsync = off  # nodes of the lab lose processes, not what the kernel holds
 """
@@ -70,6 +71,7 @@ class Site:
 
         def leader() -> str:
             streaming = "select application_name from pg_stat_replication where state = 'streaming'"
+            streaming += " and not pg_is_in_recovery()"  # a demoted one lists who followed it while it had the address
             return next((node for node in nodes if {node, *self.sql(node, streaming)} == set(nodes)), "")
 
         def is_scored(node: str) -> bool:
