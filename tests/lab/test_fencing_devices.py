@@ -5,7 +5,9 @@ from __future__ import annotations
 import base64
 import json
 import shutil
+import socket
 import ssl
+import subprocess
 import threading
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -15,6 +17,7 @@ import pytest
 
 from crmsh.agents import agent_process
 from crmsh.certificates import issue, make_ca
+from ipc.complaint import complaint
 from stonith.device import Device
 from tests.lab.test_fence_agents import fence
 
@@ -98,6 +101,18 @@ def test_a_board_is_asked_by_redfish_to_switch_off_and_on(board: Redfish) -> Non
     device = Device("board", "fence_redfish", {**parameters, **QUICK, "ssl_insecure": "1", "pcmk_host_list": "node2"})
     assert fence((device,)) == (["reboot board"], True)
     assert (board.resets, board.power, board.unexpected) == (["ForceOff", "On"], "On", [])
+
+
+def test_a_board_that_does_not_answer_is_told_by_the_cause_and_not_by_the_agents_last_line() -> None:
+    if not shutil.which("fence_redfish"):
+        pytest.skip("fence_redfish is missing")
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        port = closed.getsockname()[1]
+        asked = f"action=status\nip=127.0.0.1\nipport={port}\nusername=admin\npassword=a\nssl_insecure=1\n"
+        done = subprocess.run(["fence_redfish"], input=asked, capture_output=True, text=True, check=False)
+    assert "Connection refused" in complaint(done.stderr)
+    assert "for usage" not in complaint(done.stderr)
 
 
 IPMITOOL = """#!/bin/sh

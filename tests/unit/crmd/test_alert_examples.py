@@ -64,7 +64,7 @@ def test_a_webhook_gets_json() -> None:
     class Hook(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
             got.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
-            self.send_response(204 if self.path == "/good" else 500)
+            self.send_response({"/good": 204, "/moved": 302}.get(self.path, 500))
             self.end_headers()
 
         def log_message(self, *_: object) -> None:
@@ -79,8 +79,10 @@ def test_a_webhook_gets_json() -> None:
             0,
         ]
         assert run("to-webhook", f"{url}/bad", FAILED, no_proxy="*").returncode != 0
+        moved = run("to-webhook", f"{url}/moved", FAILED, no_proxy="*")
+        assert (moved.returncode, moved.stderr) == (22, "not delivered: the server answered with 302\n")
         server.shutdown()
-    assert [each["text"] for each in got] == ["start of vip on n1: error"] * 2
+    assert [each["text"] for each in got] == ["start of vip on n1: error"] * 3
     assert got[0]["rsc"] == "vip"
 
 
@@ -95,3 +97,21 @@ def test_a_trap_says_what_happened() -> None:
         assert done.returncode == 0, done.stderr
         trap = receiver.recv(65536)
     assert all(text in trap for text in (b"public", b"n1", b"vip", b"start", b"error"))
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(shutil.which("snmptrap") is None, reason="snmptrap is missing (Debian: snmp)")
+@pytest.mark.parametrize("is_acknowledged", [True, False])
+def test_an_inform_counts_only_when_it_is_acknowledged(is_acknowledged: bool) -> None:
+    def acknowledge() -> None:
+        """The same message as a Response instead of an InformRequest. Source: RFC 3416, 4.2.7."""
+        inform, sender = receiver.recvfrom(65536)
+        receiver.sendto(inform.replace(b"public\xa6", b"public\xa2"), sender)
+
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as receiver:
+        receiver.bind(("127.0.0.1", 0))
+        receiver.settimeout(60)
+        if is_acknowledged:
+            threading.Thread(target=acknowledge, daemon=True).start()
+        done = run("to-snmp", f"127.0.0.1:{receiver.getsockname()[1]}", FAILED, inform="yes")
+    assert (done.returncode == 0) == is_acknowledged, done.stderr

@@ -393,6 +393,19 @@ def test_who_is_limited_gets_the_readable_part_in_place_of_patches(node: Node, m
     ]
 
 
+def test_who_may_not_read_and_asks_again_and_again_costs_one_line(node: Node) -> None:
+    notes = []
+    node.api = ClientApi(node.replica, node._ask, node._kept, node.defects.append, notes.append)
+
+    def body() -> None:
+        for _ in range(10):
+            with Client.connect(node.directories, user="blind-user") as client, pytest.raises(ClientError):
+                client.query()
+
+    node.run(body)
+    assert ["may not read" in note.text for note in notes] == [True]
+
+
 def test_a_watch_by_who_may_read_nothing_ends_with_the_reason(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     async def nobody(_: int, *, trusted: bool) -> tuple[str, str]:
         return "blind-user", "blind-user"

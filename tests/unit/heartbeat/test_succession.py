@@ -1,0 +1,24 @@
+"""Who did not hear whom, as a member tells it when `b` is left out of the next view."""
+
+import pytest
+
+from heartbeat.messages import Member, View, unheard
+from heartbeat.succession import succeed
+from tests.unit.heartbeat.test_detector import at, beat, detector
+
+A, B, C = (Member(name, 1) for name in "abc")
+
+
+@pytest.mark.parametrize(
+    ("b_hears", "now", "told"),
+    [
+        ((C,), 200, "b did not hear a"),
+        ((A, C), 200, "a did not hear b"),  # the coordinator's own word of it has not come yet
+        ((A, C), 900, ""),  # it has fallen silent, and this node's timer is the last to fire
+    ],
+)
+def test_a_node_that_is_still_heard_was_lost_by_somebodys_deafness(b_hears, now, told):
+    peers = detector()
+    peers.receive(beat(1, hears=b_hears), at(100))
+    installed = succeed(C, View(1, "a", (A, B, C)), View(2, "a", (A, C)), (1, 1), peers, at(now))
+    assert (installed.lost, unheard("b", installed.deaf)) == (("b",), told)
