@@ -46,7 +46,7 @@ class Register:
         self._gate = Gate(outbox, term, resets, answer_bound_ms)
         self._first_record = True
         self._unprobed: dict[str, frozenset[tuple[str, int]]] = {}
-        """Members that are held back as idle until a reset succeeds, with the resets that had before."""
+        """Members that are held back until a reset succeeds, with the resets that had before."""
 
     # what members know
 
@@ -123,20 +123,22 @@ class Register:
     def reset_by_tool(self, name: str, now: Milliseconds) -> None:
         """Somebody has a node reset that the policy engine takes for well."""
         if self._join.joined(name) and not self._gate.holds(name):
-            self._outbox.write(JoinRecorded((name,)), self._hold_back(name, idle=False))
+            self._outbox.write(JoinRecorded((name,)), self._hold_back(name, idle=False, is_known=True))
             self._execution.abort(f"{name} is to be reset", now)
 
-    def _hold_back(self, name: str, *, idle: bool) -> list[CibRequest]:
+    def _hold_back(self, name: str, *, idle: bool, is_known: bool = False) -> list[CibRequest]:
+        """`is_known`: it is on record what runs there."""
         text = f"{name} is given nothing to run until its reset is over"
         self._outbox.note("notice", "join.held", text, node=name)
         self._gate.hold(name)
-        if idle:
+        if not is_known:
             self._unprobed[name] = self._resets.ended(name)
         return self._cib.member_held(name, idle=idle)
 
     @property
     def unprobed(self) -> list[str]:
-        """The members that the policy engine takes for down, though nobody has reset them or looked what runs there."""
+        """The members that nobody has reset or looked at. The policy engine takes an idle one for down, and beside
+        another one it restarts what runs elsewhere: between that stop and its start, it may be on this one alone."""
         return [name for name in self._unprobed if self._gate.holds(name)]
 
     @property
