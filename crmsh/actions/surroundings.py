@@ -234,6 +234,8 @@ def _has_traces(probe: Operation, own: Sequence[str], programs: set[str]) -> boo
 
 
 def _is_costly(probe: Operation) -> bool:
+    if probe.agent.standard != "ocf":
+        return False  # the times in the meta-data of units and scripts are the same for all
     metadata = read_metadata(probe.agent.standard, probe.agent.provider, probe.agent.type)
     return metadata is None or metadata.has_costly_monitor
 
