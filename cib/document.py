@@ -57,6 +57,21 @@ class Document(Tree):
         children = [shell_of(child) if child.tag == "status" else child for child in self.root]
         return enclose(serialise(shell_of(self.root)), [serialise(child) for child in children])
 
+    def to_outline_bytes(self) -> bytes:
+        """Return options, nodes with their states, and tickets: all that does not grow with the resources.
+
+        Of a node's histories the name of one is left, which tells that it has any.
+        """
+
+        def outlined(element: Element) -> bytes:
+            if element.tag not in ("cib", "configuration", "status", "node_state", "lrm", "lrm_resources"):
+                is_left_out = element.tag in ("resources", "constraints", "tags", "lrm_resource")
+                return serialise(shell_of(element) if is_left_out else element)
+            inner = element[:1] if element.tag == "lrm_resources" else element.iterchildren("*")
+            return enclose(serialise(shell_of(element)), [outlined(child) for child in inner])
+
+        return outlined(self.root)
+
     def copy(self) -> Document:
         """Return an independent copy, with an empty journal."""
         return Document(copy.deepcopy(self.root))

@@ -8,6 +8,7 @@ from typing import Literal
 
 import msgspec
 
+from cib.access.part import Part
 from cib.requests import Request as CibRequest
 from heartbeat.file_changes import FileChange, FilesTaken
 from heartbeat.messages import Status
@@ -181,6 +182,14 @@ class AskMessaging(msgspec.Struct, frozen=True, tag=True):
     id: int
 
 
+class AskOutline(msgspec.Struct, frozen=True, tag=True):
+    """What is known at a glance, without the document. For those from whom nothing is hidden; answered with Outline."""
+
+    id: int
+    known: str = ""
+    """The `stamp` of the last answer."""
+
+
 class RunCommand(msgspec.Struct, frozen=True, tag=True):
     """Have a member run a program, as the user of its daemons; only for root and that user. Answered with Output.
 
@@ -274,6 +283,7 @@ ClientRequest = (
     | ReadMetadata
     | ActFor
     | AskMessaging
+    | AskOutline
     | Errand
 )
 
@@ -283,6 +293,8 @@ class CibContent(msgspec.Struct, frozen=True, tag=True):
 
     id: int
     xml: bytes
+    part: Part | None = None
+    """Told to subscribers from whom access lists may hide something."""
 
 
 class CibApplied(msgspec.Struct, frozen=True, tag=True):
@@ -434,6 +446,20 @@ class Messaging(msgspec.Struct, frozen=True, tag=True):
     status: Status
 
 
+class Outline(msgspec.Struct, frozen=True, tag=True):
+    """Answer to AskOutline. Where the `stamp` is the known one, or the cluster is not large, it has nothing else."""
+
+    id: int
+    stamp: str
+    """Empty: the cluster is small enough to be read whole, or its services are not known yet."""
+    xml: bytes = b""
+    """See `Document.to_outline_bytes`."""
+    services: bytes = b""
+    """`pengine.explain.service_values.Service`s as MessagePack, as this node saw them last."""
+    state: str = ""
+    """The version of the document that these are of."""
+
+
 class Output(msgspec.Struct, frozen=True, tag=True):
     """What came of an errand."""
 
@@ -459,5 +485,6 @@ ClientReply = (
     | Divergences
     | Metadata
     | Messaging
+    | Outline
     | Output
 )

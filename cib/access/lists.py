@@ -17,6 +17,7 @@ import msgspec
 from cib.access.marks import NOTHING as NOTHING
 from cib.access.marks import Mark, Marks, rights_by, rights_in
 from cib.access.marks import Rights as Rights
+from cib.access.part import Part
 from cib.access.readable_copy import ReadableCopy
 from cib.access.traces import deny_traces
 from cib.configuration import cluster_options
@@ -28,6 +29,7 @@ from cib.upgrade.to_2 import put_into_roles
 
 EXEMPT = frozenset({"", "root", "hacluster"})
 """Users for whom no list holds: root, the cluster itself, and nobody in particular (what the cluster does)."""
+_ORDERED = ("node", "primitive", "group", "clone", "master", "bundle")
 
 
 class Subject(msgspec.Struct, frozen=True):
@@ -123,6 +125,21 @@ def are_in_force(document: Document, subject: Subject) -> bool:
 def access_for(document: Document, subject: Subject) -> Access | None:
     """Return what limits a user in this document; None: nothing."""
     return Access(document, subject) if are_in_force(document, subject) else None
+
+
+def part_for(document: Document, subject: Subject) -> Part | None:
+    """Return what a user is told with the document; None: nothing that could stand in it is hidden from him."""
+    access = access_for(document, subject)
+    if access is None or access.sees_all(document):
+        return None
+    written = [each for each in access.marks if access.rights_of(each).write]
+    around = {outer for each in written for outer in each.iterancestors()}
+    named: list[tuple[str, Element]] = []
+    for name in ("crm_config", "constraints", "status", "nodes", "resources"):
+        if (section := document.section(name)) is not None:
+            things = section.iter(*_ORDERED) if name in ("nodes", "resources") else ()
+            named += [(f"/{name}", section), *((each.get("uname") or each.get("id", ""), each) for each in things)]
+    return Part(tuple(name for name, each in named if each in around or access.rights_of(each).write))
 
 
 def permissions_of(document: Document, subject: Subject) -> Iterator[tuple[str, str]]:

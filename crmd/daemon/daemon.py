@@ -18,7 +18,8 @@ from io import FileIO
 from pathlib import Path
 from typing import Any, assert_never
 
-from cib.access.lists import Subject, are_in_force
+from cib.access.lists import Subject, are_in_force, part_for
+from cib.access.part import Part
 from cib.configuration import cluster_options
 from cib.errors import CibError
 from cib.operations import read
@@ -73,6 +74,7 @@ from crmd.messages import ClientRequest, Failed
 from crmd.remote_access.port import RemotePort
 from crmd.serving.api import ClientApi
 from crmd.serving.open_files import connections_that_fit, is_shortage
+from crmd.serving.outline import outline
 from heartbeat.client import HeartbeatClient, ask_status
 from heartbeat.messages import (
     ControllerToHeartbeat,
@@ -149,6 +151,7 @@ class Daemon:
             lambda: self._pump.backlog,
             connections_that_fit(log.note),
             lambda: ask_status(directories),
+            lambda request: outline(request, self._core.document, self._incidents.seen),
         )
         files = IncidentFiles(directories.state / INCIDENTS)
         self._incidents = IncidentKeeper(
@@ -352,6 +355,10 @@ class Daemon:
     def limits(self, user: str) -> bool:
         """Whether access lists hold for the user, for the client API."""
         return are_in_force(self._core.document, Subject.of(user))
+
+    def part(self, user: str) -> Part | None:
+        """What goes with the document where access lists may hide something from the user, for the client API."""
+        return part_for(self._core.document, Subject.of(user))
 
     def version(self) -> tuple[int, int, int]:
         """Version of the replica."""

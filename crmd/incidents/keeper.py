@@ -58,6 +58,8 @@ class IncidentKeeper:
         self._told: dict[str, tuple[str, bool]] | None = None
         self._written = b""
         self._has_open = False
+        self.seen: Seen | None = None
+        """The last look."""
 
     def saw(self, event: Event, effects: Sequence[Effect], document: Document, now: int) -> None:
         """The controller dealt with an event, at this time of its clock."""
@@ -109,6 +111,7 @@ class IncidentKeeper:
                     "look", Note("warning", "incidents.unseen", f"services are not followed: {seen.trouble}")
                 )
             return False
+        self.seen = seen
         facts, self._facts = [*self._facts[:count], *map(of_result, seen.results)], self._facts[count:]
         ended = chronicle.take(
             facts, seen.services, at, changed_at=changed_at or at, is_idle=state.idle, quorate=state.quorate

@@ -25,6 +25,7 @@ from crmd.messages import (
     ApplyCib,
     AskClusterState,
     AskMessaging,
+    AskOutline,
     ChangeFiles,
     CheckFencing,
     CibContent,
@@ -42,6 +43,7 @@ from crmd.messages import (
     ListDivergences,
     LookAround,
     Messaging,
+    Outline,
     QueryCib,
     QueryNode,
     QueryPrivate,
@@ -121,7 +123,9 @@ class ClientApi:
         waiting: Callable[[], int] = lambda: 0,
         connections_max: int = CONNECTIONS_MAX,
         messaging: Callable[[], Awaitable[Status | None]] = lambda: asyncio.sleep(0),
+        outline: Callable[[AskOutline], Outline] = lambda request: Outline(request.id, ""),
     ) -> None:
+        self._outline = outline
         self._messaging = messaging
         self._defect = defect
         self._replica = replica
@@ -292,7 +296,10 @@ class ClientApi:
                 await self._for_root(client, request, Deed.CHANGE_FILES, "change ha.cf and authkeys")
             case RunCommand() | ReadOutput() | LookAround():
                 await self._for_root(client, request, Deed.RUN_COMMANDS, "have nodes run something")
-            case ReadIncidents() if client.user and self._replica.limits(client.user):
+            case AskOutline():
+                is_hidden = bool(client.user) and self._replica.part(client.user) is not None
+                client.send(Outline(request.id, "") if is_hidden else self._outline(request))
+            case ReadIncidents() if client.user and self._replica.part(client.user) is not None:
                 self._refuse(client, request, "incidents are for those from whom the access lists hide nothing")
             case AskMessaging():
                 status = await self._messaging()

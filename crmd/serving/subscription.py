@@ -6,6 +6,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
+from cib.access.part import Part
 from cib.errors import CibError
 from cib.requests import Request
 from crmd.messages import CibChanged, CibContent, ClientReply, ClusterState, Failed
@@ -26,6 +27,9 @@ class Replica(Protocol):
     def limits(self, user: str) -> bool:
         """Whether access lists hold for the user."""
 
+    def part(self, user: str) -> Part | None:
+        """What goes with the document where they may hide something from him."""
+
     def version(self) -> tuple[int, int, int]:
         """Version of the document."""
 
@@ -41,6 +45,10 @@ class View:
     def is_part(self) -> bool:
         """Say whether access lists hold for the user now."""
         return bool(self._user) and self._replica.limits(self._user)
+
+    def part(self) -> Part | None:
+        """Return what goes with the document where they may hide something from him."""
+        return self._replica.part(self._user) if self.is_part() else None
 
     def document(self) -> tuple[bytes, tuple[int, int, int]]:
         """Return the XML and its version. Raises CibError where the user may read nothing."""
@@ -133,7 +141,7 @@ class Subscription:
     def _send_document(self, xml: bytes) -> None:
         self._has_part = self._view.is_part()
         self._document_bytes = len(xml)
-        self._send(CibContent(self._number, xml))
+        self._send(CibContent(self._number, xml, self._view.part()))
 
     def _keeps_up(self) -> bool:
         if self._ended:

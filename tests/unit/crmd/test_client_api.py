@@ -12,6 +12,7 @@ import pytest
 from msgspec import msgpack
 from msgspec.structs import replace
 
+from cib.access.part import Part
 from cib.errors import AccessDeniedError, NotFoundError
 from cib.requests import Request
 from crmd.asker import Asker
@@ -67,6 +68,9 @@ class Replica:
     def limits(self, user: str) -> bool:
         return user in self.limited
 
+    def part(self, user: str) -> Part | None:
+        return Part() if user in self.limited else None
+
     def version(self) -> tuple[int, int, int]:
         return (0, 5, 1)
 
@@ -80,7 +84,8 @@ class Node:
         self.programs: set[str] = set()
         self.defects: list[Exception] = []
         self.replica = Replica()
-        self.api = ClientApi(self.replica, self._ask, self._kept, self.defects.append)
+        self.notes = []
+        self.api = ClientApi(self.replica, self._ask, self._kept, self.defects.append, self.notes.append)
 
     def _ask(self, client: int, request: ClientRequest, user: str, asker: Asker) -> None:
         self.programs.add(asker.program)
@@ -386,7 +391,7 @@ def test_who_is_limited_gets_the_readable_part_in_place_of_patches(node: Node, m
 
     assert asyncio.run(watch()) == [
         replace(STATE, id=1),
-        CibContent(1, b"<part/>"),
+        CibContent(1, b"<part/>", Part()),
         CibChanged(1, b"", (0, 5, 1)),
         CibContent(1, b"<cib/>"),
         CibChanged(1, b"<diff/>", (0, 5, 4)),
@@ -394,16 +399,13 @@ def test_who_is_limited_gets_the_readable_part_in_place_of_patches(node: Node, m
 
 
 def test_who_may_not_read_and_asks_again_and_again_costs_one_line(node: Node) -> None:
-    notes = []
-    node.api = ClientApi(node.replica, node._ask, node._kept, node.defects.append, notes.append)
-
     def body() -> None:
         for _ in range(10):
             with Client.connect(node.directories, user="blind-user") as client, pytest.raises(ClientError):
                 client.query()
 
     node.run(body)
-    assert ["may not read" in note.text for note in notes] == [True]
+    assert ["may not read" in note.text for note in node.notes] == [True]
 
 
 def test_a_watch_by_who_may_read_nothing_ends_with_the_reason(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:

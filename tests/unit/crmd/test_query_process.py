@@ -87,6 +87,9 @@ class Node:
         self.here += [query.xpath] if query.xpath else []
         return read(self.document, query, Subject.of(user))
 
+    def part(self, user: str) -> None:
+        return None
+
     def limits(self, user: str) -> bool:
         return False
 

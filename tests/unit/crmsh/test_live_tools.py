@@ -34,6 +34,9 @@ class Cluster:
     def read(self, query: Request, user: str) -> bytes:
         return read(self.document, query, Subject.of(user))
 
+    def part(self, _user: str) -> None:
+        return None
+
     def limits(self, _user: str) -> bool:
         return False
 
