@@ -1,16 +1,20 @@
 """The web console of a cluster that goes on running, for a browser on this machine."""
 
 import re
+import socket
 import subprocess
+import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from importlib.util import find_spec
 
-from lab.namespaces.node import LabError
+from lab.namespaces.node import LabError, Node
 
-SERVING = ("pacekeeper", "console", "--port", "0", "--address", "127.0.0.1", "--user", "nobody")
+SERVING = ("pacekeeper", "console", "--port", "0", "--address", "127.0.0.1")
+PORT = 7630
 OPENING = ("crm", "console", "open")
 START_S = 60.0
+_KEYS = "/etc/ha.d/remote"
 _POLL_S = 0.2
 
 Call = tuple[list[str], dict[str, str]]
@@ -30,20 +34,54 @@ def address(opening: Call, serving: Callable[[], Call]) -> str:
     found = way_in(opening)
     if found:
         return found
-    command, environment = serving()
-    try:
-        subprocess.Popen(
-            command, env=environment, start_new_session=True,
-            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-        )  # fmt: skip
-    except OSError as error:
-        raise LabError(f"the console can't be started: {error}") from error
+    _start(serving())
     deadline = time.monotonic() + START_S
     while not (found := way_in(opening)):
         if time.monotonic() > deadline:
             raise LabError(f"the console has not started within {START_S:g} s")
         time.sleep(_POLL_S)
     return found
+
+
+def on_all(node: Node, nodes: Iterable[Node]) -> str:
+    """The same for a node with a network of its own. All that are on get a console, so that its history is whole."""
+
+    def started(each: Node) -> str:
+        serving = each.command(["pacekeeper", "console", "--port", str(PORT)]), each.environment()
+        return address((each.command(OPENING), each.environment()), lambda: serving)
+
+    running = [each for each in nodes if each.is_on]
+    first = next((each for each in running if each.file(_KEYS).exists()), node)
+    started(first)
+    for other in running:
+        if not other.file(_KEYS).exists():
+            keys = first.run(["sh", "-c", f"tar -C / -cf - .{_KEYS} | base64"]).stdout
+            other.run(["sh", "-c", "base64 -d | tar -C / -xf -"], stdin=keys)
+        started(other)
+    return started(node).replace(f":{PORT}/", f":{_port_here(node)}/")
+
+
+def _port_here(node: Node) -> int:
+    """Of this machine's loopback address; it leads to the node's console for as long as the node is on."""
+    known = node.run(["cat", "/run/console-port"], check=False).stdout
+    if known:
+        return int(known)
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        words = [sys.executable, "-I", "-m", "lab.forwarding", str(listener.fileno()), str(PORT)]
+        _start((node.command(words), node.environment()), listener.fileno())
+        port = int(listener.getsockname()[1])
+    node.run(["tee", "/run/console-port"], stdin=str(port))
+    return port
+
+
+def _start(call: Call, *descriptors: int) -> None:
+    try:
+        subprocess.Popen(
+            call[0], env=call[1], start_new_session=True, pass_fds=descriptors,
+            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+        )  # fmt: skip
+    except OSError as error:
+        raise LabError(f"the console can't be started: {error}") from error
 
 
 def way_in(opening: Call) -> str:

@@ -140,10 +140,8 @@ class Lab:
         return lab
 
     def console(self, name: str) -> str:
-        """See `lab.console.address`."""
-        node = self.nodes[name]
-        opening = node.command(console.OPENING), node.environment()
-        return console.address(opening, lambda: (node.command_at_home(console.SERVING), node.environment()))
+        """See `lab.console.on_all`."""
+        return console.on_all(self.nodes[name], self.nodes.values())
 
     def write_kept(self) -> None:
         """Let the lab outlive this process, and write down what another one needs to take it over."""

@@ -253,11 +253,6 @@ class Node:
         # --wd alone is the directory of process 1; one that is named would be the machine's.
         return ["nsenter", "--target", str(self.pid), "--all", "--wd", "--", *argv]
 
-    def command_at_home(self, argv: Sequence[str]) -> list[str]:
-        """The same with this machine's network, for what its browsers are to reach."""
-        kinds = ["--mount", "--uts", "--ipc", "--pid"]
-        return ["nsenter", "--target", str(self.pid), *kinds, "--wd", "--", *argv]
-
     def environment(self) -> dict[str, str]:
         """What a login on the node would have: our commands on the path, nothing of the caller's."""
         return {

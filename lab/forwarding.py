@@ -1,0 +1,32 @@
+"""`python -m lab.forwarding DESCRIPTOR PORT`: on a node, passes on what comes to a socket of the machine around it."""
+
+import asyncio
+import socket
+import sys
+from contextlib import suppress
+
+_CHUNK = 64 << 10
+
+
+async def forward(listener: socket.socket, port: int) -> None:
+    """To that port of the loopback address here, until the node ends."""
+
+    async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with suppress(OSError):
+            inner_reader, inner_writer = await asyncio.open_connection("127.0.0.1", port)
+            await asyncio.gather(_pass_on(reader, inner_writer), _pass_on(inner_reader, writer))
+        writer.close()
+
+    await (await asyncio.start_server(connected, sock=listener)).serve_forever()
+
+
+async def _pass_on(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    with suppress(OSError):
+        while data := await reader.read(_CHUNK):
+            writer.write(data)
+            await writer.drain()
+    writer.close()
+
+
+if __name__ == "__main__":
+    asyncio.run(forward(socket.socket(fileno=int(sys.argv[1])), int(sys.argv[2])))
