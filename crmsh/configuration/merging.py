@@ -9,7 +9,7 @@ from msgspec import Struct
 from crmsh.configuration.order import arrange, keys_of
 from crmsh.configuration.remarks import stand_above
 from crmsh.configuration.sections import RESOURCES, section_for
-from crmsh.configuration.weaving import Tangled, weave
+from crmsh.configuration.weaving import Tangled, Whose, weave
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.xml import (
     Element,
@@ -41,6 +41,14 @@ class Clash(Struct, frozen=True):
     def name(self) -> str:
         """What it is and what it is called."""
         return f"{self.key[1]} {self.key[2]}".strip()
+
+    def settled(self, winner: Whose) -> Element | None:
+        """The object with all that only one has changed; what both have is the `winner`'s."""
+        try:
+            weave(self.was, self.theirs, self.yours)
+        except Tangled:
+            return weave(self.was, self.theirs, self.yours, winner=winner)
+        return self.theirs if winner == "theirs" else self.yours  # it contradicts another object
 
 
 def merged(copy: WorkingCopy, current: Element) -> tuple[Element, list[Clash]]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from crmsh.language.xml import (
     Element,
     attributes_of,
@@ -22,13 +24,29 @@ its network belong together; so do a list of operations, a rule, a constraint.""
 _PAIRS_OF_NODES = "instance_attributes"
 
 Key = tuple[str, str]
+Whose = Literal["", "theirs", "yours"]
 
 
-def weave(old: Element | None, theirs: Element | None, yours: Element | None, around: str = "") -> Element | None:
-    """An element with both changes of it. Raises Tangled where they contradict each other; None: it is gone.
+def weave(
+    old: Element | None, theirs: Element | None, yours: Element | None, around: str = "", winner: Whose = ""
+) -> Element | None:
+    """An element with both changes of it; None: it is gone. `around`: the name of the element that they stand in.
 
-    `around`: the name of the element that they stand in.
+    Where they contradict each other the smallest part that has the contradiction is the `winner`'s. Raises Tangled
+    where there is none.
     """
+    try:
+        return _weave(old, theirs, yours, around, winner)
+    except Tangled:
+        if not winner:
+            raise
+    won = theirs if winner == "theirs" else yours
+    return None if won is None else clone(won)
+
+
+def _weave(
+    old: Element | None, theirs: Element | None, yours: Element | None, around: str, winner: Whose
+) -> Element | None:
     if _same(yours, old):
         return None if theirs is None else clone(theirs)
     if _same(theirs, old) or _same(theirs, yours):
@@ -45,8 +63,8 @@ def weave(old: Element | None, theirs: Element | None, yours: Element | None, ar
     if _remarks(yours) != _remarks(old) or any(part.tag == "rule" for part in (*children(theirs), *children(yours))):
         raise Tangled
     woven = clone(theirs)
-    _weave_attributes(woven, attributes_of(old), attributes_of(yours))
-    _weave_parts(woven, old, theirs, yours)
+    _weave_attributes(woven, attributes_of(old), attributes_of(yours), winner)
+    _weave_parts(woven, old, theirs, yours, winner)
     return woven
 
 
@@ -64,37 +82,43 @@ def _remarks(element: Element) -> list[str]:
     return [text_of_comment(part) for part in element if is_comment(part)]
 
 
-def _weave_attributes(woven: Element, old: dict[str, str], yours: dict[str, str]) -> None:
+def _weave_attributes(woven: Element, old: dict[str, str], yours: dict[str, str], winner: Whose) -> None:
     for name in {**old, **yours}:
         if old.get(name) == yours.get(name):
             continue
-        if woven.get(name) not in (old.get(name), yours.get(name)):
-            raise Tangled
+        if woven.get(name) not in (old.get(name), yours.get(name)) and winner != "yours":
+            if not winner:
+                raise Tangled
+            continue
         if name in yours:
             woven.set(name, yours[name])
         else:
             woven.attrib.pop(name, None)
 
 
-def _weave_parts(woven: Element, old: Element, theirs: Element, yours: Element) -> None:
+def _weave_parts(woven: Element, old: Element, theirs: Element, yours: Element, winner: Whose) -> None:
     before, there, here = _by_key(old), _by_key(theirs), _by_key(yours)
     parts = {
-        key: weave(before.get(key), there.get(key), here.get(key), tag_of(woven)) for key in {**there, **here, **before}
+        key: weave(before.get(key), there.get(key), here.get(key), tag_of(woven), winner)
+        for key in {**there, **here, **before}
     }
     for part in children(woven):
         woven.remove(part)
-    for key in _order(tag_of(woven), list(before), list(there), list(here)):
+    order = _order(tag_of(woven), list(before), list(there), list(here), winner)
+    for key in dict.fromkeys([*order, *parts]):  # what one has removed may stay as the other's
         part_ = parts[key]
         if part_ is not None:
             woven.append(part_)
 
 
-def _order(tag: str, old: list[Key], theirs: list[Key], yours: list[Key]) -> list[Key]:
+def _order(tag: str, old: list[Key], theirs: list[Key], yours: list[Key], winner: Whose) -> list[Key]:
     """In which order the parts stand. Members of a group start in theirs, so that two new orders contradict."""
     if theirs == old:
         return yours
-    if yours != old and tag in _MEMBERS_IN_ORDER:
+    if yours != old and tag in _MEMBERS_IN_ORDER and not winner:
         raise Tangled
+    if winner == "yours" and yours != old:
+        return [*yours, *(key for key in theirs if key not in yours)]
     return [*theirs, *(key for key in yours if key not in theirs)]
 
 
