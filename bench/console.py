@@ -1,6 +1,6 @@
 """What the web console of a large cluster costs its node, on generated clusters (see bench.mixed).
 
-usage: python -m bench.console [--repeat N] [--nodes N --primitives N]
+usage: python -m bench.console [--repeat N] [--nodes N --primitives N] [--outline]
 
 Counted is processor time, in milliseconds, from what the controller or a browser sends to the whole answer.
 
@@ -10,13 +10,19 @@ told         a monitor fails: the sentence that the stream has at once
 status       after that failure: the state that the stream has next, and by which pages look again
 now, list    after that: the first page again, and the list of resources, with their sizes
 again        the same page for another one who looks at the same state
+
+With --outline: the first page of a large cluster, which is made of what its controller knows. It is measured in a
+process of its own, for its memory; what the controller spends on its answer stands beside it.
 """
 
 import argparse
+import multiprocessing
 import statistics
 import sys
 import time
 from collections.abc import Callable
+from concurrent.futures import ProcessPoolExecutor
+from pathlib import Path
 from xml.sax.saxutils import quoteattr
 
 import msgspec
@@ -28,18 +34,24 @@ from cib.document import Document
 from cib.patches.patch import Create, Patch
 from console.answers.overview import overview
 from console.engine import Engine
-from console.origin import Contact, Reading
+from console.origin import Contact, Outlined, Reading
 from console.picture import Watcher
 from console.web.application import application
 from console.web.entrance import ENTER, OwnEntrance
 from console.web.guard import Guard
+from crmd.messages import AskOutline, Outline
+from crmd.serving.outline import outline
 from crmsh.status.followed_document import FollowedDocument
 from crmsh.status.live_parts import LiveParts
 from crmsh.status.recent_news import RecentNews
 from pengine.collector import paused_collector
+from pengine.explain.service_values import Service
+from pengine.explain.services import services
 from pengine.local_zone import zone_here
+from pengine.scheduler import finish
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
+from pengine.wire import Seen
 
 SIZES = ((2, 3), (8, 300), (16, 1000))
 """Nodes and primitives; a cloned one counts once."""
@@ -54,10 +66,15 @@ def main() -> int:
     parser.add_argument("--repeat", type=int, default=5)
     parser.add_argument("--nodes", type=int)
     parser.add_argument("--primitives", type=int, default=100)
+    parser.add_argument("--outline", action="store_true")
     arguments = parser.parse_args()
     clean_up_on_sigterm()
     say(machine())
     sizes = SIZES if arguments.nodes is None else ((arguments.nodes, arguments.primitives),)
+    if arguments.outline:
+        head = ["nodes, primitives", "state", "controller", "first page", "memory, MB", "first page, KB"]
+        say(table([head, *(_outlined(*size, situation) for size in sizes for situation in ("idle", "lost"))]))
+        return 0
     rows = [["nodes, primitives", "state", *_COLUMNS, "now, KB", "list, KB"]]
     for nodes, primitives in sizes:
         for situation in ("idle", "lost"):
@@ -142,6 +159,35 @@ def _measure(document: bytes) -> list[float]:
     rows = _spent(lambda: browser.get("/resources"))
     sizes = [len(browser.get(address).content) / 1000 for address in ("/", "/resources")]
     return [first, reading, told, after, now, again, rows, *sizes]
+
+
+def _outlined(nodes: int, primitives: int, situation: str) -> list[str]:
+    with paused_collector():
+        document = Document.from_bytes(mixed(nodes, primitives, situation, fencing=True).encode())
+        cluster = read_cluster(unpack(document, zone_here()), NOW)
+        seen = Seen("0.1.1", tuple(services(cluster, lambda: (cluster, finish(cluster).graph), dated=False)))
+    answers: list[Outline] = []
+    controller = _spent(lambda: answers.append(outline(AskOutline(1), document, seen)))
+    if not answers[0].stamp:
+        sys.exit(f"{nodes} nodes with {primitives} primitives are no large cluster")
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as apart:
+        figures = apart.submit(_first_page, answers[0]).result()
+    return [f"{nodes}, {primitives}", situation, *(f"{each:.0f}" for each in (controller, *figures))]
+
+
+def _first_page(told: Outline) -> tuple[float, float, float]:
+    def read(known: Reading | None) -> Reading:
+        outlined = Outlined(msgspec.msgpack.decode(told.services, type=list[Service]), told.state)
+        return Reading(
+            Document.from_bytes(told.xml), "node1", NOW, zone_here(), live=LiveParts([], []), outlined=outlined
+        )
+
+    begun, words = time.process_time(), list[str]()
+    entrance = OwnEntrance(Watcher(Cluster(told.xml), read), "bench", words.append)
+    page = TestClient(Guard(application(Engine()), [_HOST], entrance), f"http://{_HOST}").get(f"{ENTER}{words[-1]}")
+    assert page.status_code == 200
+    most_kb = Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0]
+    return (time.process_time() - begun) * 1000, int(most_kb) / 1000, len(page.content) / 1000
 
 
 def _read(document: bytes) -> None:

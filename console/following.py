@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import math
 import secrets
 import socket
@@ -12,12 +13,17 @@ from collections.abc import Callable
 from typing import Protocol
 
 import msgspec
+from msgspec.structs import replace
 
+from cib.document import Document
 from console.engine import Engine
-from console.origin import Contact, Reading
+from console.origin import Contact, Outlined, Reading
+from crmd.incidents.files import Account
+from crmd.incidents.records import Incident
 from crmd.messages import (
     AskClusterState,
     AskMessaging,
+    AskOutline,
     CibChanged,
     CibContent,
     ClientRequest,
@@ -26,21 +32,27 @@ from crmd.messages import (
     FenceHistory,
     FenceRecords,
     Messaging,
+    Outline,
+    Output,
     QueryCib,
+    ReadIncidents,
     Subscribe,
 )
 from crmd.wire import MalformedClientMessage, decode_reply, encode
 from crmsh.ground.failure import Failure
+from crmsh.history.incidents import account_in
 from crmsh.status.live_parts import LiveParts, fencing_views
 from crmsh.status.sent_document import SentDocument
 from heartbeat.messages import Status
 from ipc import exit_codes, unix
+from pengine.explain.service_values import Service
 from pengine.local_zone import zone_here
 
 TICK_S = 5.0
 """How often the controller is asked whether it is there."""
 LOST_S = 12.0
 """After so long without an answer what is known is old."""
+BEGIN_TURNS = 240
 PAUSES_S = (0.0, 1.0, 2.0, 4.0, 5.0)
 """Before it is tried again to connect. At first at once: it may be only that who connected has logged out."""
 OLDEST_S = 10
@@ -49,7 +61,11 @@ LASTS_S = 5.0
 """A connection that has lasted so long was a good one."""
 WAITING_MAX = 200
 """More changes are not kept until somebody looks."""
-_SUBSCRIPTION, _STATE, _FENCING, _DOCUMENT, _MESSAGING = range(1, 6)
+OUTLINE_S = 1.0
+"""How often a large cluster is asked for its outline, for as long as nobody needs all of it."""
+INCIDENTS_KEPT, INCIDENTS_S = 5, 30 * 86400
+"""So many of the last ones are at hand, and none that is older."""
+_SUBSCRIPTION, _STATE, _FENCING, _DOCUMENT, _MESSAGING, _OUTLINE, _INCIDENTS, _OTHERS = range(1, 9)
 
 
 class Connector(Protocol):
@@ -92,6 +108,17 @@ class Follower:
         self._changes = asyncio.Condition()
         self.number = 0
         """Of changes."""
+        self._outline: Outline | None = None
+        """Of a large cluster, until its document is read."""
+        self._is_wanted = self._is_subscribed = False
+        """Of the whole document."""
+        self.is_part = False
+        """Whether access lists may hide something of it."""
+        self._incidents: tuple[Incident, ...] = ()
+        self._incidents_due = 0
+        """So many more times they are asked for: the node writes one a while after the last change."""
+        self._numbers = itertools.count(_OTHERS)
+        self._awaited: dict[int, asyncio.Future[Account | str]] = {}
 
     @property
     def contact(self) -> Contact:
@@ -99,12 +126,30 @@ class Follower:
         is_lost = self._connection is None or time.time() - self._seen > LOST_S
         node = self._state.node if self._state is not None else self._node
         trouble, news = self._trouble if is_lost else "", self.news.latest(int(time.time()))
-        return Contact(node, self._seen, is_lost, trouble, f"{self._begun}-{self._shown}", news, self._messaging)
+        state = f"{self._begun}-{self._shown}"
+        return Contact(node, self._seen, is_lost, trouble, state, news, self._messaging, self._incidents)
+
+    async def account(self, node: str, since_ms: int) -> Account | str:
+        """What a member has kept of incidents, or why that can't be had."""
+        if self._connection is None:
+            return f"the cluster on {self._node} does not answer"
+        number = next(self._numbers)
+        answer: asyncio.Future[Account | str] = self._loop.create_future()
+        self._awaited[number] = answer
+        self._ask(ReadIncidents(number, node, since_ms))
+        try:
+            return await asyncio.wait_for(answer, LOST_S)
+        except TimeoutError:
+            return f"it does not answer within {LOST_S:g} s"
+        finally:
+            del self._awaited[number]
 
     async def begin(self) -> None:
         """Wait until there is something to show, or a reason why there is not."""
-        with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(self._known.wait(), LOST_S)
+        for _ in range(BEGIN_TURNS):  # a console gives way to all else on a busy machine: that time does not count
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._known.wait(), LOST_S / BEGIN_TURNS)
+                return
 
     async def until(self, holds: Callable[[], bool]) -> None:
         """Return once something holds that only a change can bring about."""
@@ -147,9 +192,11 @@ class Follower:
         reader, writer = await asyncio.open_unix_connection(sock=connected)
         connection = self._connection = unix.Connection(reader, writer)
         self._is_asking = False  # what the connection before was asked is not answered any more
-        asking = asyncio.create_task(self._ask_again())
+        self._is_subscribed, self._incidents_due = False, 1
+        asking, outlining = asyncio.create_task(self._ask_again()), asyncio.create_task(self._ask_outlines())
         try:
-            self._ask(Subscribe(_SUBSCRIPTION))
+            if self._is_wanted:
+                self._subscribe()
             while (payload := await connection.receive()) is not None:
                 self._seen = int(time.time())
                 if self._take(payload):
@@ -162,6 +209,7 @@ class Follower:
             raise Failure(exit_codes.PROTOCOL, f"the cluster's answer can't be read: {error}") from None
         finally:
             asking.cancel()
+            outlining.cancel()
             with contextlib.suppress(OSError):
                 # The keeper has the same socket: closing it here would not end it.
                 writer.get_extra_info("socket").shutdown(socket.SHUT_RDWR)
@@ -173,9 +221,18 @@ class Follower:
             case CibContent() | CibChanged():
                 self._sent.take(reply, self._seen)
                 self._known.set()
+                if isinstance(reply, CibContent):
+                    self.is_part = reply.part is not None
+                    self._ask_incidents()
+                self._incidents_due = 2
                 return isinstance(reply, CibContent) or bool(reply.patch)
+            case Outline() | Failed() if reply.id == _OUTLINE:
+                return self._take_outline(reply)
+            case Output() | Failed() if reply.id >= _INCIDENTS:
+                return self._take_account(reply.id, reply.text if isinstance(reply, Failed) else account_in(reply.out))
             case ClusterState():
                 before, self._state = self._state, reply
+                self._sent.state = reply
                 if before is None or (before.view, before.quorate) != (reply.view, reply.quorate):
                     self._ask(AskMessaging(_MESSAGING))
                 return before is None or _lasting(before) != _lasting(reply)
@@ -192,6 +249,50 @@ class Follower:
                 self._is_asking = False
                 return False
         return True
+
+    def _take_outline(self, reply: Outline | Failed) -> bool:
+        if isinstance(reply, Failed) or not reply.stamp:
+            self._outline = None
+            self._subscribe()
+            return False
+        if not reply.xml:
+            return False
+        if self._outline is None:
+            self._ask_incidents()
+        self._outline, self._incidents_due = reply, 2
+        self._known.set()
+        return True
+
+    def _take_account(self, number: int, account: Account | str) -> bool:
+        if number in self._awaited and not self._awaited[number].done():
+            self._awaited[number].set_result(account)
+        if number != _INCIDENTS:
+            return False
+        found = account.incidents if isinstance(account, Account) else []
+        before, self._incidents = self._incidents, tuple(sorted(found, key=lambda each: -each.began)[:INCIDENTS_KEPT])
+        return before != self._incidents
+
+    def _subscribe(self) -> None:
+        self._is_wanted = True
+        if not self._is_subscribed and self._connection is not None:
+            self._is_subscribed = True
+            self._ask(Subscribe(_SUBSCRIPTION))
+
+    def _ask_incidents(self) -> None:
+        if self.is_part:
+            self._incidents = ()
+        elif self._state is not None:
+            has_enough = len(self._incidents) == INCIDENTS_KEPT
+            since_ms = self._incidents[-1].began if has_enough else int(time.time() - INCIDENTS_S) * 1000
+            self._ask(ReadIncidents(_INCIDENTS, self._state.node, since_ms))
+
+    async def _ask_outlines(self) -> None:
+        """The first answer says whether the cluster is large."""
+        while self._sent.followed is None and (self._outline is not None or not self._is_wanted):
+            self._ask(AskClusterState(_STATE))
+            self._ask(AskOutline(_OUTLINE, self._outline.stamp if self._outline is not None else ""))
+            await asyncio.sleep(OUTLINE_S)
+        self._outline = None
 
     def _ask(self, request: ClientRequest) -> None:
         if self._connection is not None:
@@ -210,6 +311,9 @@ class Follower:
             self._ask(AskClusterState(_STATE))
             self._ask(AskMessaging(_MESSAGING))
             self._ask_fencing()  # one that fails changes nothing in the document
+            if self._incidents_due:
+                self._incidents_due -= 1
+                self._ask_incidents()
             if self._sent.is_missing:
                 self._sent.is_missing = False
                 self._ask(QueryCib(_DOCUMENT))
@@ -226,7 +330,7 @@ class Follower:
         if sent.too_large:
             text = f"the console may take too little memory on {self._node} to read this cluster ({sent.too_large})"
             raise self._refusal(text, "'crm status' and 'crm cluster health' read it in a terminal.")
-        if sent.takes_long:
+        if sent.takes_long or (self._outline is not None and sent.followed is None and not sent.waiting):
             self._loop.call_soon_threadsafe(self._read_soon)
             raise self._refusal("this cluster is large: it is being read", "This page follows by itself.")
         is_other = sent.catch_up() or number != self._shown
@@ -238,19 +342,30 @@ class Follower:
         if known is not None and not is_other and at < known.at + OLDEST_S:
             return known
         self._shown = number
-        records = self._fencing.records if self._fencing is not None else ()
-        advice = list(self._state.advice) if self._state is not None else []
-        live = LiveParts(advice, fencing_views(records))
-        is_quorate = self._state is None or self._state.quorate
-        read_only = "" if is_quorate else "this part of the cluster has no quorum"
         # Who looks only once is better off with a decision that follows from what was read for him anyway.
         decide = followed.decide if known is not None else None
-        return Reading(
-            followed.document, contact.node, at, zone_here(), live=live, read_only=read_only, state=followed.state,
-            decide=decide,
-        )  # fmt: skip
+        return replace(self._reading_of(followed.document, at), state=followed.state, decide=decide, part=sent.part)
+
+    def outline(self, known: Reading | None) -> Reading | None:
+        """As `read`, of a large cluster whose document nobody has needed yet; else None."""
+        number, outline, contact = self.number, self._outline, self.contact
+        if outline is None or self._sent.followed is not None:
+            return None
+        at = contact.seen if contact.is_lost else int(time.time())
+        if known is not None and number == self._shown and at < known.at + OLDEST_S:
+            return known
+        self._shown = number
+        outlined = Outlined(msgspec.msgpack.decode(outline.services, type=list[Service]), outline.state)
+        return replace(self._reading_of(Document.from_bytes(outline.xml, "the CIB"), at), outlined=outlined)
+
+    def _reading_of(self, document: Document, at: int) -> Reading:
+        records, state = self._fencing.records if self._fencing is not None else (), self._state
+        live = LiveParts(list(state.advice) if state is not None else [], fencing_views(records))
+        read_only = "" if state is None or state.quorate else "this part of the cluster has no quorum"
+        return Reading(document, self.contact.node, at, zone_here(), live=live, read_only=read_only, cluster=state)
 
     def _read_soon(self) -> None:
+        self._subscribe()
         self._reading = asyncio.ensure_future(self._engine.run(self._sent.catch_up))
 
     def _refusal(self, text: str, advice: str) -> Failure:
@@ -267,4 +382,4 @@ class Follower:
 
 def _lasting(state: ClusterState) -> ClusterState:
     """Without what changes with every change of the CIB."""
-    return msgspec.structs.replace(state, id=0, cib_version=(0, 0, 0))
+    return replace(state, id=0, cib_version=(0, 0, 0))

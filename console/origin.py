@@ -13,8 +13,11 @@ from typing import Protocol
 from msgspec import Struct
 from msgspec.structs import replace
 
+from cib.access.part import Part
 from cib.document import Document
 from cib.errors import CibError
+from crmd.incidents.records import Incident
+from crmd.messages import ClusterState
 from crmsh.backend import Backend, FileBackend
 from crmsh.ground.failure import Failure
 from crmsh.ground.packing import read_file
@@ -24,9 +27,18 @@ from crmsh.status.live_parts import LiveParts
 from crmsh.status.news import News
 from heartbeat.messages import Status
 from ipc import exit_codes
-from pengine.document.state import ClusterState
+from pengine.document.state import ClusterState as EngineState
+from pengine.explain.service_values import Service
 from pengine.local_zone import zone_here
 from pengine.run.working import Cluster
+
+
+class Outlined(Struct, frozen=True):
+    """What a controller knows of the services, in the place of the resources that they are made of."""
+
+    services: list[Service]
+    state: str
+    """The number of the state that they are of."""
 
 
 class Reading(Struct, frozen=True):
@@ -45,12 +57,18 @@ class Reading(Struct, frozen=True):
     """What a cluster that runs knows beside its document."""
     read_only: str = ""
     """Why nothing can be changed; empty: it can."""
-    state: Callable[[], ClusterState] | None = None
+    state: Callable[[], EngineState] | None = None
     """What the policy engine reads in it, where that is kept up to date. Raises CibError."""
     decide: Callable[[int], Cluster] | None = None
     """What the cluster would do at a time, where little has changed since the last time. Raises CibError."""
     source: Source | None = None
     """The report that it is out of; None: it is out of none."""
+    part: Part | None = None
+    """Access lists may hide something of it; None: they do not."""
+    outlined: Outlined | None = None
+    """It is no more than an outline, without resources; None: it has them."""
+    cluster: ClusterState | None = None
+    """What a controller says of itself."""
 
 
 class Contact(Struct, frozen=True):
@@ -70,6 +88,8 @@ class Contact(Struct, frozen=True):
     """Of the last minutes, the newest first."""
     messaging: Status | None = None
     """Votes and links of that node; None: it has not told them."""
+    incidents: tuple[Incident, ...] = ()
+    """The last ones that it has seen, the newest first."""
 
 
 @contextmanager

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections import Counter
+from collections.abc import Callable, Collection
 from functools import cached_property
+
+from msgspec.structs import replace
 
 from cib.catalogue.runners import is_of_pacekeeper
 from cib.document import Document
@@ -22,8 +25,9 @@ from crmsh.simulation.plans import plans
 from crmsh.simulation.standstill import standstills
 from crmsh.simulation.summary import Summary, summarize
 from crmsh.status.finding import Finding
-from crmsh.status.health import findings
+from crmsh.status.health import findings, findings_at_a_glance
 from crmsh.status.model import ClusterStatus
+from crmsh.status.readable_part import without_guesses
 from crmsh.status.reader import glance_at, operations_of, status_in
 from crmsh.status.served import decided
 from crmsh.status.standing_still import names_to_explain
@@ -41,6 +45,8 @@ from pengine.unpack import unpack
 
 NEWEST = 5
 """So many of the last operations are told at a glance."""
+A_PART = "your access list shows you a part of the cluster: nothing is said of the rest"
+OUTLINED = "the configuration was not looked at: this cluster is large, and is read when another page is opened"
 
 
 class Configured:
@@ -84,6 +90,11 @@ class Picture:
         return self.reading.read_only
 
     @property
+    def is_whole(self) -> bool:
+        """Whether all is there that the cluster decides by. Else no plan and no reason is told."""
+        return self.reading.part is None and self.reading.outlined is None
+
+    @property
     def at(self) -> int:
         """The time that it is about, in seconds since the epoch."""
         return self.reading.at
@@ -108,6 +119,9 @@ class Picture:
             found = services(cluster, lambda: decided(self._state, self.at, sanitized=self.reading.masked))
             status = glance_at(self.reading.document, cluster, NEWEST)
             self._undecided, status.services = cluster, found
+            if (outlined := self.reading.outlined) is not None:
+                status.services, status.summary.state = outlined.services, outlined.state
+                status.resources, status.advice = [], []
             return self._completed(status)
 
     @cached_property
@@ -131,6 +145,10 @@ class Picture:
         """With what only the running cluster knows."""
         if self.reading.live is not None:
             self.reading.live.complete(status)
+        if self.reading.part is not None:
+            without_guesses(status, self.reading.document.root)
+            if (told := self.reading.cluster) is not None:
+                status.summary.coordinator = replace(status.summary.coordinator, name=told.dc, quorate=told.quorate)
         return status
 
     @property
@@ -141,6 +159,8 @@ class Picture:
     @cached_property
     def findings(self) -> list[Finding]:
         """What is wrong, at risk and well, the worst first. Raises Failure."""
+        if not self.is_whole:
+            return findings_at_a_glance(self.glance, OUTLINED if self.reading.part is None else A_PART)
         standing = names_to_explain(self.glance)
         why = standstills(self._decided, standing) if standing else None
         return findings(self.glance, self.configured.reports, leftovers(self.copy), why=why)
@@ -163,9 +183,14 @@ class Picture:
         """What the cluster would do next, as values."""
         return summarize(vars(self).get("_decided") or self._decide(complete=False))
 
-    @cached_property
+    @property
     def plans(self) -> list[str]:
         """What the cluster would do next, a clause for each resource or node: `move db from n1 to n2`."""
+        return self.supposed_plans if self.is_whole else []
+
+    @cached_property
+    def supposed_plans(self) -> list[str]:
+        """The same if nothing were hidden: only how they differ from those of another such picture says anything."""
         decide = self.reading.decide if self.reading.state is not None and "summary" not in vars(self) else None
         if decide is None:
             return plans(self.summary)
@@ -180,6 +205,17 @@ class Picture:
             near = did_you_mean(error.name, error.known)
             raise Failure(exit_codes.NO_SUCH, f"there is no {error.what} '{error.name}'{near}") from None
 
+    def utilization(self, node: str) -> dict[str, tuple[int | None, int]]:
+        """By kind what a node has (None: nothing is configured), and what is taken by all that runs there."""
+        if self.reading.document.root.find("configuration//utilization") is None:
+            return {}
+        with paused_collector():
+            found = next(each for each in self._read().nodes if each.name == node)
+        used: Counter[str] = Counter()
+        for resource in found.running:
+            used.update(resource.utilization)
+        return {kind: (found.utilization.get(kind), used[kind]) for kind in sorted({*found.utilization, *used})}
+
     def operations_of(self, resources: Collection[str]) -> ClusterStatus:
         """A status with all that is known of what some primitives did, and of no other. Raises Failure."""
         if "status" in vars(self):
@@ -189,6 +225,8 @@ class Picture:
 
     def ways_out(self, resource: str) -> list[Remedy]:
         """What could each let a resource run again; empty where nothing is known."""
+        if not self.is_whole:
+            return []
         try:
             parts = engine.explain(self._decided, resource).parts
         except engine.NothingToExplain:
@@ -199,14 +237,28 @@ class Picture:
 class Watcher:
     """Keeps the picture of the newest reading."""
 
-    def __init__(self, origin: Origin) -> None:
-        self._origin = origin
+    def __init__(self, origin: Origin, outline: Callable[[Reading | None], Reading | None] = lambda _: None) -> None:
+        """`outline`: reads as the origin does, but less; it returns None where that would save nothing."""
+        self._origin, self._outline = origin, outline
         self._picture: Picture | None = None
+        self._outlined: Picture | None = None
 
     @property
     def backend(self) -> Backend | None:
         """See `Origin`."""
         return self._origin.backend
+
+    def overview(self) -> Picture:
+        """The least that the first page can be made of: nodes and services. Raises Failure."""
+        known = self._outlined
+        reading = self._outline(known.reading if known is not None else None)
+        if reading is None:
+            self._outlined = None
+            return self.picture()
+        if known is None or reading is not known.reading:
+            known = self._outlined = Picture(reading)
+        known.contact = self._origin.contact
+        return known
 
     def picture(self) -> Picture:
         """The picture of the document as it is now. Raises Failure."""

@@ -41,8 +41,8 @@ def sentences(
         )
         if not cluster.stop_grace_ms:
             told.append(
-                "A node that stood still or was cut off for longer runs them on until it notices: 'stop-grace' in "
-                "ha.cf makes the others wait, and only fencing makes sure."
+                "A node that stood still or was cut off for longer than deadtime goes on running its resources until "
+                "it notices: 'stop-grace' in ha.cf makes the others wait, and only fencing makes sure."
             )
         if votes == 2 and not cluster.arbiter:
             told.append(

@@ -30,6 +30,9 @@ class Agreement(msgspec.Struct, frozen=True):
     """What its user types when he agrees; empty: nothing."""
     is_unseen: bool = False
     """He did not want to wait for what follows."""
+    promised: tuple[str, ...] = ()
+    is_partial: bool = False
+    """See `Preview`."""
 
 
 class Signer:
@@ -41,11 +44,11 @@ class Signer:
     def sign(self, user: str, shown: Preview, now: int, version: Version = (0, 0, 0)) -> str:
         """What the browser sends back when its user agrees."""
         number = secrets.token_urlsafe(9)
-        content = msgspec.json.encode(
-            Agreement(
-                user, shown.order, shown.interrupts, now + VALID_S, number, version, shown.confirm, shown.is_unseen
-            )
-        )
+        agreement = Agreement(
+            user, shown.order, shown.interrupts, now + VALID_S, number, version, shown.confirm, shown.is_unseen,
+            shown.promised, shown.is_partial,
+        )  # fmt: skip
+        content = msgspec.json.encode(agreement)
         return base64.urlsafe_b64encode(hmac.digest(self._key, content, "sha256") + content).decode()
 
     def read(self, text: str) -> Agreement | None:

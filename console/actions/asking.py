@@ -36,6 +36,11 @@ class Asking(Generic[Result]):
         self._asked.pop(key, None)
         return None if task.cancelled() else task.result()
 
+    async def is_found(self, key: Key, within_s: float) -> bool:
+        """Whether there is nothing to be waited for any more. The answer stays for who asks next."""
+        task = self._known(key)
+        return task is None or bool((await asyncio.wait((task,), timeout=within_s))[0])
+
     def _known(self, key: Key) -> asyncio.Task[Result] | None:
         task, asked = self._asked.get(key, (None, 0.0))
         is_old = task is not None and task.done() and time.monotonic() - asked > FRESH_S

@@ -13,7 +13,8 @@ from console.actions.kinds import Kind, Order, rehearse
 from console.actions.outcome import missed
 from console.actions.trying import Trial
 from crmd.client import Client, ClientError
-from crmsh.actions.waiting import wait_until_idle
+from crmsh.actions.outcome import Before, outcome
+from crmsh.actions.waiting import StillToDo, wait_until_idle
 from crmsh.backend import Backend
 from crmsh.configuration.commit import touched_names
 from crmsh.configuration.working_copy import WorkingCopy
@@ -21,10 +22,12 @@ from crmsh.ground.errors import LanguageError
 from crmsh.ground.failure import Failure
 from crmsh.language.xml import parse_xml
 from crmsh.status.activity import active_nodes
+from crmsh.status.readable_part import completed
 from ipc import exit_codes
 
 TAKING_BACK = "change.take-back"
 """The action whose name is that of a job."""
+MISHAPS_MAX = 20
 _UNHEARD = (exit_codes.DISCONNECT, exit_codes.TIMEOUT)
 """Nobody is there any more who could tell what comes of it."""
 
@@ -52,6 +55,14 @@ class _Written:
         return self._backend.client()
 
 
+class _Completed(_Written):
+    """A cluster of which its user may read a part, with what is told to everybody."""
+
+    def read(self) -> bytes:
+        """See `Backend`."""
+        return completed(super().read(), self.client().state())
+
+
 def carry_out(backend: Backend, job: Job, kind: Kind, keep: Callable[[Change], None]) -> None:
     """Do it and follow it to its end. `keep` gets what it has changed.
 
@@ -61,15 +72,15 @@ def carry_out(backend: Backend, job: Job, kind: Kind, keep: Callable[[Change], N
     try:
         if backend.live:
             with backend.client():
-                _work(backend, job, kind, keep)
+                backend = _Completed(backend, lambda: None) if job.sees_a_part else backend
+                before = Before.now(backend)
+                _work(backend, job, kind, keep, before.data)
                 if not kind.leads_nowhere:
-                    wait_until_idle(backend, lambda told: job.tell(told.text))
-                reasons = missed(backend.read(), job.order)
-                for reason in reasons:
-                    job.tell(reason)
-                state = FAILED if reasons else DONE
+                    wait_until_idle(backend, lambda told: job.tell(told.text) if isinstance(told, StillToDo) else None)
+                    _compare(backend, job, before)
+                state = FAILED if job.mishaps else DONE
         else:
-            _work(backend, job, kind, keep)
+            _work(backend, job, kind, keep, backend.read())
             state = DONE
     except (Failure, LanguageError, CibError, ClientError) as error:
         for detail in error.details if isinstance(error, Failure | ClientError) else ():
@@ -84,11 +95,21 @@ def carry_out(backend: Backend, job: Job, kind: Kind, keep: Callable[[Change], N
         job.state = state
 
 
-def _work(backend: Backend, job: Job, kind: Kind, keep: Callable[[Change], None]) -> None:
+def _compare(backend: Backend, job: Job, before: Before) -> None:
+    """An order is done when what was foretold has come, and nothing else has happened for it."""
+    unmet = missed(backend.read(), job.order, with_reasons=not job.sees_a_part)
+    # Why a service does not run is known to who sees all of the cluster.
+    came = outcome(backend, before, () if unmet or job.sees_a_part else job.promised)
+    job.mishaps, job.holds = [*came.mishaps[:MISHAPS_MAX], *unmet[:MISHAPS_MAX]], bool(unmet)
+    for sentence in () if job.sees_a_part else (*came.others, *came.unserved):
+        job.tell(sentence)
+    job.told += job.mishaps
+
+
+def _work(backend: Backend, job: Job, kind: Kind, keep: Callable[[Change], None], before: bytes) -> None:
     def written() -> None:
         job.written = job.written or int(time.time())
 
-    before = backend.read()
     kind.work(_Written(backend, written), job.order, job.tell)
     if not kind.leads_nowhere:
         written()

@@ -21,7 +21,7 @@ from console.actions.jobs import Job as Job
 from console.actions.jobs import Jobs
 from console.actions.kinds import Kind, Order, Tell, needs_cluster
 from console.actions.orders import kind_of
-from console.actions.preview import Preview, preview, sees_all, unseen
+from console.actions.preview import Preview, preview, unseen
 from console.actions.record import Asker, Say, begun, ended, to_the_journal
 from console.picture import Picture
 from crmsh.actions.taking_back import take_back
@@ -109,8 +109,6 @@ class Desk:
             found = preview(picture, order, kind)
         except LanguageError as error:
             raise Failure(exit_codes.DATA_ERROR, str(error)) from None
-        if not sees_all(picture, user):
-            found = replace(found, is_partial=True)
         if not is_live:
             note = f"It is written into {picture.reading.name}: no running cluster is changed."
             found = replace(found, notes=(*found.notes, note))
@@ -140,7 +138,8 @@ class Desk:
         if agreement.until < time.time() or not (agreement.is_unseen or version == agreement.version != UNKNOWN):
             return None
         found = unseen(agreement.order, self.kind(agreement.order, agreement.user))
-        return Agreed(agreement, replace(found, interrupts=agreement.interrupts, is_unseen=agreement.is_unseen))
+        found = replace(found, interrupts=agreement.interrupts, promised=agreement.promised)
+        return Agreed(agreement, replace(found, is_unseen=agreement.is_unseen, is_partial=agreement.is_partial))
 
     def judged(self, agreement: Agreement, shown: Shown) -> Agreed | Shown:
         """Whether it may begin by what is found out now, or has to be asked again."""
@@ -168,6 +167,7 @@ class Desk:
                 backend.client().close()
             return known
         job = Job(agreement.number, agreement.user, shown.order, shown.title, shown.command, int(time.time()))
+        job.promised, job.sees_a_part = shown.promised, shown.is_partial
         kind = self.kind(job.order, job.user)
         self._jobs.add(job)
         begun_job = replace(job)

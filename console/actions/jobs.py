@@ -43,6 +43,14 @@ class Job(Struct):
     """When the cluster had taken it; null: it has not. From then on it holds, even where it failed to lead anywhere."""
     is_known: bool = True
     """False: it failed to be followed, and may have led where it was to lead."""
+    promised: tuple[str, ...] = ()
+    """The resources that were foretold to run."""
+    mishaps: list[str] = field(default_factory=list)
+    """What nobody had foretold: what failed, what was fenced, what does not run. They are the last of `told`."""
+    holds: bool = False
+    """What was ordered has not come to be, and the cluster does it as soon as it can."""
+    sees_a_part: bool = False
+    """Access lists may hide something from its user."""
 
     def tell(self, sentence: str) -> None:
         """Something has happened."""

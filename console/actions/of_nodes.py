@@ -50,6 +50,19 @@ def _confirm_off(backend: Backend, order: Order, tell: Tell) -> None:
     tell(f"{order.name} counts as off from now on")
 
 
+def _switch_on(backend: Backend, order: Order, tell: Tell) -> None:
+    _ask(lambda client: client.fence(order.name, "on"), backend, order)
+    tell(f"its device has switched {order.name} on: it joins when it has booted, if its cluster starts by itself")
+
+
+def _rehearse_switching_on(trial: Trial, order: Order, tell: Tell) -> None:
+    copy = read_copy(trial)
+    node_element(copy, order.name)
+    if node_is_online(copy.cib, order.name):
+        raise ActionError(1, f"the cluster hears {order.name}: it is on")
+    tell("Its fencing device is asked to switch it on. Services may go back to it once it has joined.")
+
+
 def _forget_fencing(backend: Backend, order: Order, tell: Tell) -> None:
     _ask(lambda client: client.clean_fence_history(order.name), backend, order)
 
@@ -105,6 +118,10 @@ KINDS = {
         damage="Nobody checks your word. If {} still runs, two nodes write to the same disks, and their data is lost. "
         "That it does not answer does not mean that it is off: look at the machine, or pull its power, before you say "
         "so.",
+    ),
+    "node.switch-on": Kind(
+        "Switch it on", "Switch {} on", "stonith_admin --unfence", _switch_on, is_live=True,
+        rehearsal=_rehearse_switching_on, leads_nowhere=True,
     ),
     "node.forget-fencing": Kind(
         "Forget its fencing", "Forget the fencing of {}", "stonith_admin --cleanup -H", _forget_fencing, is_live=True,

@@ -81,7 +81,7 @@ def _refresh(backend: Backend, order: Order, tell: Tell) -> None:
         done = backend.client().cleanup(order.name, order.node, refresh=True, limit_ms=limit_ms)
     except ClientError as error:
         raise BackendError(error.rc, error.text, error.details) from error
-    tell(done.text or f"it is looked anew where {order.name} runs")
+    tell(done.text or f"it is checked where {order.name} runs")
 
 
 def _rehearse_refresh(trial: Trial, order: Order, tell: Tell) -> None:
@@ -111,20 +111,21 @@ KINDS = {
     "resource.move": Kind("Move", "Move {}", "crm resource move", _move, takes_node=True),
     "resource.clear": Kind("End the move", "Let {} run anywhere again", "crm resource clear", _clear),
     "resource.cleanup": Kind(
-        "Forget failures", "Forget the failures of {}", "crm resource cleanup", _forget, takes_node=True
+        "Try again", "Try {} again", "crm resource cleanup", _forget, takes_node=True
     ),
     "resource.promote": Kind("Promote", "Promote {}", "crm resource promote", partial(_promotion, promoted=True)),
     "resource.demote": Kind("Demote", "Demote {}", "crm resource demote", partial(_promotion, promoted=False)),
-    "resource.ban": Kind("Keep from a node", "Keep {} from its node", "crm resource ban", _ban, takes_node=True),
+    "resource.ban": Kind("Ban from a node", "Ban {} from its node", "crm resource ban", _ban, takes_node=True),
     "resource.refresh": Kind(
-        "Look anew", "Look anew where {} runs", "crm resource refresh", _refresh, takes_node=True, is_live=True,
+        "Check where it runs", "Check where {} runs", "crm resource refresh", _refresh, takes_node=True, is_live=True,
         rehearsal=_rehearse_refresh, leads_nowhere=True,
     ),
     "resource.manage": Kind(
         "Manage again", "Manage {} again", "crm resource manage", partial(_meta, "is-managed", "true"), takes_many=True
     ),
     "resource.unmanage": Kind(
-        "Leave alone", "Leave {} alone", "crm resource unmanage", partial(_meta, "is-managed", "false"), takes_many=True
+        "Don't manage", "Don't manage {}", "crm resource unmanage", partial(_meta, "is-managed", "false"),
+        takes_many=True,
     ),
     "resource.maintenance": Kind(
         "Maintenance", "Maintenance of {}", "crm resource maintenance", partial(_meta, "maintenance", "true"), ("on",)

@@ -13,7 +13,7 @@ _RESTS = ("resource.stop",)
 _PROMOTED = "Promoted"
 
 
-def missed(data: bytes, order: Order) -> list[str]:
+def missed(data: bytes, order: Order, *, with_reasons: bool) -> list[str]:
     """A sentence with its reason for each thing that has not; `data` is the document by then."""
     if order.action == "node.standby":
         return _still_there(data, order.name)
@@ -23,7 +23,7 @@ def missed(data: bytes, order: Order) -> list[str]:
     for name in order.names:
         is_so, words = _judged(status, order, name)
         if not is_so:
-            found.append(f"{name} {words}: {explanation_of(data, name)[0]}")
+            found.append(f"{name} {words}" + (f": {explanation_of(data, name)[0]}" if with_reasons else ""))
     return found
 
 

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cib.access.lists import EXEMPT
 from cib.configuration import cluster_options, fencing_devices
+from cib.document import Document
 from console.actions.kinds import Kind, Order, rehearse
 from console.actions.orders import command_of, damage_of, title_of
 from console.actions.trying import Trial
@@ -19,7 +19,8 @@ from crmsh.configuration.letting_go import sentence
 from crmsh.configuration.sections import primitives
 from crmsh.configuration.show import text_of
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.simulation.plans import BLOCKED, interruptions_in, subject_of
+from crmsh.simulation.plans import BLOCKED, brings_up, interruptions_in, subject_of
+from crmsh.simulation.status_copy import StatusCopy
 from pengine.collector import paused_collector
 
 NAMELESS = "cluster"
@@ -51,6 +52,8 @@ class Preview(Struct, frozen=True):
     """Nobody has found out what follows: that would have taken too long."""
     is_partial: bool = False
     """An access list hides a part of the cluster from whoever asks. What happens there is not told."""
+    promised: tuple[str, ...] = ()
+    """The resources that are to run on account of it: it is done only if they do."""
 
 
 def unseen(order: Order, kind: Kind, cluster: str = "") -> Preview:
@@ -60,15 +63,6 @@ def unseen(order: Order, kind: Kind, cluster: str = "") -> Preview:
         order, title_of(order, kind), command_of(order, kind), (), (), (), (), (),
         damage, (order.name or cluster or NAMELESS) if damage else "", is_unseen=True,
     )  # fmt: skip
-
-
-def sees_all(picture: Picture, user: str) -> bool:
-    """Whether no access list can hide anything from a user; empty: nobody has to log in."""
-    document = picture.reading.document
-    if not user or user in EXEMPT or picture.reading.live is None:
-        return True
-    # Who is not told the options is not told either whether lists hold.
-    return bool(cluster_options(document).values) and not cluster_options(document).enable_acl
 
 
 def name_of_cluster(picture: Picture) -> str:
@@ -86,9 +80,13 @@ def _preview(picture: Picture, order: Order, kind: Kind) -> Preview:
     reading, notes, trial = picture.reading, list[str](), Trial(picture.reading.document)
     rehearse(kind, trial, order, notes.append)
     known = replace(unseen(order, kind, name_of_cluster(picture)), is_unseen=False)
+    known = replace(known, is_partial=reading.part is not None)
+    if order.action == "node.switch-on":
+        notes += [f"{each.text[:1].upper()}{each.text[1:]}." for each in picture.findings if each.node == order.name]
     if kind.leads_nowhere:
         return replace(known, notes=tuple(notes))
-    if kind.ends_itself:
+    again = _afterwards(picture, trial) if kind.ends_itself else []
+    if kind.ends_itself and not again:
         notes.append("Afterwards all of that is started again.")
     if order.action == "resource.move" and reading.live is not None:
         notes = ["The constraint that moves it is removed once it would stay there without."]
@@ -100,20 +98,31 @@ def _preview(picture: Picture, order: Order, kind: Kind) -> Preview:
     interrupting = {
         plan: words for plan, words in interruptions_in(after.summary).items() if subject_of(plan) not in devices
     }
-    before, later = frozenset(picture.plans), frozenset(after.plans)
-    new = [plan for plan in after.plans if plan not in before]
+    before, later = frozenset(picture.supposed_plans), frozenset(after.supposed_plans)
+    new = [plan for plan in after.supposed_plans if plan not in before]
     changed = {subject_of(plan) for plan in new}
-    gone = [plan for plan in picture.plans if plan not in later and subject_of(plan) not in changed]
+    gone = [plan for plan in picture.supposed_plans if plan not in later and subject_of(plan) not in changed]
     if stopped := [] if known.damage or reading.live is None else _let_go(picture, after):
         known = replace(known, damage=sentence(stopped), confirm=stopped[0])
     return replace(
         known,
         interrupts=tuple(interrupting[plan] for plan in new if plan in interrupting),
-        will=tuple(plan for plan in new if plan not in interrupting),
+        will=(*(plan for plan in new if plan not in interrupting), *again),
+        promised=tuple(dict.fromkeys(subject_of(plan).partition(":")[0] for plan in (*new, *again) if brings_up(plan))),
         no_longer=tuple(plan for plan in gone if not plan.endswith(BLOCKED)),
         notes=tuple(notes),
         changes=tuple(_changes(picture.copy, after.copy)),
     )
+
+
+def _afterwards(picture: Picture, stopping: Trial) -> list[str]:
+    """The second half of a restart: what is stopped need not start where it was."""
+    if not picture.is_whole:
+        return []
+    stopped = StatusCopy(stopping.name, stopping.read())
+    stopped.carry_out()
+    document = Document.from_bytes(stopped.under(picture.copy.base))
+    return Picture(replace(picture.reading, document=document, state=None)).plans
 
 
 def _let_go(now: Picture, then: Picture) -> list[str]:

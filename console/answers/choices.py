@@ -31,7 +31,7 @@ def choices(picture: Picture, orders: Iterator[Order]) -> list[Choice]:
 def is_possible(picture: Picture, order: Order) -> bool:
     """Whether whoever looks can give an order, as far as that is known without trying it."""
     has_cluster = picture.reading.live is not None or not needs_cluster(KINDS[order.action])
-    return has_cluster and not picture.read_only and offers(picture, order.action)
+    return has_cluster and not picture.read_only and offers(picture, order)
 
 
 def _words(order: Order) -> str:
@@ -67,8 +67,20 @@ def for_resource(picture: Picture, view: ResourceView, *, has_failed: bool) -> I
     yield Order("resource.delete", view.id)
 
 
-def for_node(view: NodeView) -> Iterator[Order]:
-    """Standby and maintenance, or their end; fencing, and that it is off already."""
+def at_a_glance(picture: Picture, view: ResourceView) -> list[Choice]:
+    """Those of a resource that stand beside its name in a list."""
+    if view.internal or view.orphaned or view.not_run or view.kind == "replica":
+        return []
+    runs = bool(view.running_on()) and not view.disabled
+    moves = runs and view.kind in ("primitive", "group") and len(picture.glance.nodes) > 1
+    wanted = {"start": view.disabled, "stop": not view.disabled, "restart": runs, "move": moves}
+    return choices(picture, (Order(f"resource.{verb}", view.id) for verb, is_so in wanted.items() if is_so))
+
+
+def for_node(view: NodeView, *, has_device: bool = False) -> Iterator[Order]:
+    """Switching it on; standby and maintenance, or their end; fencing, and that it is off already."""
+    if has_device and view.kind == "cluster" and not (view.online or view.unclean or view.pending):
+        yield Order("node.switch-on", view.name)
     yield Order("node.online" if view.standby else "node.standby", view.name)
     yield Order("node.ready" if view.maintenance else "node.maintenance", view.name)
     if view.kind == "cluster" and view.unclean and not view.online:

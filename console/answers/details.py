@@ -9,6 +9,7 @@ from console.answers.choices import Choice, choices, for_resource
 from console.answers.events import Event, events
 from console.answers.resources import Row, failures_by_resource, row_of
 from console.answers.ways import Way, way
+from console.answers.wording import plainly
 from console.picture import Picture
 from crmsh.configuration.references import constraints_of, refers_to
 from crmsh.configuration.sections import RESOURCES
@@ -22,6 +23,8 @@ from crmsh.status.locating import find_views
 from crmsh.status.model import ResourceView
 from ipc import exit_codes
 from pengine.explain.values import Explanation, NodeView, PartView
+
+_NOT_KNOWN = "Why it is so can't be told from the part of the cluster that you may see."
 
 
 class Place(Struct, frozen=True):
@@ -79,13 +82,15 @@ def resource_details(picture: Picture, name: str) -> ResourceDetails:
     if view.running_on():
         ways += [way(picture, count.remedy) for one in sorted(primitives) for count in counts.get(one, [])]
     done = picture.operations_of(primitives)
+    if not picture.is_whole:
+        ways = []
     own, row = _configured(picture, view.id), row_of(view, counts)
     return ResourceDetails(
         resource=row,
-        why=text_lines(explanation)[0],
+        why=plainly(text_lines(explanation)[0]) if picture.is_whole else _NOT_KNOWN,
         ways=tuple(dict.fromkeys(ways)),
         members=[row_of(each, counts) for each in (view.children if len(found) == 1 else found)],
-        parts=_parts(explanation),
+        parts=_parts(explanation) if picture.is_whole else [],
         events=[event for one in sorted(primitives) for event in events(done, one)],
         constraints=text_of(
             picture.copy, [each for each in constraints_of(picture.copy.root) if _names_any(each, own)]
@@ -124,6 +129,6 @@ def _place(view: NodeView, part: PartView) -> Place:
         score="" if view.score is None else format_score(view.score),
         is_there=view.current,
         chosen=view.chosen,
-        against=tuple(cause(reason, part.id) for reason in reasons),
+        against=tuple(plainly(cause(reason, part.id)) for reason in reasons),
         made_of=tuple(contribution(row.source, row.constraint, format_score(row.amount)) for row in view.contributions),
     )

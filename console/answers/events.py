@@ -37,6 +37,7 @@ def events(status: ClusterStatus, resource: str = "", limit: int = 0) -> list[Ev
         for operation in history.operations
         if operation.last_change
     ]  # fmt: skip
+    found = list(dict.fromkeys(found))  # a failure stands in two entries
     found = [event for event in found if resource or event.failed or event.task not in ("probe", "monitor")]
     found.sort(key=lambda event: event.at, reverse=True)
     return found[:limit] if limit else found

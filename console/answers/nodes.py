@@ -6,8 +6,8 @@ from msgspec import Struct
 
 from cib.configuration import fencing_devices
 from console.answers.choices import Choice, choices, for_node
-from console.answers.resources import BUSY, Row, failures_by_resource, row_of
-from console.answers.troubles import Trouble, health
+from console.answers.resources import Row, failures_by_resource, row_of
+from console.answers.troubles import BUSY, Trouble, health
 from console.picture import Picture
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import Failure
@@ -47,6 +47,15 @@ class Attribute(Struct, frozen=True):
     expected: int | None
 
 
+class Capacity(Struct, frozen=True):
+    """One kind of utilization. `has`: null where none is configured for the node."""
+
+    name: str
+    has: int | None
+    used: int
+    """By what runs there."""
+
+
 class NodeDetails(Struct, frozen=True):
     """All about a node."""
 
@@ -60,6 +69,9 @@ class NodeDetails(Struct, frozen=True):
     fencing_enabled: bool
     choices: list[Choice]
     """What can be done with it."""
+    daemons: list[tuple[str, str]] = []
+    """Each with its state: all of the node that answers, of another one what the cluster knows."""
+    utilization: list[Capacity] = []
 
 
 def nodes(picture: Picture) -> list[Node]:
@@ -76,15 +88,31 @@ def node_details(picture: Picture, name: str) -> NodeDetails:
         raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}'{near}")
     counts = failures_by_resource(status)
     devices = [Device(each.id, each.type, each.parameters) for each in fencing_devices(picture.reading.document)]
+    fenced_by = [each.id for each in devices if in_static_list(each, name) or not static_names(each)]
     return NodeDetails(
         _node(status, view),
         [finding for finding in health(picture).findings if finding.node == name and not finding.resources],
         [row_of(each, counts) for each in view.running if not each.internal],
         [Attribute(each.name, shown(each.name, each.value), each.expected) for each in view.attributes],
-        [each.id for each in devices if in_static_list(each, name) or not static_names(each)],
+        fenced_by,
         status.summary.fencing_enabled,
-        choices(picture, for_node(view)),
+        choices(picture, for_node(view, has_device=bool(fenced_by))),
+        _daemons(picture, view),
+        [Capacity(kind, *amounts) for kind, amounts in picture.utilization(name).items()],
     )
+
+
+def _daemons(picture: Picture, view: NodeView) -> list[tuple[str, str]]:
+    contact = picture.contact
+    if contact is not None and contact.node == view.name and contact.messaging is not None and not contact.is_lost:
+        return [("heartbeat", contact.messaging.state), *contact.messaging.processes]
+    states = picture.reading.document.root.iterfind("status/node_state")
+    state = next((each for each in states if each.get("id") == view.id), None)
+    if state is None or view.kind != "cluster":
+        return []
+    is_member, has_controller = (state.get(name, "0") not in ("0", "false", "offline") for name in ("in_ccm", "crmd"))
+    controller = ("has joined" if state.get("join") == "member" else "is joining") if has_controller else "is not heard"
+    return [("heartbeat", "is a member" if is_member else "is not heard"), ("crmd", controller)]
 
 
 def _node(status: ClusterStatus, view: NodeView) -> Node:
@@ -100,6 +128,8 @@ def _node(status: ClusterStatus, view: NodeView) -> Node:
 
 
 def _level(view: NodeView) -> str:
+    if view.standby and not (view.online or view.unclean or view.expected_up or view.standby_on_fail):
+        return RISK  # it is being worked on
     if view.unclean or not view.online or view.standby_on_fail:
         return BUSY if view.pending and not view.unclean else WRONG
     if view.pending or view.shutdown:

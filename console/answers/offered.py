@@ -1,7 +1,9 @@
-"""Which orders are offered to somebody who operates the cluster and does not configure it."""
+"""Which orders are offered to somebody whose access list does not allow them all."""
 
 from __future__ import annotations
 
+from cib.access.part import CONSTRAINTS, OPTIONS, STATUS
+from console.actions.kinds import Order
 from console.picture import Picture
 
 OPERATING = frozenset(
@@ -11,12 +13,31 @@ OPERATING = frozenset(
     }
 )  # fmt: skip
 """What the role `operate` of `crmsh.actions.access_roles` allows."""
+_WRITTEN = {
+    "resource.move": CONSTRAINTS, "resource.ban": CONSTRAINTS, "resource.clear": CONSTRAINTS,
+    "resource.cleanup": STATUS, "resource.refresh": STATUS, "node.fence": STATUS, "node.confirm-off": STATUS,
+    "node.forget-fencing": STATUS, "node.switch-on": STATUS, "ticket": STATUS, "cluster.fence-test": STATUS,
+    "cluster": OPTIONS,
+}  # fmt: skip
+"""The sections that orders write to; the others write to what they name."""
 
 
 class Operated(Picture):
     """A picture as it is shown to whoever has that role."""
 
 
-def offers(picture: Picture, action: str) -> bool:
-    """Whether whoever looks can give such an order, as far as that is known without trying it."""
-    return not isinstance(picture, Operated) or action in OPERATING
+def offers(picture: Picture, order: Order) -> bool:
+    """Whether whoever looks can give an order, as far as that is known without trying it."""
+    if isinstance(picture, Operated):
+        return order.action in OPERATING
+    part = picture.reading.part
+    if part is None:
+        return True
+    place = _WRITTEN.get(order.action) or _WRITTEN.get(order.action.partition(".")[0])
+    return set(part.writes).issuperset([place] if place else order.names)
+
+
+def why_not_configured(picture: Picture) -> str:
+    """Why whoever looks could apply no draft, as a clause; empty: he may try."""
+    is_operated = isinstance(picture, Operated)
+    return picture.read_only or ("your role lets you operate the cluster, and not configure it" * is_operated)

@@ -6,6 +6,7 @@ from msgspec import Struct
 
 from cib.configuration import cluster_options
 from console.answers.choices import Choice, choices, for_cluster
+from console.answers.offered import why_not_configured
 from console.answers.troubles import health
 from console.picture import Picture
 from crmsh.status.current_work import sentences
@@ -44,6 +45,12 @@ class Overview(Struct, frozen=True):
     """What can be done with the whole cluster."""
     urgent: list[str] = []
     """What needs somebody now, a sentence for each."""
+    tone: str = ""
+    """See `Health`."""
+    is_part: bool = False
+    """An access list may hide something from whoever looks."""
+    not_configured: str = ""
+    """Why he could apply no draft, as a clause; empty: he may try."""
 
 
 def overview(picture: Picture) -> Overview:
@@ -52,15 +59,18 @@ def overview(picture: Picture) -> Overview:
     found = health(picture)
     name = cluster_options(picture.reading.document).values.get("cluster-name", "")
     dc = status.summary.coordinator
+    members = [node.name for node in status.nodes if node.online]
+    if not status.nodes and picture.reading.cluster is not None:
+        members = list(picture.reading.cluster.members)  # an access list hides the nodes
     return Overview(
         name=name,
         sentence=found.sentence,
         level=found.level,
         answering=picture.reading.name,
         at=picture.at,
-        members=[node.name for node in status.nodes if node.online],
+        members=members,
         missing=[node.name for node in status.nodes if not node.online and node.kind == "cluster"],
-        nodes=len(status.nodes),
+        nodes=len(status.nodes) or len(members),
         quorate=dc.quorate,
         coordinator=dc.name,
         version="" if dc.version == UNKNOWN else dc.version,
@@ -69,4 +79,7 @@ def overview(picture: Picture) -> Overview:
         read_only=picture.read_only,
         choices=choices(picture, for_cluster(picture)),
         urgent=[each.text for each in found.findings if each.level == WRONG and not each.is_mending],
+        tone=found.tone,
+        is_part=picture.reading.part is not None,
+        not_configured=why_not_configured(picture),
     )

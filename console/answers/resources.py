@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from msgspec import Struct
 
 from cib.values.scalars import format_score
+from console.answers.choices import Choice as Button
+from console.answers.choices import at_a_glance
+from console.answers.troubles import BUSY, OFF
 from console.picture import Picture
+from crmsh.ground.failure import Failure
 from crmsh.status.failures import FailureCount, failure_counts
 from crmsh.status.finding import RISK, WELL, WRONG
 from crmsh.status.model import ClusterStatus, NodeView, ResourceView
 from crmsh.status.standing_still import listed
+from ipc import exit_codes
 
-OFF, BUSY = "off", "busy"
-"""Levels beside those of findings: stopped on request, and changing at this moment."""
+_LEVELS = (WRONG, BUSY, RISK, OFF, WELL)
 ROWS_MAX = 500
 _NODES_MAX = 3
 """More are counted, not named."""
@@ -72,18 +76,68 @@ class Choice(Struct, frozen=True):
     node: str = ""
     tag: str = ""
     after: str = ""
+    sort: str = ""
+    """name, state or node; else as they are configured."""
 
 
 def chosen(picture: Picture, choice: Choice) -> Chosen:
     """The rows that fit, at most ROWS_MAX. Raises Failure."""
     members = picture.listing.tags.get(choice.tag, ())
-    alike = [row for row in rows(picture.listing) if _fits(row, choice) and (not choice.tag or row.id in members)]
+    alike = [
+        row
+        for row in _sorted(rows(picture.listing), choice.sort)
+        if _fits(row, choice) and (not choice.tag or row.id in members)
+    ]
     levels = Counter(row.level for row in alike)
     fitting = [row for row in alike if choice.state in ("", row.level) or (choice.state == "failed" and row.failures)]
     place = next((place + 1 for place, row in enumerate(fitting) if row.full_id == choice.after), 0)
     shown = fitting[place : place + ROWS_MAX]
     more = shown[-1].full_id if place + ROWS_MAX < len(fitting) else ""
-    return Chosen(shown, len(fitting), more, {level: levels[level] for level in (WRONG, BUSY, RISK, OFF, WELL)})
+    return Chosen(shown, len(fitting), more, {level: levels[level] for level in _LEVELS})
+
+
+def _sorted(found: list[Row], by: str) -> list[Row]:
+    """Members stay below their groups. Raises Failure."""
+    keys: dict[str, Callable[[Row], tuple[int, str]]] = {
+        "": lambda row: (0, ""),
+        "name": lambda row: (0, row.id.lower()),
+        "state": lambda row: (_LEVELS.index(row.level), row.state),
+        "node": lambda row: (not row.nodes, row.where.lower()),
+    }
+    if by not in keys:
+        raise Failure(exit_codes.USAGE, f"resources can't be sorted by '{by}': expected name, state or node")
+    wholes: list[list[Row]] = []
+    for row in found:
+        if not row.depth:
+            wholes.append([])
+        wholes[-1].append(row)
+    return [row for whole in sorted(wholes, key=lambda whole: keys[by](whole[0])) for row in whole]
+
+
+class Listed(Struct, frozen=True):
+    """A row of the list, with what can be done there."""
+
+    row: Row
+    choices: list[Button]
+    members: list[Row]
+    """Those of a group that is well: they have no rows."""
+
+
+def listed_rows(picture: Picture, shown: list[Row], *, folds: bool) -> list[Listed]:
+    """`folds`: a group is one line where nothing is to be said of its members."""
+    views = {view.full_id: view for view in picture.listing.resources}
+    found: list[Listed] = []
+    for place, row in enumerate(shown):
+        if row.depth and found and found[-1].members:
+            continue
+        view = views.get(row.full_id)
+        is_group = folds and view is not None and view.kind == "group"
+        members = shown[place + 1 : place + 1 + len(view.children)] if is_group and view is not None else []
+        is_quiet = row.level in (WELL, OFF) and all(
+            (each.level, each.nodes, each.notes) == (row.level, row.nodes, ()) for each in members
+        )
+        found.append(Listed(row, at_a_glance(picture, view) if view is not None else [], members if is_quiet else []))
+    return found
 
 
 def _fits(row: Row, choice: Choice) -> bool:
@@ -140,6 +194,8 @@ def _state(view: ResourceView) -> tuple[str, str]:
     """Its state in a word, and how bad that is."""
     if view.not_run:
         return "Not run", RISK
+    if view.kind != "group" and all(each.is_hidden for each in view.primitives()) and any(view.primitives()):
+        return "Hidden from you", OFF
     if view.disabled and not view.running_on():
         return "Stopped on request", OFF
     if view.kind in ("clone", "bundle"):

@@ -7,12 +7,17 @@ from functools import lru_cache
 
 from msgspec import Struct
 
-from console.answers.ways import Way, way
+from console.answers.ways import Way, last_remedy, way
+from console.answers.wording import begun, plainly
 from console.picture import Picture
 from crmsh.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
 from crmsh.status.model import ClusterStatus
+from crmsh.status.service_findings import names_of
 from crmsh.status.standing_still import listed
 
+ALL_WELL = "All is well"
+OFF, BUSY = "off", "busy"
+"""Levels beside those of findings: stopped on request or not known, and changing at this moment."""
 _LEVELS = (WRONG, RISK, UNSEEN, WELL)
 _WAYS_MAX = 3
 """The page of the resource has all."""
@@ -35,6 +40,8 @@ class Trouble(Struct, frozen=True):
     """What it is about, where it is about any: the one that has the cause comes first."""
     is_mending: bool = False
     """It is wrong, and the cluster is at work on it: nobody is needed yet."""
+    is_about_fencing: bool = False
+    """It is over when a node is known to be off."""
 
 
 class Health(Struct, frozen=True):
@@ -45,16 +52,35 @@ class Health(Struct, frozen=True):
     findings: list[Trouble]
     state: str = ""
     """The number of the state that this is of."""
+    tone: str = ""
+    """As `level`, but busy where the cluster is at work on all that is wrong, and off where little is known."""
 
 
 @lru_cache(maxsize=1)  # every page begins with it
 def health(picture: Picture) -> Health:
     """What there is to say about the whole cluster. Raises Failure."""
-    troubles = [_trouble(picture, finding) for finding in picture.findings]
+    status = picture.glance
+    names = {each.id for view in status.resources for each in (view, *view.primitives())}
+    names |= {each.name for each in status.services} | {each.name for each in status.nodes}
+    waiting = {name for each in status.services if each.awaited for name in names_of(each)}
+    waiting |= {node.name for node in status.nodes if node.unclean}
+    troubles = [_trouble(picture, finding, names, waiting) for finding in picture.findings]
     # What only has to be waited for comes after what somebody can do something about.
     troubles.sort(key=lambda each: (_LEVELS.index(each.level), bool(each.resources) and not each.ways))
-    status = picture.glance
-    return Health(_sentence(troubles, status), troubles[0].level if troubles else WELL, troubles, status.summary.state)
+    sentence = _sentence(troubles, status)
+    if sentence == ALL_WELL and not picture.is_whole:
+        sentence = "What you may see is well" if picture.reading.part is not None else "All services run"
+    level = troubles[0].level if troubles else WELL
+    return Health(sentence, level, troubles, status.summary.state, _tone(troubles, status))
+
+
+def _tone(troubles: list[Trouble], status: ClusterStatus) -> str:
+    wrong = [each for each in troubles if each.level == WRONG]
+    if wrong:
+        return BUSY if all(each.is_mending for each in wrong) else WRONG
+    if any(each.level == RISK for each in troubles):
+        return RISK
+    return OFF if any(each.state == "unknown" for each in status.services) else WELL
 
 
 def _sentence(troubles: list[Trouble], status: ClusterStatus) -> str:
@@ -74,26 +100,29 @@ def _sentence(troubles: list[Trouble], status: ClusterStatus) -> str:
         return f"It is not known whether {which}{'s' * (len(unknown) == 1 < len(status.services))}: {unknown[0].cause}"
     if risks:
         return f"Nothing is wrong now; {'one thing is' if risks == 1 else f'{risks} things are'} at risk"
-    return "All is well"
+    return ALL_WELL
 
 
-def _trouble(picture: Picture, finding: Finding) -> Trouble:
-    text, cause = _parted(finding.text)
-    remedies = [finding.remedy] if finding.remedy is not None else []
+def _trouble(picture: Picture, finding: Finding, names: set[str], waiting: set[str]) -> Trouble:
+    """`names`: of all resources and nodes; `waiting`: of those that wait for a fencing."""
+    whole, remedy = (finding.text, finding.remedy) if finding.remedy is not None else last_remedy(finding.text)
+    text, cause = _parted(plainly(whole))
+    remedies = [remedy] if remedy is not None else []
     ways = [way(picture, each) for each in remedies]
     ways = [each for each in ways if each.resource not in finding.resources]  # that one is linked anyway
-    if not ways and finding.level == WRONG and finding.resources:
+    if not ways and finding.level == WRONG and finding.resources and not finding.is_mending:
         ways = [way(picture, each) for each in picture.ways_out(finding.resources[0])[:_WAYS_MAX]]
     failed = [one.last_change or 0 for one in picture.glance.failures if one.resource in finding.resources[:1]]
     return Trouble(
         level=finding.level,
-        text=_begun(text, finding.resources),
-        cause=_begun(cause, finding.resources),
+        text=begun(text, names),
+        cause=begun(cause, names),
         ways=tuple(ways),
         last=finding.last or max(failed, default=0) or None,
         resources=finding.resources,
         node=finding.node,
         is_mending=finding.is_mending,
+        is_about_fencing=not waiting.isdisjoint((finding.node, *finding.resources)),
     )
 
 
@@ -104,8 +133,3 @@ def _parted(text: str) -> tuple[str, str]:
         return text, ""
     cause = text[place.end() :]
     return text[: place.start()], cause.removesuffix(")") if place[0] == " (" else cause
-
-
-def _begun(clause: str, names: tuple[str, ...]) -> str:
-    """A clause as a sentence begins; the id of a resource keeps its letters."""
-    return clause if clause.startswith(names) else clause[:1].upper() + clause[1:]

@@ -131,7 +131,7 @@ class Draft:
             raise LanguageError("", f"'{whose}' can't be chosen: expected theirs or yours")
         document = clone(view.copy.cib)
         if whose == "theirs":
-            _put(document, clash.key, clash.theirs)
+            _put(document, clash.key, clash.settled("theirs"))
         self._step(now, f"{whose} of {name}", document, [each for each in view.clashes if each is not clash])
 
     def undo(self) -> str:
@@ -199,7 +199,7 @@ def seen_from(stage: Stage, now: Element) -> View:
     """A stage on top of what is in force now."""
     document, clashes = merged(copy_of(stage), now)
     for each in clashes:
-        _put(document, each.key, each.yours)
+        _put(document, each.key, each.settled("yours"))
     copy = WorkingCopy(now)
     copy.cib = document
     return View(stage.number, copy, tuple(clashes), tuple(touched_names(copy)))

@@ -122,7 +122,7 @@ def with_given(parts: list[Part], given: Mapping[str, str]) -> int:
 
 def _problem(field: Field) -> str:
     if field.required and not field.value.strip():
-        return "this is needed"
+        return "this is required"
     words = () if field.kind == "boolean" else field.words  # it may be spelled in other ways too
     return setting_problem(Setting(field.label, field.kind, "", "", words=words), field.value)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from msgspec import Struct
 
@@ -19,6 +19,7 @@ from crmsh.language.xml import Element
 
 _CONTEXT = 20
 """So many equal lines around what differs: nearly every object is shown whole."""
+_WHOLE = 100_000
 _SHOWN = "\0"
 """Stands between a line as it is and as it is shown; no line has it."""
 
@@ -46,6 +47,11 @@ class Contradiction(Struct, frozen=True):
     was: str
     theirs: str
     yours: str
+    lines: tuple[str, ...] = ()
+    """What is to be decided: `-` is theirs, `+` is yours; the lines between name the resources that they are in."""
+    changed_by: str = ""
+    changed_at: str = ""
+    """Who has changed the configuration last, and when."""
 
 
 class Told(Struct, frozen=True):
@@ -87,12 +93,14 @@ def _changed(name: str, view: View, problems: list[Problem], others: list[Draft]
     )  # fmt: skip
 
 
-def _differences(before: WorkingCopy, old: list[Element], after: WorkingCopy, new: list[Element]) -> list[str]:
+def _differences(
+    before: WorkingCopy, old: list[Element], after: WorkingCopy, new: list[Element], context: int = _CONTEXT
+) -> list[str]:
     """That a secret has changed is told, and not from what to what."""
     texts = "\n".join(_masked_lines(before, old)), "\n".join(_masked_lines(after, new))
     return [
         line[0] + line.partition(_SHOWN)[2]
-        for line in differences(*texts, ("was", "is"), _CONTEXT)
+        for line in differences(*texts, ("was", "is"), context)
         if not line.startswith(("---", "+++", "@@"))
     ]
 
@@ -112,4 +120,22 @@ def _contradiction(clash: Clash, view: View) -> Contradiction:
         for each in (clash.was, clash.theirs, clash.yours)
     ]
     there = next(each for each in (clash.yours, clash.theirs, clash.was) if each is not None)
-    return Contradiction(clash.name, object_id(there), *texts)
+    settled = clash.settled("theirs"), clash.settled("yours")
+    theirs, yours = ([] if each is None else with_members([each]) for each in settled)
+    root = view.copy.base
+    return Contradiction(
+        clash.name, object_id(there), texts[0], texts[1], texts[2],
+        tuple(_decisive(_differences(view.copy, theirs, view.copy, yours, context=_WHOLE))),
+        root.get("update-user", ""), root.get("cib-last-written", ""),
+    )  # fmt: skip
+
+
+def _decisive(lines: list[str]) -> Iterator[str]:
+    """Those that differ, each below the first line of its object."""
+    head = ""
+    for line in lines:
+        if not line[1:2].isspace():
+            head = line if line[0] == " " else ""
+        if line[0] != " ":
+            yield from (head, line) if head else (line,)
+            head = ""

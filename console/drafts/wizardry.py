@@ -19,13 +19,15 @@ from crmsh.ground.failure import Failure
 from crmsh.language.parse import parse_line
 from crmsh.language.xml import descendants
 from crmsh.wizards.definition import Slot, UnknownWizard, Wizard, load, names, slots
-from crmsh.wizards.describing import default_in_words, title_of_category
+from crmsh.wizards.describing import default_in_words
 from crmsh.wizards.filling import Refused, fill, is_wanted, problem_of
 from crmsh.wizards.finding import with_found
 from crmsh.wizards.placing import place
 from crmsh.wizards.values import KINDS
 from ipc import exit_codes
 
+_RARE = ("broadcast", "iflabel", "nic")
+"""Parameters that a form folds away."""
 _KINDS = {"time": "duration", "integer": "nonnegative_integer", "port": "port", "boolean": "boolean"}
 """Kinds of wizards' parameters that other fields have as well."""
 _ADDRESSES = ("IPaddr", "IPaddr2", "IPv6addr")
@@ -56,10 +58,9 @@ def first_steps(copy: WorkingCopy) -> list[Step]:
     return [] if all(step.done for step in steps) or (is_fenced and has_service) else steps
 
 
-def by_category() -> list[tuple[str, list[Wizard]]]:
-    """All wizards below the titles of their categories."""
-    found = sorted((load(name) for name in names()), key=lambda wizard: (wizard.category, wizard.name))
-    return [(title_of_category(title), list(all_)) for title, all_ in groupby(found, key=lambda one: one.category)]
+def all_wizards() -> list[Wizard]:
+    """Those of a category stand together."""
+    return sorted((load(name) for name in names()), key=lambda wizard: (wizard.category, wizard.name))
 
 
 def wizard_named(name: str) -> Wizard:
@@ -77,7 +78,8 @@ def wizard_parts(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str])
         title = load(include.wizard).summary if include is not None else ""
         fields = [_field(slot, given, nodes) for slot in all_]
         is_open = include is None or include.required or include.if_missing or any(field.value for field in fields)
-        parts.append(Part(title, fields, []) if is_open else Part(title, [], fields))
+        rare = [field for field in fields if field.label in _RARE and not field.value] if is_open else fields
+        parts.append(Part(title, [field for field in fields if field not in rare], rare))
     return parts
 
 
@@ -87,12 +89,12 @@ def _field(slot: Slot, given: Mapping[str, str], nodes: Sequence[str]) -> Field:
     made = field_of(setting, "", given.get(slot.name, ""), required=slot.required)
     made.name, made.value = slot.name, given.get(slot.name, "")
     made.expected = KINDS[parameter.kind].expected
-    made.default = made.default or (f"as {parameter.example}" if parameter.example else "")
+    made.default = made.default or (f"e.g. {parameter.example}" if parameter.example else "")
     made.kind = parameter.kind if parameter.kind == "node" and not made.words else made.kind
     if given:
         missing = slot.required and is_wanted(slot, {name: text for name, text in given.items() if text})
-        wrong = problem_of(slot, made.value, nodes) if made.value else "this is needed" if missing else ""
-        made.problem = wrong.removeprefix(f"{slot.name}={made.value}: ")
+        wrong = problem_of(slot, made.value, nodes) if made.value else "this is required" if missing else ""
+        made.problem = wrong.removeprefix(f"{slot.name}={made.value}: ").replace(f", as {slot.name}=", ", e.g. ")
     return made
 
 
@@ -113,7 +115,7 @@ def fencing_parts(metadata: AgentMetadata, nodes: Sequence[str], given: Mapping[
         name = f"{question.node}:{question.name}" if question.node else question.name
         made = field_of(Setting(question.name, "string", "", question.text), "", "", required=question.required)
         made.name, made.label, made.value = name, name, given.get(name, "")
-        made.problem = "this is needed" if given and question.required and not made.value else ""
+        made.problem = "this is required" if given and question.required and not made.value else ""
         fields.append(made)
     return [Part("", fields, [])]
 

@@ -22,7 +22,7 @@ from ipc.note import Note
 
 PORT = 7630
 """That of Hawk."""
-USER = "pacekeeper-web"
+USER, NOBODY = "pacekeeper-web", "nobody"
 
 
 def main(arguments: list[str] | None = None) -> int:
@@ -32,20 +32,21 @@ def main(arguments: list[str] | None = None) -> int:
     )
     parser.add_argument("--port", type=int, default=PORT, help="0: any that is free")
     parser.add_argument("--address", default="", help="the one at which browsers are waited for; else all")
-    parser.add_argument("--user", default=USER, help="the account without rights that serves the pages")
+    parser.add_argument("--user", help=f"the account without rights that serves the pages: {USER}, else {NOBODY}")
     parser.add_argument(
         "--behind", type=proxy_of, metavar="ADDRESS",
         help="of a proxy, which is believed when it says for whom it asks",
     )  # fmt: skip
     parser.add_argument("--at", type=path_of, metavar="/PATH", help="below which the proxy has the console")
     options = parser.parse_args(arguments)
+    user = options.user or _usual_user()
     try:
         # Who is not root has no rights that he could give up.
-        account = pwd.getpwnam(options.user) if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
+        account = pwd.getpwnam(user) if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
         listener = _listen(options.address, options.port)
         keeper = Keeper(NodeDirectories.from_environment(), listener, account, options.behind or "", options.at or "")
     except KeyError:
-        return _refuse(f"there is no user '{options.user}': 'crm console enable' makes {USER}; --user names another")
+        return _refuse(f"there is no user '{user}': 'crm console enable' makes {USER}; --user names another")
     except (OSError, OverflowError) as error:
         return _refuse(f"port {options.port} can't be opened: {getattr(error, 'strerror', None) or error}")
     except Unusable as error:
@@ -53,6 +54,14 @@ def main(arguments: list[str] | None = None) -> int:
     with suppress(KeyboardInterrupt):
         asyncio.run(_until_terminated(keeper))
     return 0
+
+
+def _usual_user() -> str:
+    """Without systemd nobody has made ours."""
+    try:
+        return pwd.getpwnam(USER).pw_name
+    except KeyError:
+        return NOBODY
 
 
 def _listen(address: str, port: int) -> socket.socket:

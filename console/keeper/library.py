@@ -17,6 +17,8 @@ import msgspec
 
 from cib.disk.archives import ARCHIVE
 from console.keeper import journal
+from console.keeper.other_clusters import FILE as CLUSTERS
+from console.keeper.other_clusters import other_clusters
 from crmsh.history.source import INPUTS, log_of
 from ipc.directories import NodeDirectories
 
@@ -54,12 +56,17 @@ class Library:
         """A descriptor for reading. Raises NotKept.
 
         Of `log`, `input` and `archive` it is the file of that name, of `console` the `journal`; of `list` it is a JSON
-        array of `Kept`, the newest first, of the kind that is named.
+        array of `Kept`, the newest first, of the kind that is named; of `clusters` one of `OtherCluster`.
         """
         if kind == LIST:
             return in_memory(msgspec.json.encode(sorted(self._all(name), key=lambda each: -each.changed_at)))
         if (kind, name) == (CONSOLE, JOURNAL):
             return self._journal()
+        if kind == CLUSTERS:
+            try:
+                return in_memory(msgspec.json.encode(other_clusters(self._directories.remote / CLUSTERS)))
+            except ValueError as error:
+                raise NotKept(str(error)) from None
         directory, names = self._place(kind)
         if names.fullmatch(name) is None:
             raise NotKept(f"'{name}' is no name of the kind '{kind}'")

@@ -9,6 +9,7 @@ from contextlib import suppress
 from crmd.messages import (
     AskClusterState,
     AskMessaging,
+    AskOutline,
     CheckFencing,
     ClientRequest,
     Failed,
@@ -17,6 +18,7 @@ from crmd.messages import (
     QueryCib,
     QueryNode,
     QueryPrivate,
+    ReadIncidents,
     ReadMetadata,
     Subscribe,
     WaitIdle,
@@ -30,7 +32,7 @@ _REFUSED = "this login is for looking only"
 def only_reads(request: ClientRequest) -> bool:
     """Whether a request leaves the cluster as it is."""
     match request:
-        case QueryCib() | QueryNode() | QueryPrivate() | Subscribe():
+        case QueryCib() | QueryNode() | QueryPrivate() | Subscribe() | AskOutline() | ReadIncidents():
             return True
         case AskClusterState() | AskMessaging() | ListDivergences() | ReadMetadata() | WaitIdle():
             return True

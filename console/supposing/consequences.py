@@ -66,14 +66,16 @@ def suppose(picture: Picture, steps: Sequence[Step], explain: str = "") -> Suppo
     resources = tuple(_resources(now, then))
     missing = [each.name for each in resources if each.is_missing]
     waits = _unfenced(picture, [step.name for step in steps if step.kind == "node" and step.becomes == LOST])
+    disturbed = _disturbed(now, then, steps, missing)
     against = (
         *(f"{name} would run nowhere" for name in missing),
         *(f"Nothing can switch {node} off: what runs there waits until somebody says that it is off" for node in waits),
+        *([f"That is {_some(disturbed)}. With resource-stickiness services stay"] if disturbed else []),
         *_quorum(now, then),
     )
     level = WRONG if missing else RISK if against else WELL
     return Supposed(
-        sentence=_sentence(steps, missing, waits, moved=_moves_a_service(now, resources)),
+        sentence=_sentence(steps, missing, waits, disturbed, moved=_moves_a_service(now, resources)),
         level=level,
         steps=tuple(steps),
         against=against,
@@ -94,15 +96,39 @@ def _carried_out(copy: StatusCopy) -> list[str]:
     return deeds
 
 
-def _sentence(steps: Sequence[Step], missing: list[str], waits: list[str], *, moved: bool) -> str:
+def _sentence(steps: Sequence[Step], missing: list[str], waits: list[str], disturbed: list[str], *, moved: bool) -> str:
     if not steps:
         return "Nothing is supposed to happen yet"
     if missing:
-        more = f" and {len(missing) - 3} more" if len(missing) > 3 else ""
-        return f"No: {', '.join(missing[:3])}{more} would run nowhere"
+        return f"No: {_some(missing)} would run nowhere"
     if waits:
         return f"Not by itself: nothing can switch {', '.join(waits)} off"
+    if disturbed:
+        which = f"{len(disturbed)} services on nodes that are" if disturbed[1:] else "one service on a node that is"
+        return f"Yes, but {which} not concerned would be interrupted"
     return f"Yes: all that runs now would go on{', some of it elsewhere' if moved else ''}"
+
+
+def _some(names: list[str]) -> str:
+    return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
+
+
+def _disturbed(now: ClusterStatus, then: ClusterStatus, steps: Sequence[Step], missing: list[str]) -> list[str]:
+    """Services that would leave a node of which nothing is supposed."""
+    concerned = {step.name if step.kind == "node" else step.node for step in steps}
+    if "" in concerned:
+        return []  # quorum and tickets concern all
+    later = {each.name: {part.name: part.nodes for part in each.parts} for each in then.services}
+    return [
+        service.name
+        for service in now.services
+        if service.is_served and service.name not in missing and service.name in later
+        and any(
+            (part.single or part.promoted) and concerned.isdisjoint(part.nodes)
+            and not set(part.nodes) <= set(later[service.name].get(part.name, ()))
+            for part in service.parts
+        )
+    ]  # fmt: skip
 
 
 def _unfenced(picture: Picture, lost: list[str]) -> list[str]:

@@ -31,6 +31,7 @@ from console.web.patching import Patching
 from console.web.problems import API, problem
 from console.web.visitor import Visitor, visitor_of
 from crmsh.ground.failure import Failure
+from crmsh.status.locating import find_views
 from ipc import exit_codes
 
 Result = TypeVar("Result")
@@ -39,9 +40,10 @@ PROGRAM_S = 100.0
 _ORDER_BYTES_MAX = 64 << 10
 _STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
 """Whatever else is refused: 422."""
-_LOOK_AGAIN = {"refresh": "2"}
 _WHERE = ("resource.move", "resource.ban")
-"""Actions that are asked where to."""
+"""Actions that are shown for any other node, or for the one where it runs, and offer the nodes beside that."""
+_WAITS = "x-waits"
+"""By this header a page asks whether it is worth loading again."""
 
 
 class Consent(msgspec.Struct, forbid_unknown_fields=True):
@@ -86,8 +88,8 @@ class Acting:
             return await self._engine.run(lambda: self._which(request, order))
         try:
             self._desk.kind(order, visitor.user)
-            if order.action in _WHERE and "node" not in given and not why:
-                return await self._engine.run(lambda: self._where(request, order))
+            if _WAITS in request.headers:
+                return Response(status_code=204 if await self._agreeing.is_found(visitor, order) else 202)
             shown = await self._agreeing.shown(visitor, order, PATIENCE_S)
             if shown is None:
                 return self._without_waiting(order, visitor, why)
@@ -99,6 +101,7 @@ class Acting:
             lambda: self._page(
                 request, visitor.watcher.picture(), "act.html",
                 shown=found, why=why, login_is_old=needs_login(visitor, found),
+                other_nodes=_elsewhere(visitor.watcher.picture(), order),
             )
         )  # fmt: skip
 
@@ -109,20 +112,10 @@ class Acting:
         fitting = [row_of(view, {}) for view, orders in rows if _is_among(order.action, orders)]
         return self._page(request, picture, "which.html", words=KINDS[order.action].words, order=order, rows=fitting)
 
-    def _where(self, request: Request, order: Order) -> Response:
-        picture = visitor_of(request).watcher.picture()
-        nodes = [node.name for node in picture.glance.nodes if node.online]
-        return self._page(request, picture, "where.html", order=order, nodes=nodes)
-
     def _without_waiting(self, order: Order, visitor: Visitor, why: str) -> Response:
         """A page that needs nothing of what others wait for."""
         shown = self._desk.unseen(order, visitor.user)
-        # Typing must not be interrupted by a page that loads again.
-        headers = {} if shown.preview.damage else _LOOK_AGAIN
-        return HTMLResponse(
-            render("waiting.html", shown=shown, why=why, login_is_old=needs_login(visitor, shown)),
-            headers=headers,
-        )
+        return HTMLResponse(render("waiting.html", shown=shown, why=why, login_is_old=needs_login(visitor, shown)))
 
     async def _agree(self, request: Request) -> Response:
         """Begin, and go to where it is followed; or ask again."""
@@ -148,9 +141,8 @@ class Acting:
             visitor = visitor_of(request)
             job = self._desk.job(request.path_params["name"], visitor.user)
             picture = visitor.watcher.picture()
-            answer = self._page(request, picture, "job.html", job=job, is_taking_back=_is_taking_back(job))
-            answer.headers.update(_LOOK_AGAIN if job.state == WORKING else {})
-            return answer
+            again = job.state == WORKING
+            return self._page(request, picture, "job.html", job=job, is_taking_back=_is_taking_back(job), again=again)
 
         return await self._engine.run(make)
 
@@ -197,6 +189,16 @@ async def _told(request: Request, work: Awaitable[Job | Shown]) -> Response:
         return problem(request.url.path, _STATUS.get(error.rc, 422), error.text, "\n".join(error.details))
     status = 409 if isinstance(found, Shown) and found.why else 200
     return Response(msgspec.json.encode(found), status, media_type="application/json")
+
+
+def _elsewhere(picture: Picture, order: Order) -> list[Order]:
+    """The same order for each other node for which it means anything."""
+    if order.action not in _WHERE:
+        return []
+    there = {node.name for view in find_views(picture.glance.resources, order.name) for node in view.running_on()}
+    left_out = {order.node, *there} if order.action == "resource.move" else {order.node}
+    usable = (node for node in picture.glance.nodes if node.online and not node.standby)
+    return [Order(order.action, order.name, node.name) for node in usable if node.name not in left_out]
 
 
 def _is_among(action: str, orders: Iterable[Order]) -> bool:

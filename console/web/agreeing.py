@@ -54,6 +54,10 @@ class Agreeing:
 
         return await self._asking.find((visitor.user, order), prepare, within_s)
 
+    async def is_found(self, visitor: Visitor, order: Order) -> bool:
+        """Whether `shown` would not keep anybody waiting for what was asked before."""
+        return await self._asking.is_found((visitor.user, order), PATIENCE_S)
+
     async def give(self, request: Request, expect: str, confirm: str, within_s: float) -> Job | Shown:
         """Begin what was agreed to, or ask again. Raises Failure where it can't be, and NotConfirmed."""
         visitor = visitor_of(request)
@@ -71,7 +75,7 @@ class Agreeing:
             return found
         if visitor.connect is None:
             raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, "nothing can be changed from here")
-        address = request.client.host if request.client is not None else ""
+        address = request.client.host.removeprefix("::ffff:") if request.client is not None else ""
         return self._desk.begin(found, await visitor.connect(), Asker(visitor.user, address, visitor.session))
 
     async def _look_again(self, visitor: Visitor, agreement: Agreement, within_s: float) -> Agreed | Shown:

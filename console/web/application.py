@@ -14,12 +14,15 @@ from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
 from console.actions.desk import Desk
+from console.answers.constraints import constraints
 from console.answers.details import resource_details
 from console.answers.events import events
+from console.answers.incidents import last_incidents
 from console.answers.metrics import TYPE, metrics
 from console.answers.nodes import node_details, nodes
 from console.answers.overview import overview
-from console.answers.resources import Choice, chosen
+from console.answers.resources import Choice, chosen, listed_rows
+from console.answers.services import chips
 from console.answers.troubles import health
 from console.drafts.store import APPLY, Drafts
 from console.engine import Engine
@@ -27,9 +30,11 @@ from console.past.undoing import GO_BACK, TAKE_BACK, Undoing
 from console.picture import NEWEST, Picture
 from console.web.access import Access
 from console.web.acting import Acting
+from console.web.clusters import Clusters
 from console.web.drafting import Drafting
 from console.web.elsewhere import Elsewhere
 from console.web.help import Help
+from console.web.incidents import Incidents
 from console.web.pages import STATIC, render
 from console.web.past import Past
 from console.web.problems import path_of, problem
@@ -45,9 +50,11 @@ Answer = Callable[[Picture, Request], object]
 """Makes what is told of a request; of a page: the values of its template. Raises Failure."""
 
 _API = "/api/v1"
-_SCREENS = (Supposing, Access, Elsewhere, Help)
+_SCREENS = (Incidents, Clusters, Supposing, Access, Elsewhere, Help)
 """Those that have a module of their own, in the order in which pages name them."""
-_STATUS = {exit_codes.NO_SUCH: 404, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
+_AT_A_GLANCE = ("/", "/cluster", "/services")
+"""For these a large cluster is not read."""
+_STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
 
 
 def application(engine: Engine, memory: int | None = None) -> Starlette:
@@ -59,7 +66,7 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
     def page(address: str, template: str, answer: Callable[[Picture, Request], dict[str, object]]) -> Route:
         async def show(request: Request) -> Response:
             def make() -> str:
-                picture = visitor_of(request).watcher.picture()
+                picture = _picture_for(address, request)
                 return render(template, place=address, **_head(picture, request), **answer(picture, request))
 
             return HTMLResponse(await engine.run(make))
@@ -69,7 +76,7 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
     def data(address: str, answer: Answer) -> Route:
         async def tell(request: Request) -> Response:
             def make() -> bytes:
-                return msgspec.json.encode(answer(visitor_of(request).watcher.picture(), request))
+                return msgspec.json.encode(answer(_picture_for(address, request), request))
 
             return Response(await engine.run(make), media_type="application/json")
 
@@ -90,6 +97,9 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
             page("/", "now.html", _now),
             page("/resources", "resources.html", _resources),
             page("/resources/{name:path}", "resource.html", lambda p, r: {"details": resource_details(p, _name(r))}),
+            page(
+                "/constraints", "constraints.html", lambda p, r: {"found": constraints(p, _text(r)), "text": _text(r)}
+            ),
             page("/nodes", "nodes.html", lambda p, r: {"nodes": nodes(p)}),
             page("/nodes/{name:path}", "node.html", lambda p, r: {"details": node_details(p, _name(r))}),
             data("/cluster", lambda p, r: overview(p)),
@@ -98,6 +108,7 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
             data("/resources", lambda p, r: chosen(p, _choice(r))),
             data("/resources/{name}", lambda p, r: resource_details(p, _name(r))),
             data("/resources/{name}/explanation", _explanation),
+            data("/constraints", lambda p, r: constraints(p, _text(r))),
             data("/nodes", lambda p, r: {"nodes": nodes(p)}),
             data("/nodes/{name}", lambda p, r: node_details(p, _name(r))),
             data("/plans", lambda p, r: {"plans": p.plans}),
@@ -108,6 +119,11 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
         ],
         exception_handlers={Failure: _failed, HTTPException: _refused, Exception: _broken},
     )
+
+
+def _picture_for(address: str, request: Request) -> Picture:
+    watcher = visitor_of(request).watcher
+    return watcher.overview() if address in _AT_A_GLANCE else watcher.picture()
 
 
 def _head(picture: Picture, request: Request) -> dict[str, object]:
@@ -132,16 +148,21 @@ def _now(picture: Picture, request: Request) -> dict[str, object]:
         "health": health(picture),
         "plans": [plan for plan in picture.plans if not plan.endswith(BLOCKED)],  # why is told with what is wrong
         "nodes": nodes(picture),
-        "events": events(picture.glance, limit=NEWEST),
+        "services": chips(picture),
+        "incidents": last_incidents(picture),
+        "events": events(picture.glance, limit=NEWEST) if picture.contact is None else [],
+        "is_empty": picture.is_whole and not picture.glance.services,
     }
 
 
 def _resources(picture: Picture, request: Request) -> dict[str, object]:
     choice = _choice(request)
     named = [node.name for node in picture.listing.nodes if choice.text and choice.text.lower() in node.name.lower()]
+    found = chosen(picture, choice)
     return {
         "choice": choice,
-        "chosen": chosen(picture, choice),
+        "chosen": found,
+        "rows": listed_rows(picture, found.resources, folds=not (choice.text or choice.state or choice.tag)),
         "nodes": [node.name for node in picture.listing.nodes],
         "tags": sorted(picture.listing.tags),
         "named": named,
@@ -158,6 +179,10 @@ def _name(request: Request) -> str:
     name = request.path_params["name"]
     assert isinstance(name, str)
     return name
+
+
+def _text(request: Request) -> str:
+    return request.query_params.get("text", "").strip()
 
 
 def _choice(request: Request) -> Choice:

@@ -11,9 +11,11 @@ from starlette.routing import BaseRoute, Route
 from console.actions.desk import Shown
 from console.actions.jobs import Job
 from console.actions.orders import Order
+from console.answers.constraints import Constraints
 from console.answers.details import ResourceDetails
 from console.answers.events import Event
 from console.answers.fencing import Fencing
+from console.answers.incidents import Record
 from console.answers.nodes import Node, NodeDetails
 from console.answers.overview import Overview
 from console.answers.resources import Choice, Chosen
@@ -26,6 +28,7 @@ from console.past.story import Story
 from console.past.versions import Versions
 from console.supposing.consequences import Supposed
 from console.web.acting import Consent
+from console.web.clusters import Headlines
 from console.web.elsewhere import Seen
 from console.web.problems import API, Problem
 from console.web.supposing import Question
@@ -56,12 +59,15 @@ _ANSWERS: dict[str, tuple[str, type]] = {
     "/services": ("Whether each service is served", _Services),
     "/resources": ("Resources, 500 at once", Chosen),
     "/resources/{name}": ("All about one resource", ResourceDetails),
+    "/constraints": ("Constraints, 500 at once", Constraints),
+    "/incidents": ("What went wrong, and for how long each service was away", Record),
     "/nodes": ("All nodes", _Nodes),
     "/nodes/{name}": ("All about one node", NodeDetails),
     "/plans": ("What the cluster does next", _Plans),
     "/operations": ("What was done last", _Operations),
     "/fencing": ("Who waits for fencing, and what switches each node off", Fencing),
     "/elsewhere": ("What other nodes say, where this one has lost the cluster", Seen),
+    "/clusters": ("Other clusters, a sentence for each", Headlines),
     "/previews": ("What an order would lead to", Shown),
     "/actions": ("Carry an order out", Job),
     "/jobs/{name}": ("What came of an order", Job),
@@ -76,7 +82,12 @@ _ANSWERS: dict[str, tuple[str, type]] = {
     "/versions/{version}/changes": ("What one version changed", Changes),
 }
 _QUESTIONS = {"/previews": Order, "/actions": Consent, "/what-if": Question}
-_FILTERS = {"/resources": Choice.__struct_fields__, "/resources/{name}/explanation": ("node",)}
+_FILTERS = {
+    "/resources": Choice.__struct_fields__,
+    "/resources/{name}/explanation": ("node",),
+    "/constraints": ("text",),
+    "/incidents": ("since", "until", "text"),
+}
 _REF = "#/components/schemas/{name}"
 _PARAMETER = re.compile(r"\{(\w+)(?::\w+)?\}")
 

@@ -29,7 +29,6 @@ from ipc.limits import CONFIGURATION_BYTES_MAX
 LISTED_MAX = 500
 COMPARED_MAX = 5
 """So many of somebody's drafts are compared with what holds now where all are listed: that takes a while for each."""
-LOOK_AGAIN = {"refresh": "2"}
 
 
 class DraftPages:
@@ -111,13 +110,11 @@ class DraftPages:
                 request, picture, "draft.html", status_of(refused) if refused is not None else 200, draft=told,
                 shown=shown, why_not=why_not, refused=reasons(refused) if refused is not None else [],
                 login_is_old=shown is not None and needs_login(visitor_of(request), shown),
-                order=order_to_apply(draft) if is_waiting else None,
+                order=order_to_apply(draft) if is_waiting else None, again=is_waiting,
                 kept=msgspec.json.encode(kept_of(draft)).decode(),
             )  # fmt: skip
 
-        answer = await self._room.run(request, make)
-        answer.headers.update(LOOK_AGAIN if is_waiting else {})
-        return answer
+        return await self._room.run(request, make)
 
     async def _do(self, request: Request) -> Response:
         """Undo, redo, decide, leave an object as it was, remove one, or throw all away."""

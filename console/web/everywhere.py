@@ -50,7 +50,7 @@ class Place(Struct, frozen=True):
 def place_of(visitor: Visitor) -> Place:
     """What there is behind a visitor's pages; by the engine. Raises Failure."""
     try:
-        picture = visitor.watcher.picture()
+        picture = visitor.watcher.overview()
         glance = picture.glance
     except Failure:
         if visitor.sight is None:

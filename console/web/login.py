@@ -117,7 +117,7 @@ class Login:
 
 def address_of(request: Request) -> str:
     """Where the browser is."""
-    return request.client.host if request.client is not None else ""
+    return request.client.host.removeprefix("::ffff:") if request.client is not None else ""
 
 
 def _comes_without_tls(request: Request) -> bool:

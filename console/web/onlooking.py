@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import ClassVar
 
 from cib.access.lists import Subject, are_in_force, may_write_something
-from cib.document import Document
 from console.answers.offered import Operated
+from console.origin import Reading
 from console.picture import Picture, Watcher
 from crmsh.actions.access_roles import OPERATE, role_of
 from crmsh.backend import Backend
@@ -24,7 +24,7 @@ class _Seen(Picture):
 
 
 class _ByChoice(_Seen):
-    why = "you have switched to looking only"
+    why = "this login is for looking only"
 
 
 class _ByList(_Seen):
@@ -44,16 +44,25 @@ class Onlooker(Watcher):
 
     def picture(self) -> Picture:
         """See `Watcher`. Raises Failure."""
-        found = self._watcher.picture()
-        kind = _ByChoice if self._looks_only else self._by_lists(found.reading.document)
+        return self._seen(self._watcher.picture())
+
+    def overview(self) -> Picture:
+        """See `Watcher`. Raises Failure."""
+        return self._seen(self._watcher.overview())
+
+    def _seen(self, found: Picture) -> Picture:
+        kind = _ByChoice if self._looks_only else self._by_lists(found.reading)
         if kind is None:
             return found
         seen = object.__new__(kind)
         seen.__dict__ = found.__dict__
         return seen
 
-    def _by_lists(self, document: Document) -> type[Picture] | None:
+    def _by_lists(self, reading: Reading) -> type[Picture] | None:
         """As far as he may read the lists; the controller has the last word in any case."""
+        document = reading.document
+        if reading.part is not None and not reading.part.writes:
+            return _ByList
         if not are_in_force(document, self._subject):
             return None
         if not may_write_something(document, self._subject):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import re
+from collections.abc import Sequence
 from datetime import UTC, datetime, tzinfo
 from importlib.resources import files
 from urllib.parse import quote, urlencode
@@ -13,6 +14,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from cib.values.scalars import readable_interval
 from console.actions.orders import Order
+from console.answers.wording import begun, plainly
 from crmsh.ground.durations import in_words
 
 _TYPES = {"css": "text/css", "js": "text/javascript", "svg": "image/svg+xml"}
@@ -61,9 +63,10 @@ def _since(duration_s: int) -> str:
     return f"{in_words(duration_s)} ago" if duration_s > 0 else "now"
 
 
-def _begun(clause: str) -> str:
-    """A clause as a sentence begins."""
-    return clause[:1].upper() + clause[1:]
+def _shared_domain(names: Sequence[str]) -> str:
+    """What all nodes have behind their first dot, and lists leave out."""
+    domains = {name.partition(".")[2] for name in names}
+    return f".{domains.pop()}" if len(domains) == 1 and all(domains) and not names[0][:1].isdigit() else ""
 
 
 def _for_machines(at: int) -> str:
@@ -111,7 +114,9 @@ _TEMPLATES.filters |= {
     "whole": _whole,
     "day": _day,
     "since": _since,
-    "begun": _begun,
+    "begun": begun,
+    "plainly": plainly,
+    "domain": _shared_domain,
     "iso": _for_machines,
     "path": _name_in_path,
     "order": address_of_order,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from datetime import datetime
+from datetime import datetime, timedelta
 from urllib.parse import urlencode
 
 import msgspec
@@ -161,11 +161,19 @@ def _asked(request: Request, place: Place) -> Values:
         "chosen": kinds_in(given.getlist("kind")),
         "text": given.get("text", ""),
         "frames": FRAMES,
+        "night": _last_night(place),
         "frame": given.get("since", "") if not given.get("until") else "",
         "views": [(words, kinds_in([kinds]), kinds) for words, kinds in VIEWS],
         "filter": _given(request, "kind", "text"),
         "time": _given(request, "since", "until"),
     }
+
+
+def _last_night(place: Place) -> tuple[int, int]:
+    """From six in the evening to eight in the morning; the one that goes on, or the last."""
+    now = datetime.fromtimestamp(place.now, place.zone)
+    evening = now.replace(hour=18, minute=0, second=0, microsecond=0) - timedelta(days=now.hour < 18)
+    return int(evening.timestamp()), int((evening + timedelta(hours=14)).timestamp())
 
 
 def _given(request: Request, *names: str) -> str:

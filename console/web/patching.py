@@ -48,12 +48,10 @@ class Patching:
         def make() -> str:
             head = self._head(visitor.watcher.picture(), request)
             values = {"it": found, "job": job, "is_back": is_back, "shown": shown, "refused": refused}
-            return render("patching.html", place="/nodes", **head, **values)
+            again = found.step == MOVING or (job is not None and job.state == WORKING)
+            return render("patching.html", place="/nodes", again=again, **head, **values)
 
-        answer = HTMLResponse(await self._engine.run(make))
-        if found.step == MOVING or (job is not None and job.state == WORKING):
-            answer.headers["refresh"] = "3"
-        return answer
+        return HTMLResponse(await self._engine.run(make))
 
     async def _next(self, request: Request, order: Order) -> Shown:
         """What the next step leads to; where that takes too long, it can be done without knowing."""

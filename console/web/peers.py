@@ -53,28 +53,7 @@ class Peers:
         headers = [("host", host), ("cookie", cookie), ("connection", "close")]
         if order is not None:
             headers += [("origin", f"https://{host}"), ("content-length", str(len(order)))]
-        try:
-            question = h11.Request(method="GET" if order is None else "POST", target=path, headers=headers)
-            async with asyncio.timeout(ANSWER_S):
-                reader, writer = await asyncio.open_connection(
-                    node, self._port, ssl=context, server_hostname=FOR_NODES, limit=_CHUNK
-                )
-                try:
-                    _check_name(writer, node)
-                    status, answer = await _answer(reader, writer, question, order or b"")
-                finally:
-                    writer.transport.abort()
-        except TimeoutError:
-            raise _silent(node, f"it does not answer within {ANSWER_S:g} s") from None
-        except ssl.SSLCertVerificationError as error:
-            raise _silent(node, f"what answers there is not known to this cluster: {error.verify_message}") from None
-        except (OSError, ValueError) as error:
-            raise _silent(node, _why(error)) from None
-        except (h11.RemoteProtocolError, h11.LocalProtocolError) as error:
-            raise _silent(node, f"its answer can't be read: {error}") from None
-        if status not in (200, 204):
-            raise Failure(_STATUS.get(status, exit_codes.UNAVAILABLE), f"{node} answers: {_title(answer, status)}")
-        return answer
+        return await ask_console((node, self._port), context, path, headers, order)
 
     async def _context(self) -> ssl.SSLContext:
         """Raises Failure."""
@@ -89,6 +68,43 @@ class Peers:
         except ssl.SSLError as error:
             raise Failure(exit_codes.CONFIG, f"the cluster's certificate can't be used: {error}") from None
         return context
+
+
+async def ask_console(
+    place: tuple[str, int],
+    context: ssl.SSLContext,
+    path: str,
+    headers: list[tuple[str, str]],
+    order: bytes | None = None,
+) -> bytes:
+    """One question. A `context` that checks no names is for a node of this cluster. Raises Failure."""
+    node, is_ours = place[0], not context.check_hostname
+    try:
+        question = h11.Request(method="GET" if order is None else "POST", target=path, headers=headers)
+        async with asyncio.timeout(ANSWER_S):
+            reader, writer = await asyncio.open_connection(
+                *place, ssl=context, server_hostname=FOR_NODES if is_ours else node, limit=_CHUNK
+            )
+            try:
+                if is_ours:
+                    _check_name(writer, node)
+                status, answer = await _answer(reader, writer, question, order or b"")
+            finally:
+                writer.transport.abort()
+    except TimeoutError:
+        raise _silent(node, f"it does not answer within {ANSWER_S:g} s") from None
+    except ssl.SSLCertVerificationError as error:
+        way = "'crm console enable --all' gives all nodes the same keys" if is_ours else "its ca.pem has to be named"
+        raise _silent(
+            node, f"what answers there is not known to this cluster ({error.verify_message}); {way}"
+        ) from None
+    except (OSError, ValueError) as error:
+        raise _silent(node, _why(error)) from None
+    except (h11.RemoteProtocolError, h11.LocalProtocolError) as error:
+        raise _silent(node, f"its answer can't be read: {error}") from None
+    if status not in (200, 204):
+        raise Failure(_STATUS.get(status, exit_codes.UNAVAILABLE), f"{node} answers: {_title(answer, status)}")
+    return answer
 
 
 def show_nodes(context: ssl.SSLContext, certificate: str) -> None:
@@ -156,7 +172,7 @@ def _why(error: Exception) -> str:
     text = str(error)
     # Where a name has several addresses, the errors of all are in one text.
     if f"[Errno {errno.ECONNREFUSED}]" in text:
-        return "none runs there"
+        return "no console runs there ('crm console enable' on it)"
     if f"[Errno {errno.EHOSTUNREACH}]" in text:
         return "the machine is not reached"
     return getattr(error, "strerror", None) or text

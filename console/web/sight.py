@@ -33,7 +33,7 @@ class Sight:
 
     def __init__(self, follower: Follower, engine: Engine) -> None:
         self.follower = follower
-        self.watcher = Watcher(follower)
+        self.watcher = Watcher(follower, follower.outline)
         self.streams = 0
         self.used_at = 0.0
         self._engine = engine
@@ -64,7 +64,7 @@ class Sight:
 
     def _read(self) -> tuple[str, bytes]:
         try:
-            picture = self.watcher.picture()
+            picture = self.watcher.overview()
             found = overview(picture)
         except Failure:
             return "", b""

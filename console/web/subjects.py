@@ -31,7 +31,7 @@ IDLE_S = 600.0
 LOOK_S = 60.0
 COOKIE = "__Host-pk"
 """By which a browser keeps its session."""
-_LOOKS_ONLY = "you have switched to looking only: nothing is changed until you switch back"
+_LOOKS_ONLY = "this login is for looking only: nothing is changed until you allow orders"
 _TOKEN_LOOKS_ONLY = "this token is for looking only: 'crm console token' makes others"
 _RC = {
     "login": exit_codes.DISCONNECT,
@@ -107,7 +107,7 @@ class Subjects:
             return answer
 
         async def nodes() -> list[str]:
-            return await self._engine.run(lambda: cluster_nodes(sight.watcher.picture()))
+            return await self._engine.run(lambda: cluster_nodes(sight.watcher.overview()))
 
         async def ask(node: str, path: str) -> bytes:
             return await self._peers.ask(node, path, cookie, await nodes())

@@ -16,7 +16,6 @@ from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
 from console.actions.asking import Asking
-from console.actions.preview import sees_all
 from console.engine import Engine
 from console.picture import Picture
 from console.supposing.consequences import Supposed, suppose
@@ -73,10 +72,7 @@ class Supposing:
             return await self._page(
                 request, error=error, steps=(), supposed=None, explain=explain, status=_status(error)
             )
-        answer = await self._page(request, error=None, steps=steps, supposed=found, explain=explain)
-        if found is None:
-            answer.headers["refresh"] = "2"
-        return answer
+        return await self._page(request, error=None, steps=steps, supposed=found, explain=explain, again=found is None)
 
     async def _find(self, visitor: Visitor, steps: Sequence[Step], explain: str, within_s: float) -> Supposed | None:
         def prepare() -> Callable[[], Supposed]:
@@ -86,9 +82,8 @@ class Supposing:
 
     async def _page(self, request: Request, *, status: int = 200, **values: object) -> Response:
         def make() -> str:
-            visitor = visitor_of(request)
-            picture = visitor.watcher.picture()
-            known = {"sees_all": sees_all(picture, visitor.user), **_choices(picture), **values}
+            picture = visitor_of(request).watcher.picture()
+            known = {**_choices(picture), **values}
             return render("what-if.html", place=PLACE, **self._head(picture, request), **known)
 
         return HTMLResponse(await self._engine.run(make), status)

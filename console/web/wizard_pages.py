@@ -12,7 +12,7 @@ from starlette.routing import Route
 from console.drafts.draft import Draft
 from console.drafts.fields import Part
 from console.drafts.wizardry import (
-    by_category,
+    all_wizards,
     fencing_parts,
     first_steps,
     place_fencing,
@@ -56,7 +56,7 @@ class WizardPages:
         def make(picture: Picture) -> Response:
             copy = self._copy(request, picture, draft)
             return self._room.page(
-                request, picture, "wizards.html", steps=first_steps(copy), categories=by_category(), draft=draft
+                request, picture, "wizards.html", steps=first_steps(copy), wizards=all_wizards(), draft=draft
             )
 
         return await self._room.run(request, make)

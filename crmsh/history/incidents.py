@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 import zlib
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 
 import msgspec
@@ -56,6 +56,11 @@ def gather(source: Source, nodes: Iterable[str], since: int, until: int) -> Inci
     if asked is None:
         asked = dict.fromkeys(nodes, "the cluster does not run here")
         asked |= {node.name: _in_files(node, since, is_live=source.live) for node in source.nodes}
+    return together(asked, since, until)
+
+
+def together(asked: Mapping[str, Account | str], since: int, until: int) -> Incidents:
+    """`asked`: by node its account, or why there is none. Raises Failure where no node has one."""
     accounts = [each for each in asked.values() if isinstance(each, Account)]
     missing = {node: each for node, each in asked.items() if isinstance(each, str)}
     if not accounts:
@@ -82,9 +87,15 @@ def _ask_members(nodes: Iterable[str], since: int) -> dict[str, Account | str] |
 def _ask(node: str, since: int) -> Account | str:
     try:
         with Client.connect() as client:
-            return msgspec.json.decode(zlib.decompress(client.incidents(node, since)), type=Account)
+            return account_in(client.incidents(node, since))
     except ClientError as error:
         return error.text
+
+
+def account_in(answer: bytes) -> Account | str:
+    """What a node has answered, or why that is no account."""
+    try:
+        return msgspec.json.decode(zlib.decompress(answer), type=Account)
     except (zlib.error, msgspec.MsgspecError) as error:
         return f"its answer can't be read: {error}"
 

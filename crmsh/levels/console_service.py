@@ -53,7 +53,7 @@ def enable(session: Session, arguments: list[str]) -> None:
     service_options = _service_options(ports, options)
     check_installed()
     if not Path("/run/systemd/system").is_dir():
-        way = "'pacekeeper console --user nobody' is the console for as long as it runs"
+        way = "'pacekeeper console' is the console for as long as it runs"
         raise CommandError(f"systemd does not run here: {way}")
     prepare_console()
     if service_options:

@@ -15,7 +15,7 @@ _OBSTACLES = {
         "{node} is unclean: what runs there is not known until it is fenced",
         "see why fencing has not succeeded; if {node} is surely off: [stonith_admin --confirm|{node}]",
     ),
-    "unclean-fenced": ("{node} is unclean, and is fenced now", ""),
+    "unclean-fenced": ("{node} may still run, and has to be fenced", ""),
     "unconnected": ("{node} is not connected: {subject} is not active", "see why {subject} does not run"),
     "without-connection": ("{node} is a remote node that no connection leads to", ""),
     "shutdown": ("{node} is shutting down", "start the cluster on {node} again"),

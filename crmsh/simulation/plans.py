@@ -31,6 +31,11 @@ def subject_of(text: str) -> str:
     return next(iter(text.split()[1:2]), "")
 
 
+def brings_up(text: str) -> bool:
+    """Whether the resource of a plan is to run afterwards."""
+    return not text.startswith(("stop ", "demote ", "fence ", "shut down ")) and not text.endswith(BLOCKED)
+
+
 def interrupts(text: str) -> bool:
     """Whether a plan interrupts something that runs."""
     return text.startswith(tuple(f"{verb} " for verb in INTERRUPTING)) and not text.endswith(BLOCKED)

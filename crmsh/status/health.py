@@ -43,9 +43,7 @@ def findings(
     attempts = {each.newest.target.lower(): each for each in failed_attempts(status.fencing) if not each.overcome}
     doubts = reports
     idle, reports = with_doubts(status, without_what_moves(status, idle_resources(status, why or {})), doubts)
-    is_stuck = not status.summary.coordinator.quorate or any(
-        node.unclean and node.name.lower() in attempts for node in status.nodes
-    )
+    is_stuck = _is_stuck(status, attempts)
     cut_off = _cut_off(status)
     failed = any(history.fail_count > 0 for _, histories in status.history for history in histories)
     unwatched = status.summary.maintenance_mode
@@ -84,6 +82,32 @@ def findings(
     failing = {name for finding in found for name in finding.resources}
     found += [Finding(RISK, each) for each in status.advice if not is_told(each, status, idle, texts, failing)]
     return sorted(found, key=lambda finding: (WRONG, RISK, UNSEEN, WELL).index(finding.level))
+
+
+def findings_at_a_glance(status: ClusterStatus, unseen: str) -> list[Finding]:
+    """What nodes, quorum and services say by themselves, where the rest can't be looked at; `unseen` says why."""
+    attempts = {each.newest.target.lower(): each for each in failed_attempts(status.fencing) if not each.overcome}
+    cut_off = _cut_off(status)
+    found = [
+        *about_nodes(status, attempts, set(cut_off)),
+        *_quorum(status, [], cut_off),
+        *about_services(status, [], is_fencing_stuck=_is_stuck(status, attempts)),
+        *about_fenced_nodes(status),
+        *(
+            Finding(RISK, f"{each.name} {each.text}: {each.cause}", resources=(each.name,))
+            for each in status.services
+            if each.state == "troubled"
+        ),
+        *(Finding(RISK, sentence) for sentence in status.advice),
+        Finding(UNSEEN, unseen),
+    ]
+    return sorted(found, key=lambda finding: (WRONG, RISK, UNSEEN, WELL).index(finding.level))
+
+
+def _is_stuck(status: ClusterStatus, attempts: Mapping[str, object]) -> bool:
+    """Whether what waits for a fencing will go on waiting."""
+    is_failing = any(node.unclean and node.name.lower() in attempts for node in status.nodes)
+    return is_failing or not status.summary.coordinator.quorate
 
 
 def _before_the_first_decision(

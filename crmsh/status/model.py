@@ -128,6 +128,8 @@ class ResourceView(Struct, eq=False):
     """For a bundle: the image of its containers; for a replica: its address."""
     launcher: str = ""
     """For a bundle: what starts its containers (docker, podman)."""
+    is_hidden: bool = False
+    """An access list hides what it does."""
     internal: bool = False
     """Made by the cluster, not configured: connections of guests."""
     not_run: str = ""

@@ -80,6 +80,9 @@ def _trouble(node: NodeView, status: ClusterStatus, attempts: Attempts | None) -
             text = "see whether it has power and network; if so, 'crm cluster start' on it"
             way = Remedy("crm cluster start", (node.name,), text)
             return Finding(WRONG, f"{name} is lost: nothing is heard from it any more", way)
+        if fenced is None and node.standby:  # as while it is patched
+            way = Remedy("crm cluster start", (node.name,), "'crm cluster start' on it")
+            return Finding(RISK, f"{name} is in standby, and was stopped in good order", way)
         text = f"{name} is offline{f'; it {_was_fenced(fenced, status)}' if fenced is not None else ''}"
         return Finding(WRONG, text, Remedy("crm cluster start", (node.name,), "'crm cluster start' on it"))
     if node.pending:

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections import deque
 from datetime import tzinfo
 
+from cib.access.part import Part
 from cib.errors import CibError
 from cib.patches.patch import Patch
-from crmd.messages import CibChanged, CibContent
+from crmd.messages import CibChanged, CibContent, ClusterState
 from crmsh.ground.memory import memory_left
 from crmsh.status.followed_document import FollowedDocument
+from crmsh.status.readable_part import completed
 from crmsh.status.recent_news import RecentNews
 
 READ_MAX = 22
@@ -27,6 +29,10 @@ class SentDocument:
         self.news = RecentNews()
         self.followed: FollowedDocument | None = None
         """What was read; for the thread that reads."""
+        self.part: Part | None = None
+        """Goes with it where access lists may hide something."""
+        self.state: ClusterState | None = None
+        """What the controller has said last, where the caller tells it: it completes such a part."""
         self.trouble = ""
         """Why what came last could not be read."""
         self.too_large = ""
@@ -71,7 +77,7 @@ class SentDocument:
             message = self._waiting.popleft()
             try:
                 if isinstance(message, CibContent):
-                    self._begin_with(message.xml)
+                    self._begin_with(message)
                 elif not self._is_behind and self.followed is not None:
                     self.followed.take(Patch.from_xml(message.patch))
             except CibError as error:
@@ -83,8 +89,9 @@ class SentDocument:
             self.news.names = now.names()
         return True
 
-    def _begin_with(self, xml: bytes) -> None:
+    def _begin_with(self, content: CibContent) -> None:
+        xml = content.xml if content.part is None or self.state is None else completed(content.xml, self.state)
         followed = FollowedDocument(xml, self._zone)
         if self.followed is not None:
             self.followed.close()
-        self.followed, self._is_behind = followed, False
+        self.followed, self.part, self._is_behind = followed, content.part, False

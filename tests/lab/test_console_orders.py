@@ -35,7 +35,7 @@ def test_a_node_is_patched_fenced_and_said_to_be_off(make_cluster: ClusterMaker,
 
     async def play(person: Person) -> None:
         assert "takes" not in await person.opens("/patching/node2")
-        assert "Nothing runs on node2: you may patch it now." in await person.agrees("Have it run nothing")
+        assert "Nothing runs on node2: you may patch it now." in await person.agrees("Move its services away")
         wait("node1", 0)
         assert "node2 takes part again." in await person.agrees("It is patched: let it run services")
 
@@ -57,10 +57,37 @@ def test_a_node_is_patched_fenced_and_said_to_be_off(make_cluster: ClusterMaker,
         await asyncio.to_thread(wait, "node1", since)
         assert len(lab.fencings) == 1
 
+        lab.fencing_fails_first = []
+        assert "Node node2 is offline" in await person.opens("/act?action=node.switch-on&name=node2")
+        assert "Done: Switch node2 on" in await person.agrees("Switch node2 on")
+        assert lab["node2"].is_on
+        assert "node2 lost" in await person.opens("/history/incidents")
+        assert "crmd" in await person.opens("/nodes/node1")
+
     async def night() -> None:
         door = lab["node1"].directories().crmd_socket
         async with house(tmp_path, "", door=door) as here, here.browser() as browser:
             await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
             await play(Person(browser))
+
+    asyncio.run(night())
+
+
+@pytest.mark.long(seconds=25, watches=("console/actions/", "crmsh/actions/outcome.py"))
+def test_what_fails_for_an_order_is_what_its_page_says(make_cluster: ClusterMaker, tmp_path: Path) -> None:
+    cluster = make_cluster(2)
+    lab = cluster.lab
+
+    async def night() -> None:
+        door = lab["node1"].directories().crmd_socket
+        async with house(tmp_path, "", door=door) as here, here.browser() as browser:
+            await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            person = Person(browser)
+            lab["node1"].run(["crm", "-w", "resource", "ban", "four", "node1"])
+            (lab.directory / "faults/four.stop.node2").write_text("1\n")
+            await person.opens("/act?action=resource.stop&name=four")
+            told = await person.agrees("Stop four")
+            assert told.startswith("It did not go as foretold: Stop four node2 was fenced: stop of four failed there")
+            assert [name for _, _, name in lab.fencings] == ["node2"]
 
     asyncio.run(night())

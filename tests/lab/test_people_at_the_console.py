@@ -383,13 +383,13 @@ def test_what_is_done_at_night_or_often_needs_no_mouse(house: House, browser: Ch
     window.wait_for("four runs nowhere")
     house.lab["node1"].run(["crm_resource", "--wait"])  # it is so between two attempts, too
     house.is_mended("four")
-    press(window, "Forget the failures of four", "Forget the failures of four")
-    window.wait_for("Done: Forget the failures of four")
+    press(window, "Try four again", "Try four again")
+    window.wait_for("Done: Try four again")
     window.wait_for("All is well")
 
     window.press("g", "s")
     window.wait_for("2 of 2 are there")
-    press(window, "node2", "Patch it", "Have it run nothing")
+    press(window, "node2", "Patch it", "Move its services away")
     window.wait_for("Nothing runs on node2: you may patch it now.")
     press(window, "It is patched: let it run services")
     window.wait_for("node2 takes part again.")

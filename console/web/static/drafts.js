@@ -1,6 +1,6 @@
 // Keeps what is typed, and drafts, in this browser: a login may end, and a node be lost. Secrets are not kept.
 
-const TYPED = "typed:"; // before the address of a form
+const TYPED = "typed:"; // before a user and the address of a form; keys.js forgets his when he logs out
 const DRAFT = "draft:"; // before the name of a draft
 const SENT = "sent"; // the form that was sent last: once its draft is shown it needs no memory any more
 const KEPT_MS = 30 * 86_400_000;
@@ -24,7 +24,7 @@ const keys = (start) => memory("localStorage", (kept) => Object.keys(kept).filte
 
 // --- forms
 
-const address = TYPED + location.pathname + location.search;
+const address = `${TYPED}${document.body.dataset.user} ` + location.pathname + location.search;
 const fields = () => [...form.elements].filter((each) => each.name && !["hidden", "password", "submit"].includes(each.type));
 
 /** Secrets in lines and XML as they are shown; the server keeps what is behind a mask that it knows. */
@@ -39,7 +39,7 @@ function masked(text) {
 
 function keepTyped() {
   const typed = fields().map((each) => [each.name, masked(each.value)]);
-  remember(address, { at: Date.now(), typed });
+  remember(address, { at: Date.now(), user: document.body.dataset.user, typed });
 }
 
 /** Puts in what was typed here before, and says so. */

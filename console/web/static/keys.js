@@ -1,4 +1,5 @@
-// Keys, and a button beside each command that copies it. Every page can be read and used without this.
+// Keys, a button beside each command that copies it, and a browser that forgets who logs out.
+// Every page can be read and used without this.
 
 const dialog = document.getElementById("keys");
 const hint = document.getElementById("keys-hint");
@@ -24,7 +25,7 @@ function keep(on) {
 }
 
 function step(by) {
-  const links = [...document.querySelectorAll("main article a, main .chips a, main th[scope=row] a")];
+  const links = [...document.querySelectorAll("main article a, main .chips a:first-child, main th[scope=row] a")];
   const place = links.indexOf(document.activeElement);
   links[place < 0 ? 0 : Math.min(Math.max(place + by, 0), links.length - 1)]?.focus();
 }
@@ -66,6 +67,20 @@ async function copy(event) {
   setTimeout(() => (button.textContent = "Copy"), 2000);
 }
 
+/** What he has typed and drafted is not for whoever sits here next. A login that merely ends keeps it. */
+function forgetUser() {
+  try {
+    for (const key of Object.keys(localStorage).filter((each) => /^(typed|draft):/.test(each))) {
+      if ((JSON.parse(localStorage.getItem(key)).user ?? document.body.dataset.user) === document.body.dataset.user) {
+        localStorage.removeItem(key);
+      }
+    }
+  } catch {
+    // it has kept nothing
+  }
+}
+
+document.querySelector('form[action$="/logout"]')?.addEventListener("submit", forgetUser);
 choice.checked = isOn();
 choice.addEventListener("change", () => keep(choice.checked));
 hint.hidden = false;

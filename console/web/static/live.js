@@ -8,7 +8,9 @@ const LOOK_MS = 60_000; // what depends on the time alone changes without an eve
 const ANSWER_MS = 10_000;
 const READ_MS = 1000; // nobody agrees to what has come under his finger just now; who types a name has seen it
 const TELL_MS = 10_000; // what is read aloud comes no more often
-const NEWS_MS = 60_000;
+const SETTLED_MS = 1500; // and only what has been so for this long
+const AGAIN_MS = 1000; // for a page that waits for something of which the stream says nothing
+const NEWS_MS = 8000;
 const REPORTED_MAX = 100;
 const PAUSES_MS = [1000, 2000, 4000, 5000];
 const page = document.documentElement;
@@ -19,7 +21,8 @@ const told = document.getElementById("told");
 const clock = (at) => new Date(at).toLocaleTimeString([], { hour12: false });
 const tabs = new BroadcastChannel("live"); // of this browser
 const reported = new Set();
-let known = told.dataset.urgent.split("\n");
+let known = told.dataset.urgent.split("\n").filter(Boolean); // what a listener believes
+let telling;
 let stream;
 let hiding;
 let retry;
@@ -58,6 +61,7 @@ async function look() {
     if (isSame) document.title = next.title;
     document.body.className = next.body.className;
     page.dataset.state = next.documentElement.dataset.state;
+    page.toggleAttribute("data-again", next.documentElement.hasAttribute("data-again"));
     looked = Date.now();
     next.querySelectorAll("#news li").forEach(add);
     askElsewhere();
@@ -109,10 +113,10 @@ function follow(wanted = true) {
   stream.addEventListener("open", () => (attempt = 0));
   stream.addEventListener("state", (event) => {
     hear();
-    const { name, urgent } = JSON.parse(event.data);
-    if (document.hidden) summarize(name, urgent);
+    const state = JSON.parse(event.data);
+    if (document.hidden) summarize(state.name, state.urgent);
     else if (event.lastEventId !== page.dataset.state) look();
-    announce(urgent);
+    announce(state);
   });
   stream.addEventListener("event", (event) => {
     hear();
@@ -163,19 +167,23 @@ function summarize(name, urgent) {
   document.title = `${urgent.length ? `(${urgent.length}!) ` : ""}${name || "Cluster"}`;
 }
 
-/** Has what needs somebody read aloud, once. */
-function announce(urgent) {
-  const fresh = urgent.filter((sentence) => !known.includes(sentence));
-  const wait = spoke + TELL_MS - Date.now();
-  if (!fresh.length) {
-    known = urgent;
-  } else if (wait > 0) {
-    setTimeout(announce, wait, urgent);
-  } else {
-    known = urgent;
-    spoke = Date.now();
-    told.textContent = fresh.join(". ");
+/** Has read aloud what needs somebody, and that nothing does any more: once, and only while it is true. */
+function announce({ urgent, tone, sentence }) {
+  const fresh = urgent.filter((each) => !known.includes(each));
+  const isOver = known.length && !urgent.length && tone !== "busy";
+  const text = isOver ? sentence : fresh.join(". ");
+  if (text === telling?.text) return; // a cluster that never rests would put it off for ever
+  clearTimeout(telling?.timer);
+  telling = undefined;
+  if (!text) {
+    if (urgent.length) known = urgent;
+    return;
   }
+  const speak = () => {
+    [known, spoke, telling] = [urgent, Date.now(), undefined];
+    told.textContent = text;
+  };
+  telling = { text, timer: setTimeout(speak, Math.max(SETTLED_MS, spoke + TELL_MS - Date.now())) };
 }
 
 /** One sentence about what has just happened; the page follows. */
@@ -194,9 +202,17 @@ function report({ at, text, level, user, resource, node }) {
 /** Shows it for a while, and once: a page that was asked for meanwhile has it as well. */
 function add(line) {
   const key = line.querySelector("time").dateTime.slice(0, 19) + line.firstChild.textContent;
+  line.remove();
   if (reported.has(key)) return;
   reported.add(key);
   if (reported.size > REPORTED_MAX) reported.delete(reported.values().next().value);
+  if (location.pathname === document.querySelector(".cluster").pathname && line.className === "wrong") return; // said there
+  const cross = document.createElement("button");
+  cross.type = "button";
+  cross.textContent = "×";
+  cross.setAttribute("aria-label", "Close");
+  cross.addEventListener("click", () => line.remove());
+  line.append(cross);
   news.append(line);
   [...news.children].slice(0, -3).forEach((old) => old.remove());
   setTimeout(() => line.remove(), NEWS_MS);
@@ -238,6 +254,7 @@ way.addEventListener("click", (event) => {
   look();
 });
 setInterval(watch, 1000);
+setInterval(() => page.hasAttribute("data-again") && !document.hidden && !isOut && look(), AGAIN_MS);
 setInterval(async () => {
   if (!document.hidden || stream || isOut) return;
   const answer = await fetch("/api/v1/cluster").catch(() => undefined);

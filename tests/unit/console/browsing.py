@@ -26,3 +26,8 @@ class Browser(TestClient):
         super().__init__(Guard(application(Engine()), [HOST], entrance), f"http://{HOST}")
         if enters:
             assert self.get(f"/enter/{self.words[-1]}").status_code == 200
+
+
+def looks_again(answer) -> bool:
+    """Whether a page waits for something, as a browser without scripts finds it."""
+    return 'http-equiv="refresh" content="2"' in answer.text

@@ -7,7 +7,7 @@ from html import unescape
 from html.parser import HTMLParser
 from pathlib import Path
 
-from tests.unit.console.browsing import HOST, Browser
+from tests.unit.console.browsing import HOST, Browser, looks_again
 from tests.unit.console.test_pages import words
 
 HERE = {"origin": f"http://{HOST}"}
@@ -100,7 +100,7 @@ class Editor:
     def sends_again(self) -> str:
         """The same form once more, as after a double click or a lost answer."""
         answer = self.browser.post(self.sent[0], data=self.sent[1], headers=HERE)
-        while "refresh" in answer.headers:
+        while looks_again(answer):
             answer = self.browser.get(answer.url.path)
         return self.sees(answer)
 

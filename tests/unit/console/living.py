@@ -5,14 +5,16 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import socket
+import zlib
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import httpx2
+import msgspec
 from msgspec.structs import replace
 
-from cib.access.lists import Subject, access_for
+from cib.access.lists import Subject, access_for, part_for
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests
@@ -27,11 +29,14 @@ from console.web.login import Login
 from console.web.peers import Peers
 from console.web.shares import Shares
 from console.web.subjects import Subjects
+from crmd.incidents.files import Account
+from crmd.incidents.records import Incident
 from crmd.messages import (
     ActFor,
     ApplyCib,
     AskClusterState,
     AskMessaging,
+    AskOutline,
     CibApplied,
     CibContent,
     ClientRequest,
@@ -41,15 +46,19 @@ from crmd.messages import (
     FenceHistory,
     FenceRecord,
     FenceRecords,
+    Output,
     QueryCib,
+    ReadIncidents,
     Subscribe,
     WaitIdle,
 )
+from crmd.serving.outline import outline
 from crmd.wire import decode_request, encode
 from crmsh.ground.failure import Failure
 from ipc import exit_codes, unix
 from ipc.directories import NodeDirectories
 from ipc.note import Note
+from pengine.wire import Seen
 from tests.unit.console import deeds
 
 HOST = "https://n1:7630"
@@ -75,6 +84,8 @@ class Controller:
         self.former: list[str] = []
         """The documents before that."""
         self.fencings: tuple[FenceRecord, ...] = ()
+        self.incidents: list[Incident] = []
+        self.seen: Seen | None = None
         self.orders: list[ClientRequest] = []
         """What was asked besides, in order."""
         self._connections: list[unix.Connection] = []
@@ -112,6 +123,12 @@ class Controller:
                     connection.send(encode(replace(self.state, id=request.id)))
                 case AskMessaging():
                     connection.send(encode(Failed(request.id, 69, "the messaging layer does not answer")))
+                case AskOutline():
+                    document = Document.from_bytes(self.document.encode() or b"<cib/>")
+                    connection.send(encode(outline(request, document, self.seen)))
+                case ReadIncidents():
+                    told = zlib.compress(msgspec.json.encode(Account(1, self.incidents)))
+                    connection.send(encode(Output(request.id, 0, told)))
                 case FenceHistory():
                     connection.send(encode(FenceRecords(request.id, self.fencings)))
                 case _:
@@ -137,7 +154,7 @@ class Controller:
         if document is None or access is None:
             return CibContent(number, self.document.encode())
         try:
-            return CibContent(number, access.readable(document).to_bytes())
+            return CibContent(number, access.readable(document).to_bytes(), part_for(document, access.subject))
         except CibError as error:
             return Failed(number, error.rc, error.text, error.details)
 

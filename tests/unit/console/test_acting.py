@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.console.browsing import HOST, Browser
+from tests.unit.console.browsing import HOST, Browser, looks_again
 from tests.unit.console.clusters import SECRET, SICK, WELL
 from tests.unit.console.test_pages import words
 
@@ -38,7 +38,7 @@ class Person:
         expect = re.search(r'name="expect" value="([^"]*)"', self.page)
         assert expect is not None, words(self.page)
         answer = self.browser.post("/act", data={"expect": expect[1]}, headers=HERE)
-        while "refresh" in answer.headers:
+        while looks_again(answer):
             answer = self.browser.get(answer.url.path)
         self.page = answer.text
         return words(self.page)
@@ -49,7 +49,7 @@ def test_a_service_is_stopped_and_that_is_taken_back(tmp_path: Path) -> None:
     person.opens("/resources/web")
     told = person.opens(person.link("Stop"))
     assert told.startswith("Stop web? This interrupts what runs web is stopped on n1 job is stopped on n2")
-    assert "In a shell: crm resource stop web" in told
+    assert "In a shell crm resource stop web" in told
     assert person.path.read_text() == WELL
     assert person.agrees().startswith("Done: Stop web")
     assert "is to stop" in person.browser.get("/resources/web").text
@@ -62,17 +62,20 @@ def test_a_service_is_stopped_and_that_is_taken_back(tmp_path: Path) -> None:
 
 def test_a_finding_has_the_button_that_mends_it(tmp_path: Path) -> None:
     person = Person(tmp_path / "cib.xml", SICK)
-    assert "Mend the cause, then: Forget the failures of web" in person.opens("/")
-    told = person.opens(person.link("Forget the failures of web"))
+    assert "Mend the cause, then do this. Try web again" in person.opens("/")
+    told = person.opens(person.link("Try web again"))
     assert "The cluster will then start web on n2" in told
     person.agrees()
     assert "fail-count" not in person.path.read_text()
 
 
-def test_a_move_asks_where_to(tmp_path: Path) -> None:
+def test_a_move_takes_two_clicks_and_offers_the_other_nodes(tmp_path: Path) -> None:
     person = Person(tmp_path / "cib.xml", WELL)
-    assert person.opens("/act?action=resource.move&name=web").startswith("Move web: where to? Anywhere else n1 n2")
-    told = person.opens("/act?action=resource.move&name=web&node=n2")
+    person.opens("/")
+    told = person.opens(person.link("Move"))
+    assert told.startswith("Move web? This interrupts what runs web is down while it moves from n1 to n2")
+    assert "Or move it to n2 In a shell" in told
+    told = person.opens(person.link("n2"))
     assert told.startswith("Move web to n2? This interrupts what runs web is down while it moves from n1 to n2")
     assert "crm resource clear web" in person.agrees()
 

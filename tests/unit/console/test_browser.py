@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import re
+import threading
+
 from bench.mixed import mixed
-from tests.unit.console.chromium import Window
+from tests.unit.console.chromium import DESK, Window
 from tests.unit.console.clusters import SICK, WELL
 from tests.unit.console.served import Served
 
@@ -26,6 +29,7 @@ def test_a_page_follows_the_cluster_and_keeps_what_is_typed(console: Served, win
 def test_what_needs_somebody_is_read_aloud_once(console: Served, window: Window) -> None:
     read = "document.getElementById('told').textContent"
     console.change(SICK)
+    window.wait_for("web runs nowhere")
     assert window.wait_until(read) == "web runs nowhere, and job waits for it"
     window.tell(f"{read} = ''")
     console.change(
@@ -36,6 +40,46 @@ def test_what_needs_somebody_is_read_aloud_once(console: Served, window: Window)
     window.wait_for("encing is off")
     window.wait(60_000)
     assert window.tell(read) == ""
+
+
+def test_what_is_read_aloud_is_true_then_and_so_is_the_recovery(console: Served, window: Window) -> None:
+    window.tell("""window.heard = [];
+      new MutationObserver(() => heard.push(told.textContent)).observe(told, { childList: true })""")
+    console.change(SICK)
+    window.wait_until("heard.length")
+    # Within the pause after that: a second trouble that passes, then all is well.
+    console.change(SICK.replace('have-quorum="1"', 'have-quorum="0"'))
+    window.wait_for("no quorum")
+    console.change(WELL)
+    window.wait_for("All is well")
+    window.wait_until("heard.at(-1) === 'All is well'")
+    window.wait(30_000)
+    assert window.tell("heard[0]") == "web runs nowhere, and job waits for it"
+    assert window.tell("heard.at(-1)") == "All is well"
+
+
+def test_a_page_that_follows_an_order_keeps_the_focus(console: Served, window: Window, monkeypatch) -> None:
+    may_end = threading.Event()
+    monkeypatch.setattr("console.actions.carrying_out.wait_until_idle", lambda *_: may_end.wait(600))
+    window.open(f"{console.address}/act?action=resource.unmanage&name=web")
+    window.wait_for("Nothing that runs is interrupted")
+    window.wait(2000)
+    window.click("Don't manage web")
+    window.wait_for("The cluster works on it")
+    window.tell("window.isSame = true; document.querySelector('main .buttons a:last-child').focus()")
+    may_end.set()
+    window.wait_for("Done: Don't manage web")
+    assert window.tell("[window.isSame, document.activeElement.textContent]") == [True, "Now"]
+
+
+def test_sixteen_nodes_with_long_names_fit_on_a_screen_and_rows_are_low(console: Served, window: Window) -> None:
+    console.change(re.sub(r'uname="(node\d+)"', r'uname="\1-of-the-shop.rack7.example.com"', mixed(16, 40, "idle")))
+    window.resize(DESK)
+    window.wait_for("node16-of-the-shop")
+    assert window.tell("document.querySelector('[data-key=cluster]').offsetHeight") < 300
+    window.open(f"{console.address}/resources")
+    window.wait_for("Constraints")
+    assert window.tell("document.querySelector('main tbody tr').offsetHeight") <= 34
 
 
 def test_rows_stay_in_their_places_under_a_hand(console: Served, window: Window) -> None:
@@ -55,15 +99,15 @@ def test_rows_stay_in_their_places_under_a_hand(console: Served, window: Window)
 
 
 def test_what_was_opened_stays_open(console: Served, window: Window) -> None:
-    window.tell("document.querySelector('details').open = true")
+    window.tell("document.querySelector('details.well').open = true")
     console.change(SICK)
     window.wait_for("web runs nowhere")
-    assert window.tell("document.querySelector('details').open")
+    assert window.tell("document.querySelector('details.well').open")
 
 
 def test_a_button_stays_under_the_finger(console: Served, window: Window) -> None:
-    place = "[...document.querySelectorAll('main .buttons a')].at(-1).getBoundingClientRect().top"
-    window.point_at(window.tell("[...document.querySelectorAll('main .buttons a')].at(-1).textContent"))
+    place = "document.querySelector('main [data-key=cluster] [data-key=n2] a').getBoundingClientRect().top"
+    window.point_at("n2 online")
     before = window.tell(place)
     console.change(SICK)
     window.wait_for("web runs nowhere")
@@ -95,9 +139,7 @@ def test_others_are_seen_at_work(console: Served, window: Window) -> None:
         "bob", WELL.replace(f"{web}/>", f'{web}><meta_attributes id="web-m">{role}</meta_attributes></primitive>')
     )
     window.wait_for("bob: stop of web, ")
-    window.wait(10_000)
-    window.wait_until("/bob: stop of web, 1\\d s ago/.test(document.getElementById('news').textContent)")
-    window.wait(60_000)
+    window.wait(8_000)
     window.wait_until("!document.getElementById('news').children.length")
 
 

@@ -32,7 +32,7 @@ def test_one_value_of_a_resource_is_changed_in_three_steps(editor: Editor) -> No
     assert editor.presses(APPLY).startswith("Done: Apply the draft of web")
     assert 'name="priority" value="7"' in editor.path.read_text()
     assert "web applied" in editor.opens("/drafts")
-    assert editor.follows("web").startswith("Applied This was applied, and is done.")
+    assert editor.follows("web").startswith("Applied This was applied.")
 
 
 def test_what_was_applied_is_taken_back(editor: Editor) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tests.unit.console.chromium import READY, Window
 from tests.unit.console.clusters import SICK
-from tests.unit.console.served import Served
+from tests.unit.console.served import Served, log_in
 
 BACK = "What you had typed here is back."
 
@@ -68,3 +68,19 @@ def test_what_is_typed_and_drafts_outlive_changes_logins_and_the_server(console:
     # It takes a device's password for a login, and tells that a draft was not found, as it was to be.
     expected = ('"source": "recommendation"', "status of 404")
     window.complaints[:] = [each for each in window.complaints if not any(text in each for text in expected)]
+
+
+def test_what_one_has_typed_is_not_the_next_ones(console: Served, window: Window) -> None:
+    def types_and(leaves: str) -> None:
+        window.open(f"{console.address}/drafts/new?object=web")
+        window.wait_for("Change web")
+        window.wait_until(READY)
+        assert not window.says(BACK)
+        window.tell(typed("meta.priority", "7"))
+        window.tell(leaves)
+        window.wait_for("Log in")
+
+    types_and("fetch('/logout', { method: 'POST' }).then(() => (location = '/login')), 0")  # his login merely ends
+    log_in(window)
+    types_and(pressed("Log out"))
+    assert window.tell("Object.keys(localStorage).map((key) => key.split(' ')[0])") == ["typed:root"]

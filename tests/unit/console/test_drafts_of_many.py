@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from pathlib import Path
 
 import httpx2
@@ -62,9 +63,8 @@ def test_what_contradicts_is_decided_before_it_is_applied(editor: Editor, button
     assert draft.startswith("Change job")
     assert "Somebody else has changed primitive web as well" in told
     assert editor.page.count("/edit?object=web") == 2
-    assert "It was primitive web Dummy" in told
-    assert "Theirs, in force now primitive web Dummy \\ meta priority=3" in told
-    assert "Yours primitive web Dummy \\ meta priority=7" in told
+    assert "Lines with + are yours. primitive web Dummy - meta priority=3 + meta priority=7 Take theirs" in told
+    assert "What it was before both primitive web Dummy" in told
     assert "It can be applied once you have decided about that." in told
     assert APPLY not in editor.buttons()
     assert "Somebody else" not in editor.presses(button)
@@ -73,10 +73,29 @@ def test_what_contradicts_is_decided_before_it_is_applied(editor: Editor, button
     assert "priority=9" in shown(editor)
 
 
+@pytest.mark.parametrize(("button", "port"), [("Take theirs", "5434"), ("Take yours", "5433")])
+def test_a_conflict_in_a_group_is_about_what_both_changed(editor: Editor, button: str, port: str) -> None:
+    somebody_else(
+        editor, *(f"primitive {each}" for each in ("db Dummy fake=5432", "www Dummy fake=old", "ip Dummy fake=1"))
+    )
+    somebody_else(editor, "group shop ip db www")
+    for name, before, after in (("db", "5432", "5433"), ("ip", "fake=1", "fake=2")):
+        editor.opens(f"{editor.address}/edit?object={name}")
+        editor.presses("Lines")
+        editor.presses(SEE, text=editor.fields(SEE)["text"].replace(before, after))
+    run(editor.path, "resource param db set fake 5434")
+    run(editor.path, "resource param www set fake new")
+    told = editor.opens(editor.address)
+    assert "are yours. primitive db Dummy - params fake=5434 + params fake=5433 Take theirs" in told
+    editor.presses(button)
+    editor.presses(APPLY)
+    assert sorted(re.findall(r"fake=(\w+)", shown(editor))) == ["2", port, "new"]
+
+
 def test_what_contradicts_can_be_made_one_of_both(editor: Editor) -> None:
     run(editor.path, "resource meta web set priority 3")
     editor.opens(editor.address)
-    editor.follows("make one of both")
+    editor.follows("Make one of both")
     assert editor.fields(SEE)["meta.priority"] == "7"
     assert "Somebody else" not in editor.presses(SEE, meta__priority="5")
     editor.presses(APPLY)
@@ -99,7 +118,7 @@ def test_who_goes_on_after_applying_has_nothing_to_decide_about_what_came_later(
     draft = editor.address
     editor.presses(APPLY)
     run(editor.path, "resource meta web set priority 3")
-    assert editor.opens(draft).startswith("Applied This was applied, and is done.")
+    assert editor.opens(draft).startswith("Applied This was applied.")
     editor.follows("Change or add something else")
     editor.follows("job")
     told = editor.presses(SEE, meta__priority="9")
@@ -112,7 +131,7 @@ def test_who_goes_on_after_applying_has_nothing_to_decide_about_what_came_later(
 
 def test_a_resource_that_is_gone_meanwhile_is_asked_about(editor: Editor) -> None:
     told = somebody_else(editor, "delete web")
-    assert "Theirs, in force now It is not there." in told
+    assert "Lines with + are yours. +primitive web Dummy" in told
     assert "This draft changes nothing" in editor.presses("Take theirs")
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 import httpx2
 import pytest
 
+from tests.unit.console.browsing import looks_again
 from tests.unit.console.drafting import Forms
 from tests.unit.console.living import HOST, house, user_line
 from tests.unit.console.test_pages import words
@@ -24,7 +25,7 @@ async def presses(browser: httpx2.AsyncClient, page: str, button: str, **typed: 
     form = next(form for form in Forms(page).forms if button in form["buttons"])
     given = {**form["fields"], **form["buttons"][button], **{k.replace("__", "."): v for k, v in typed.items()}}
     answer = await browser.post(form["action"], data=given, headers=FROM_HERE)
-    while "refresh" in answer.headers:
+    while looks_again(answer):
         answer = await browser.get(answer.url.path)
     return answer
 

@@ -15,8 +15,9 @@ import pytest
 from console.web import agreeing
 from crmd.messages import ConfirmFenced, Fence, FenceRecord
 from tests.unit.console import deeds
+from tests.unit.console.browsing import looks_again
 from tests.unit.console.clusters import LOST, WELL
-from tests.unit.console.living import HOST, Controller, House, house, user_line
+from tests.unit.console.living import HOST, Controller, House, house
 from tests.unit.console.test_pages import words
 
 FROM_HERE = {"origin": HOST}
@@ -40,7 +41,7 @@ class Person:
         )
         fields = dict(re.findall(r'<input type="hidden" name="(\w+)" value="([^"]*)"', form))
         answer = await self.browser.post("/act", data=fields | typed, headers=FROM_HERE)
-        while "refresh" in answer.headers:
+        while looks_again(answer):
             answer = await self.browser.get(str(answer.url))
         self.page = answer.text
         return words(self.page)
@@ -139,24 +140,6 @@ def test_what_does_damage_needs_a_login_of_these_minutes(tmp_path: Path, monkeyp
         assert (await person.agrees("Fence n2", confirm="n2")).startswith("Done")
 
     at_night(tmp_path, WELL, play)
-
-
-def test_who_sees_a_part_is_not_told_that_nothing_is_interrupted(tmp_path: Path) -> None:
-    lists = '<nvpair id="o3" name="enable-acl" value="true"/></cluster_property_set>'
-    document = WELL.replace("</cluster_property_set>", lists).replace(
-        "</configuration>",
-        '<acls><acl_role id="r"><acl_permission id="p" kind="write" xpath="/cib"/></acl_role>'
-        '<acl_target id="alice"><role id="r"/></acl_target></acls></configuration>',
-    )
-
-    async def play() -> None:
-        async with house(tmp_path, document, user_line("alice", "a")) as here, here.browser() as browser:
-            await browser.post("/login", data={"user": "alice", "password": "a"}, headers=FROM_HERE)
-            told = await Person(browser).opens("/act?action=resource.unmanage&name=web")
-            assert "Nothing that you may see is interrupted. Access lists hold here" in told
-            assert "Nothing that runs is interrupted" not in told
-
-    asyncio.run(play())
 
 
 def test_who_can_not_be_heard_to_the_end_is_not_told_that_it_failed(

@@ -7,7 +7,7 @@ import socket
 import ssl
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from pathlib import Path
 
 import httpx2
@@ -148,6 +148,21 @@ async def at_the_port(tmp_path: Path) -> AsyncIterator[tuple[House, int, ssl.SSL
             taking.cancel()
             server.should_exit = True
             await serving
+
+
+@pytest.mark.parametrize(
+    ("host", "answer"),
+    [("n1:7630", b"HTTP/1.1 307 Temporary Redirect\r\nLocation: https://n1:7630/\r\n"), ("a b", b"HTTP/1.1 400")],
+)
+def test_who_comes_without_tls_is_led_to_it(tmp_path: Path, host: str, answer: bytes) -> None:
+    async def play() -> bytes:
+        async with at_the_port(tmp_path) as (_, port, _):
+            reader, writer = await asyncio.open_connection("127.0.0.1", port)
+            writer.write(f"GET /nodes HTTP/1.1\r\nHost: {host}\r\n\r\n".encode())
+            with closing(writer):
+                return await reader.read()
+
+    assert asyncio.run(play()).startswith(answer)
 
 
 def test_strangers_who_say_nothing_leave_room_for_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -15,6 +15,7 @@ from console.keeper.messages import LoggedIn
 from console.keeper.people import WORD_S
 from console.web.stream import events_of
 from crmd.messages import FenceRecord
+from tests.unit.console.browsing import looks_again
 from tests.unit.console.clusters import LOST, SICK, WELL, cluster, node, operation
 from tests.unit.console.living import HOST, house, user_line
 from tests.unit.lrmd.process import eventually
@@ -190,7 +191,7 @@ def test_a_fencing_that_fails_is_told_though_the_document_stays(
             while "no power today" not in (await browser.get("/fencing")).text:
                 pass
             lost = (await browser.get("/api/v1/health")).json()["findings"][0]
-            assert lost["text"] == "Node n2 is lost and not fenced yet"
+            assert lost["text"] == "Node n2 does not answer, and may still run"
             assert lost["cause"] == "Fencing of n2 has failed (power: no power today)"
 
     asyncio.run(play())
@@ -257,7 +258,7 @@ async def done(browser: httpx2.AsyncClient, order: str) -> str:
     page = (await browser.get(f"/act?{order}")).text
     expect = page.split('name="expect" value="')[1].split('"')[0]
     answer = await browser.post("/act", data={"expect": expect}, headers=FROM_HERE)
-    while "refresh" in answer.headers:
+    while looks_again(answer):
         answer = await browser.get(str(answer.url))
     return answer.text
 

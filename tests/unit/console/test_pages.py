@@ -34,14 +34,14 @@ def test_a_sick_cluster_is_told_with_cause_and_command(tmp_path: Path) -> None:
         "web runs nowhere, and job waits for it Wrong: web runs nowhere, and job waits for it "
         "Its start failed on n1, n2: can't mount /dev/vg/web"
     )
-    assert "Mend the cause, then: Forget the failures of web crm resource cleanup web" in page
+    assert "Mend the cause, then do this. Try web again In a shell crm resource cleanup web" in page
 
 
 def test_each_of_several_ways_out_is_named(tmp_path: Path) -> None:
     failed = operation("web", "start", 1, "no such device") + operation("web", "stop")
     off = '<node_state id="2" uname="n2" in_ccm="false" crmd="offline" join="down" expected="down"/>'
     page = words(Browser(tmp_path / "cib.xml", cluster(node(1, ("web", failed), failed="web") + off)).get("/").text)
-    assert "Mend the cause, then: Forget the failures of web on n1 crm resource cleanup web n1" in page
+    assert "Mend the cause, then do this. Try web again on n1 In a shell crm resource cleanup web n1" in page
     assert "Start the cluster on n2" in page
 
 
@@ -79,7 +79,9 @@ def test_a_resource_says_what_each_node_is_for_it(tmp_path: Path) -> None:
 def test_the_list_is_chosen_from_by_its_address(tmp_path: Path) -> None:
     browser = Browser(tmp_path / "cib.xml", SICK)
     chosen = {
-        query: re.findall(r'<th scope="row"><a href="/resources/([^"]*)"', browser.get(f"/resources?{query}").text)
+        query: re.findall(
+            r'<th scope="row">(?:<input[^>]*>)?<a href="/resources/([^"]*)"', browser.get(f"/resources?{query}").text
+        )
         for query in ("", "state=wrong", "state=failed", "node=n1", "text=FENCE", "text=none", "after=power")
     }
     assert chosen == {

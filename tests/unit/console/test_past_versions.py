@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.console import chromium
+from tests.unit.console.browsing import looks_again
 from tests.unit.console.clusters import SECRET
 from tests.unit.console.pasts import Node, serving, with_power
 from tests.unit.console.test_acting import HERE
@@ -43,7 +44,7 @@ def order(node: Node, address: str, title: str) -> str:
     expect = re.search(r'name="expect" value="([^"]*)"', asked)
     assert expect is not None, words(asked)
     answer = node.post("/act", data={"expect": expect[1]}, headers=HERE)
-    while "refresh" in answer.headers:
+    while looks_again(answer):
         answer = node.get(answer.url.path)
     return words(asked) + words(answer.text)
 

@@ -130,7 +130,7 @@ def test_a_node_without_a_console_is_told_as_that(tmp_path: Path) -> None:
             token = here.people.log_in("alice", int(time.time()))
             visitor = await here.subjects.visitor(LoggedIn(0, "alice"), token, "127.0.0.1")
             assert visitor.ask is not None
-            with pytest.raises(Failure, match="the console of localhost can't be asked: none runs there"):
+            with pytest.raises(Failure, match="the console of localhost can't be asked: no console runs there"):
                 await visitor.ask("localhost", "/api/v1/health")
 
     asyncio.run(play())

@@ -13,7 +13,7 @@ AGENT = "Mozilla/5.0 (iPhone; CPU iPhone OS 18_0 like Mac OS X) AppleWebKit/605.
 
 def test_one_tap_allows_orders_on_the_page_where_one_is(console: Served, window: Window) -> None:
     console.change(SICK)
-    window.wait_for("Forget the failures of web")
+    window.wait_for("Try web again")
     window.do("Network.setUserAgentOverride", userAgent=AGENT)
     window.resize(PHONE)
     window.open(f"{console.address}/login?to=/resources/web")

@@ -54,7 +54,7 @@ def test_a_node_is_led_out_and_back(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
         told = await person.opens("/patching/n1")
         assert "web is down while it moves from n1 to n2" in told
-        told = await person.agrees("Have it run nothing")
+        told = await person.agrees("Move its services away")
         assert "Nothing runs on n1: you may patch it now." in told
         assert "web ocf:heartbeat:Dummy Started n2" in await person.opens("/resources")
         told = await person.opens("/patching/n1")  # found again

@@ -22,7 +22,7 @@ def test_a_new_cluster_gets_fencing_then_an_address_then_a_service(tmp_path: Pat
     editor.follows("Set it up")
     editor.opens("/wizards/fencing?agent=fence_ipmilan")
     told = editor.presses(SEE, **{"n1:ip": "192.0.2.1", "username": "admin", "password": SECRET})
-    assert "This is needed" in told
+    assert "This is required" in told
     told = editor.presses(SEE, **{"n2:ip": "192.0.2.2"})
     assert "fence-n1 primitive, new" in told
     assert SECRET not in editor.page
@@ -55,7 +55,7 @@ def test_a_wizard_makes_what_crm_script_makes(tmp_path: Path) -> None:
     [
         ({"id": "vip", "ip": "192.0.2.700"}, "Expected an IPv4 or IPv6 address"),
         ({"id": "web", "ip": "192.0.2.7"}, "the id 'web' is in use by a primitive"),
-        ({"ip": "192.0.2.7"}, "This is needed"),
+        ({"ip": "192.0.2.7"}, "This is required"),
     ],
 )
 def test_what_is_wrong_is_said_and_what_was_typed_stays(tmp_path: Path, given: dict[str, str], says: str) -> None:
@@ -72,7 +72,7 @@ def test_a_wizard_adds_to_a_draft_and_pressing_twice_adds_once(tmp_path: Path) -
     editor.presses(SEE, meta__priority="7")
     editor.follows("Change or add something else")
     editor.follows("A service, by a wizard")
-    editor.follows("virtual-ip Address that moves with a service")
+    editor.follows("Address that moves with a service")
     told = editor.presses(SEE, id="vip", ip="192.0.2.7")
     assert told.startswith("Change web, vip")
     assert editor.sends_again() == told

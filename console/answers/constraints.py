@@ -1,0 +1,57 @@
+"""All constraints, a row for each."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from console.picture import Picture
+from crmsh.actions.moving import leftovers
+from crmsh.configuration.references import constraints_of
+from crmsh.configuration.sections import kind_of
+from crmsh.configuration.show import text_of
+from crmsh.language.xml import Element
+
+ROWS_MAX = 500
+_NAMING = ("first", "then", "rsc", "with-rsc")
+
+
+class Constraint(Struct, frozen=True):
+    """One of them."""
+
+    id: str
+    kind: str
+    """location, colocation, order or rsc_ticket."""
+    resources: tuple[str, ...]
+    """Those that it names."""
+    text: str
+    """In the language of crm."""
+    is_left_over: bool
+    """From a move or a ban."""
+
+
+class Constraints(Struct, frozen=True):
+    """The first ROWS_MAX of those that fit."""
+
+    constraints: list[Constraint]
+    total: int
+
+
+def constraints(picture: Picture, text: str = "") -> Constraints:
+    """Those with `text` in their id, their kind, their node or one of their resources. Raises Failure."""
+    copy = picture.copy
+    fitting = [
+        each
+        for each in constraints_of(copy.root)
+        if text.lower() in " ".join((each.get("id", ""), kind_of(each), each.get("node", ""), *_named(each))).lower()
+    ]
+    left = {each.constraint for each in leftovers(copy)}
+    rows = [
+        Constraint(each.get("id", ""), kind_of(each), _named(each), text_of(copy, [each]), each.get("id") in left)
+        for each in fitting[:ROWS_MAX]
+    ]
+    return Constraints(rows, len(fitting))
+
+
+def _named(constraint: Element) -> tuple[str, ...]:
+    names = (*(constraint.get(name) for name in _NAMING), *(each.get("id") for each in constraint.iter("resource_ref")))
+    return tuple(dict.fromkeys(name for name in names if name))

@@ -1,0 +1,65 @@
+"""The services as the first page has them: a chip for each, and a count where there are too many."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from msgspec import Struct
+
+from console.answers.choices import Choice, at_a_glance
+from console.answers.troubles import BUSY, OFF
+from console.picture import Picture
+from crmsh.status.finding import RISK, WELL, WRONG
+from pengine.explain.service_values import Service, State
+
+CHIPS_MAX = 30
+_LOOKS: dict[State, tuple[str, str]] = {
+    "down": (WRONG, "down"),
+    "waits": (WRONG, "waits"),
+    "changing": (BUSY, "changing"),
+    "troubled": (RISK, "runs, with a fault"),
+    "unknown": (OFF, "not known"),
+    "runs": (WELL, "runs"),
+    "off": (OFF, "stopped"),
+}
+"""By state its level and its word, the worst first."""
+_NODES_MAX = 2
+
+
+class Chip(Struct, frozen=True):
+    """One service."""
+
+    name: str
+    level: str
+    word: str
+    nodes: tuple[str, ...]
+    """Where it is served, or is being brought up; empty too where that are many."""
+    count: int
+    """Of these nodes."""
+    choices: list[Choice]
+
+
+class Chips(Struct, frozen=True):
+    """Those that are shown, and of the others how many have each word."""
+
+    shown: list[Chip]
+    others: list[tuple[str, str, int]]
+    """Level, word, count."""
+
+
+def chips(picture: Picture) -> Chips:
+    """All, as they are configured; of more than CHIPS_MAX those that are not well, the worst first. Raises Failure."""
+    every = shown = picture.glance.services
+    if len(every) > CHIPS_MAX:
+        notable = (each for each in every if each.state not in ("runs", "off"))
+        shown = sorted(notable, key=lambda each: list(_LOOKS).index(each.state))[:CHIPS_MAX]
+    others = Counter(each.state for each in every) - Counter(each.state for each in shown)
+    views = {view.id: view for view in picture.glance.resources}
+
+    def chip(service: Service) -> Chip:
+        nodes, view = service.nodes or service.targets, views.get(service.name)
+        offered = at_a_glance(picture, view) if view is not None and service.is_served else []
+        moves = [each for each in offered if each.order.action == "resource.move"]
+        return Chip(service.name, *_LOOKS[service.state], nodes if len(nodes) <= _NODES_MAX else (), len(nodes), moves)
+
+    return Chips([chip(each) for each in shown], [(*_LOOKS[state], others[state]) for state in _LOOKS if others[state]])

@@ -1,0 +1,67 @@
+"""Which other clusters the console lists: a line for each in a file that root writes."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from msgspec import Struct
+
+from crmsh.ground.failure import Failure
+from crmsh.ground.text_files import text_of
+
+FILE = "clusters"
+CLUSTERS_MAX, ADDRESSES_MAX = 100, 8
+_EXPECTED = "expected NAME https://HOST:PORT[,…] TOKEN [CA-FILE]"
+
+
+class OtherCluster(Struct, frozen=True):
+    """One line."""
+
+    name: str
+    addresses: tuple[str, ...]
+    """Of the consoles of some of its nodes."""
+    token: str
+    authority: str
+    """The certificate of its CA as PEM; empty: those that this machine trusts."""
+
+
+def other_clusters(file: Path) -> list[OtherCluster]:
+    """None without the file. Raises ValueError, which names file and line and never a token."""
+    try:
+        lines = text_of(file.read_bytes(), str(file)).splitlines()
+    except FileNotFoundError:
+        return []
+    except Failure as error:
+        raise ValueError(error.text) from None
+    except OSError as error:
+        raise ValueError(f"{file} can't be read: {error.strerror}") from None
+    given = [(number, line.split()) for number, line in enumerate(lines, 1) if line.strip()[:1] not in ("", "#")]
+    if len(given) > CLUSTERS_MAX:
+        raise ValueError(f"{file}: expected at most {CLUSTERS_MAX} clusters, found {len(given)}")
+    return [_cluster(f"{file}:{number}", words, file.parent) for number, words in given]
+
+
+def _cluster(place: str, words: list[str], directory: Path) -> OtherCluster:
+    if len(words) not in (3, 4):
+        raise ValueError(f"{place}: {_EXPECTED}, found {len(words)} words")
+    addresses = tuple(each.rstrip("/") for each in words[1].split(","))
+    if len(addresses) > ADDRESSES_MAX or not all(map(_is_address, addresses)):
+        raise ValueError(f"{place}: the second word is not 1 to {ADDRESSES_MAX} addresses: {_EXPECTED}")
+    if not (words[2].isascii() and words[2].isprintable()):
+        raise ValueError(f"{place}: the third word is no token: {_EXPECTED}")
+    try:
+        authority = (directory / words[3]).read_text(errors="replace") if words[3:] else ""
+    except OSError as error:
+        raise ValueError(f"{place}: the file of the fourth word can't be read: {error.strerror}") from None
+    if words[3:] and ("BEGIN CERTIFICATE" not in authority or "PRIVATE KEY" in authority):
+        raise ValueError(f"{place}: {words[3]}: expected a certificate as PEM, and no key")
+    return OtherCluster(words[0], addresses, words[2], authority)
+
+
+def _is_address(text: str) -> bool:
+    try:
+        parts = urlsplit(text)
+        return parts.scheme == "https" and bool(parts.hostname) and parts.port != 0 and "@" not in parts.netloc
+    except ValueError:
+        return False

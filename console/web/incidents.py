@@ -1,0 +1,100 @@
+"""The addresses of incidents. Members tell theirs through the cluster, so that none needs a console for it."""
+
+from __future__ import annotations
+
+import asyncio
+
+import msgspec
+from starlette.requests import Request
+from starlette.responses import HTMLResponse, Response
+from starlette.routing import Route
+
+from console.answers.incidents import Record, record, told
+from console.engine import Engine
+from console.web.asked_time import frame_in
+from console.web.everywhere import Place, place_of
+from console.web.heads import Head
+from console.web.pages import render
+from console.web.past import HISTORY
+from console.web.problems import API
+from console.web.visitor import visitor_of
+from crmd.incidents.files import Account
+from crmsh.actions.other_nodes import AT_ONCE
+from crmsh.ground.failure import Failure
+from crmsh.history import incidents
+from ipc import exit_codes
+
+PLACE = f"{HISTORY}/incidents"
+FRAMES = (("24h", "24 hours"), ("7d", "week"), ("30d", "30 days"), ("365d", "year"))
+_USUAL_S = 30 * 86400
+_SAME_MS = 60_000
+"""Nodes notice the same at different times, and their clocks differ."""
+
+
+class Incidents:
+    """The pages, and the same for programs."""
+
+    def __init__(self, engine: Engine, head: Head) -> None:
+        self._engine, self._head = engine, head
+
+    def routes(self) -> list[Route]:
+        """For the application."""
+        return [
+            Route(PLACE, self._all),
+            Route(f"{PLACE}/{{began:int}}", self._one),
+            Route(f"{API}v1/incidents", self._tell),
+        ]
+
+    async def _all(self, request: Request) -> Response:
+        given = request.query_params
+        chosen = {"frames": FRAMES, "frame": given.get("since", "30d"), "text": given.get("text", "")}
+        return await self._page(request, "incidents.html", found=await self._record(request), **chosen)
+
+    async def _tell(self, request: Request) -> Response:
+        return Response(msgspec.json.encode(await self._record(request)), media_type="application/json")
+
+    async def _one(self, request: Request) -> Response:
+        began, place = request.path_params["began"], await self._place(request)
+        now = int(place.now * 1000)
+        found = await self._gather(request, place, min(began - _SAME_MS, now), now)
+        near = min(found.incidents, key=lambda each: abs(each.began - began), default=None)
+        if near is None or abs(near.began - began) > _SAME_MS:
+            raise Failure(exit_codes.NO_SUCH, "no node that answers knows of an incident at that time")
+        return await self._page(request, "incident.html", it=told(near, now))
+
+    async def _place(self, request: Request) -> Place:
+        return await self._engine.run(lambda: place_of(visitor_of(request)))
+
+    async def _record(self, request: Request) -> Record:
+        place = await self._place(request)
+        since, until = (
+            frame_in(request, place) if request.query_params.get("since") else (place.now - _USUAL_S, place.now)
+        )
+        found = await self._gather(request, place, int(since * 1000), int(until * 1000))
+        return await self._engine.run(lambda: record(found, request.query_params.get("text", "").strip()))
+
+    async def _gather(self, request: Request, place: Place, since: int, until: int) -> incidents.Incidents:
+        """Raises Failure."""
+        source, sight = place.source, visitor_of(request).sight
+        if source is not None:
+            return await self._engine.run(lambda: incidents.gather(source, place.nodes, since, until))
+        if sight is None:
+            raise Failure(exit_codes.NO_SUCH, "a file has no incidents: 'crm console REPORT' shows those of a report")
+        if sight.follower.is_part:
+            text = "incidents are for those from whom the access lists hide nothing"
+            raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
+        turns = asyncio.Semaphore(AT_ONCE)
+
+        async def ask(node: str) -> Account | str:
+            async with turns:
+                return await sight.follower.account(node, since)
+
+        asked = dict(zip(place.nodes, await asyncio.gather(*map(ask, place.nodes)), strict=True))
+        return await self._engine.run(lambda: incidents.together(asked, since, until))
+
+    async def _page(self, request: Request, template: str, **values: object) -> Response:
+        def make() -> str:
+            head = self._head(visitor_of(request).watcher.overview(), request)
+            return render(template, place=HISTORY, **head, **values)
+
+        return HTMLResponse(await self._engine.run(make))

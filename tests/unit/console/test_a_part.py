@@ -1,0 +1,90 @@
+"""Who may see a part of the cluster is told so, and nothing about what is hidden."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+import pytest
+
+from tests.unit.console.clusters import SICK, WELL
+from tests.unit.console.living import house, user_line
+from tests.unit.console.test_emergencies import FROM_HERE, Person
+
+WEB, NODES, STATUS, OPTIONS = "//primitive[@id='web']", "//nodes", "/cib/status", "//crm_config"
+LINE = "Your access list shows you a part of the cluster"
+GUESSES = ("no quorum", "no DC", "validate-with", "does next", "No fencing device", "no longer configured", "At risk")
+
+
+def as_alice(directory: Path, document: str, rights: dict[str, str], play: Callable[[Person], Awaitable[None]]):
+    permissions = "".join(
+        f'<acl_permission id="p{number}" kind="{kind}" xpath="{xpath}"/>'
+        for number, (xpath, kind) in enumerate(rights.items())
+    )
+    lists = f'<acls><acl_role id="r">{permissions}</acl_role><acl_target id="alice"><role id="r"/></acl_target></acls>'
+    document = document.replace("</configuration>", f"{lists}</configuration>").replace(
+        "</cluster_property_set>", '<nvpair id="o3" name="enable-acl" value="true"/></cluster_property_set>'
+    )
+
+    async def night() -> None:
+        async with house(directory, document, user_line("alice", "a")) as here, here.browser() as browser:
+            await browser.post("/login", data={"user": "alice", "password": "a"}, headers=FROM_HERE)
+            await play(Person(browser))
+
+    asyncio.run(night())
+
+
+@pytest.mark.parametrize(
+    ("reads", "headline"),
+    [
+        ((WEB, NODES, STATUS, OPTIONS), "What you may see is well"),
+        ((WEB, NODES, "//lrm_resource[@id='web']"), "What you may see is well"),
+        ((WEB, NODES), "It is not known whether all runs: your access list hides its state"),
+        ((WEB,), "It is not known whether all runs"),
+    ],
+)
+def test_what_is_hidden_is_not_missing(tmp_path: Path, reads: tuple[str, ...], headline: str) -> None:
+    async def play(person: Person) -> None:
+        told = await person.opens("/")
+        assert told.startswith(headline), told
+        assert LINE in told
+        assert "2 of 2 nodes are there, with quorum. n1 decides" in told
+        for page in ("/", "/resources", "/resources/web", "/nodes", "/fencing", "/constraints"):
+            await person.opens(page)
+            assert [each for each in (*GUESSES, "/act?") if each in person.page] == [], page
+            assert LINE in person.page
+
+    as_alice(tmp_path, WELL, dict.fromkeys(reads, "read"), play)
+
+
+def test_what_he_sees_of_a_fault_is_told_without_a_guessed_reason(tmp_path: Path) -> None:
+    async def play(person: Person) -> None:
+        assert (await person.opens("/")).startswith("web does not run")
+        told = await person.opens("/resources/web")
+        assert "can't be told from the part" in told
+        assert "no such device" in told
+
+    as_alice(tmp_path, SICK, dict.fromkeys((WEB, NODES, STATUS), "read"), play)
+
+
+def test_orders_are_offered_where_he_may_write(tmp_path: Path) -> None:
+    async def play(person: Person) -> None:
+        await person.opens("/resources")
+        assert [name for name in ("web", "job") if f"resource.stop&amp;name={name}" in person.page] == ["web"]
+        assert "resource.move" not in person.page
+        assert "Stop everything" not in await person.opens("/nodes")
+        told = await person.opens("/act?action=resource.stop&name=web")
+        assert "web is stopped on n1 What your access list hides may be interrupted, too." in told
+        told = await person.agrees("Stop web")
+        assert told.startswith("Done: Stop web"), told
+
+    reads = dict.fromkeys((NODES, STATUS, OPTIONS, "//primitive[@id='job']"), "read")
+    as_alice(tmp_path, WELL, {WEB: "write", **reads}, play)
+
+
+def test_who_may_see_all_reads_no_caveat(tmp_path: Path) -> None:
+    async def play(person: Person) -> None:
+        assert "Nothing that runs is interrupted" in await person.opens("/act?action=resource.unmanage&name=web")
+        assert "access list" not in person.page
+        assert "There was none in this time" in await person.opens("/history/incidents")
+
+    as_alice(tmp_path, WELL, {"/cib": "write"}, play)

@@ -1,0 +1,59 @@
+"""Other clusters as a list of headlines: here the console asks itself, by a token."""
+
+import asyncio
+import socket
+import time
+from pathlib import Path
+
+import pytest
+
+from console.keeper.other_clusters import other_clusters
+from tests.unit.console.test_access import TOKEN, USERS
+from tests.unit.console.test_emergencies import Person
+from tests.unit.console.test_peers import make_authority, served
+
+
+def test_each_is_told_by_the_node_that_answers_or_why_none_does(tmp_path: Path) -> None:
+    make_authority(tmp_path)
+
+    async def play() -> None:
+        async with served(tmp_path) as (here, port), here.browser() as browser:
+            await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            assert "No other cluster is listed" in await Person(browser).opens("/clusters")
+            (tmp_path / "users").write_text(USERS)
+            with socket.socket() as closed:
+                closed.bind(("127.0.0.1", 0))
+                there, gone = f"https://localhost:{port}", f"https://localhost:{closed.getsockname()[1]}"
+                lines = f"# ours\r\nmail {gone},{there} {TOKEN} ca.pem\r\n"
+                lines += f"old {there} no-token ca.pem\nodd {there} {TOKEN}\n"
+                (tmp_path / "remote/clusters").write_text(lines, encoding="utf-8-sig")
+                mail, old, odd = (await browser.get("/api/v1/clusters")).json()["clusters"]
+            assert (mail["address"], mail["sentence"]) == (
+                there,
+                (await browser.get("/api/v1/cluster")).json()["sentence"],
+            )
+            assert "no console runs there" in mail["silent"][0]
+            assert (
+                (old["tone"], old["sentence"]) == (odd["tone"], odd["sentence"]) == ("wrong", "Nothing is known of it")
+            )
+            assert "its ca.pem has to be named" in odd["silent"][0]
+            assert TOKEN not in (await browser.get("/clusters")).text
+
+    asyncio.run(play())
+
+
+@pytest.mark.parametrize(
+    ("line", "told"),
+    [
+        ("mail swordfish", "found 2 words"),
+        ("mail http://n1:7630 swordfish", "the second word is not 1 to 8 addresses"),
+        ("mail swordfish https://n1:7630", "the second word is not 1 to 8 addresses"),
+        ("mail https://n1:7630 ca.pem swordfish", "the file of the fourth word can't be read"),
+        ("mail https://n1:7630 swordfish clusters", "expected a certificate"),
+    ],
+)
+def test_a_wrong_line_is_named_without_its_token(tmp_path: Path, line: str, told: str) -> None:
+    (tmp_path / "clusters").write_text(f"\n{line}\n")
+    with pytest.raises(ValueError, match=f"clusters:2: .*{told}") as refused:
+        other_clusters(tmp_path / "clusters")
+    assert "swordfish" not in str(refused.value)

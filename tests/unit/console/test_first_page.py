@@ -1,0 +1,195 @@
+"""The first page: headline, findings, services, nodes, incidents; and of a large cluster no more than that is read."""
+
+import asyncio
+import re
+import time
+from pathlib import Path
+
+import pytest
+
+from bench.mixed import mixed
+from console.answers.ways import last_remedy, way
+from console.answers.wording import begun
+from console.origin import FileOrigin
+from console.picture import Watcher
+from crmd.incidents.records import Incident, Outage, Step
+from crmd.messages import FenceRecord
+from crmsh.ground.remedy import Remedy, remedy
+from crmsh.status.served import read_served
+from pengine.wire import Seen
+from tests.unit.console.browsing import Browser
+from tests.unit.console.clusters import LOST, SICK, WELL, cluster, node, operation
+from tests.unit.console.living import House, house
+from tests.unit.console.test_emergencies import Person, at_night
+from tests.unit.console.test_outcomes import OFF, POWER
+from tests.unit.console.test_pages import words
+
+RUNNING = ("web", operation("web", "start")), ("job", operation("job", "start"))
+STANDBY = '<node id="2" uname="n2"><instance_attributes id="a"><nvpair id="a1" name="standby" value="on"/>'
+PATCHED = cluster(node(1, POWER, *RUNNING) + OFF).replace(
+    '<node id="2" uname="n2"/>', f"{STANDBY}</instance_attributes></node>"
+)
+MENDED = cluster(
+    node(1, POWER, RUNNING[0], ("job", operation("job", "stop"))) + node(2, ("job", operation("job", "stop")))
+)
+
+
+async def says_soon(person: Person, text: str, address: str = "/") -> str:
+    """What a page says once it has this."""
+    for _ in range(3000):
+        answer = await person.browser.get(address)
+        if text in answer.text:
+            return await person.opens(address)
+        await asyncio.sleep(0.01)
+    raise AssertionError(words(answer.text))
+
+
+def headline(page: str) -> tuple[str, str]:
+    found = re.search(r'<h1 class="sentence (\w+)">.*?</i>(.*?)</h1>', page, re.DOTALL)
+    return found[1], found[2]
+
+
+@pytest.mark.parametrize(
+    ("document", "tone", "sentence", "chip"),
+    [
+        (WELL, "well", "All is well", "web runs on n1 Move job runs on n2 Move"),
+        (SICK, "wrong", "web runs nowhere", "web down job down"),
+        (MENDED, "busy", "job is down, and is being started on n", "job changing on n"),
+        (LOST, "busy", "web counts as down, and waits for the fencing of n2", "web waits"),
+        (PATCHED, "risk", "Nothing is wrong now", "web runs on n1"),
+    ],
+    ids=["well", "sick", "mended", "lost", "patched"],
+)
+def test_red_is_for_what_nobody_is_at_work_on(tmp_path: Path, document, tone, sentence, chip) -> None:
+    page = Browser(tmp_path / "cib.xml", document).get("/").text
+    assert headline(page)[0] == tone
+    assert headline(page)[1].startswith(sentence)
+    assert chip in words(page).partition("Services ")[2]
+    assert "Stop everything" not in page
+
+
+def test_a_fencing_that_fails_makes_it_red_and_leads_there(tmp_path: Path) -> None:
+    now = int(time.time())
+
+    async def play(here: House, person: Person) -> None:
+        told = await says_soon(person, "the switch refuses")
+        assert headline(person.page)[0] == "wrong"
+        assert "What waits until it is certain that the node is off" in told
+        assert '<a href="/fencing">What was tried' in person.page
+
+    at_night(
+        tmp_path,
+        LOST,
+        play,
+        FenceRecord("n2", "reboot", "failed", "n1", "n1", "power", "crmd", now, "the switch refuses"),
+    )
+
+
+def test_of_many_services_those_are_shown_that_are_not_well(tmp_path: Path) -> None:
+    browser = Browser(tmp_path / "cib.xml", mixed(4, 120, "idle", fencing=True))
+    assert re.search(r"Services \d+ run Nodes", words(browser.get("/").text))
+    listed = browser.get("/resources").text
+    assert "depth1" not in listed, "groups that are well are one line"
+    assert "depth1" in browser.get("/resources?state=well").text
+    names = [each["id"] for each in browser.get("/api/v1/resources?sort=name").json()["resources"] if not each["depth"]]
+    assert names == sorted(names)
+    assert browser.get("/resources?sort=size").status_code == 400
+
+
+def test_incidents_are_on_it_and_have_pages(tmp_path: Path) -> None:
+    at = int(time.time() - 3600) * 1000
+    steps = [Step(at, "n2 lost (no answer on any link)"), Step(at + 1000, "n2 fenced")]
+    outage = Outage("job", at - 2000, at + 1000, at + 3000, at + 4000, ("n1",))
+
+    async def play(here: House, person: Person) -> None:
+        here.controller.incidents = [Incident(["n1"], steps, [outage], ["job"], ["n2"], at + 4000, key="k")]
+        here.controller.change(WELL)
+        told = await says_soon(person, "Last incidents")
+        assert told.startswith("All is well since ")
+        assert "n2 lost (no answer on any link); fenced after 1.0 s; job on n1 after 4.0 s, away for 2 to 6 s" in told
+        told = await person.opens(re.search(r"/history/incidents/\d+", person.page)[0])
+        assert "job was away for 2 to 6 s, and came back on n1." in told
+        assert "n2 fenced" in told
+        assert "Available job " in await person.opens("/history/incidents")
+        assert (await person.browser.get("/history/incidents/1000")).status_code == 404
+
+    at_night(tmp_path, WELL, play)
+
+
+def test_a_large_cluster_is_read_only_when_another_page_is_opened(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr("crmd.serving.outline.HISTORIES_MIN", 6)
+    monkeypatch.setattr("console.following.OUTLINE_S", 0.01)
+
+    def becomes(here: House, document: str) -> None:
+        status = read_served(document.encode())
+        here.controller.document, here.controller.seen = document, Seen(str(hash(document)), tuple(status.services))
+
+    async def night() -> None:
+        async with house(tmp_path, WELL) as here, here.browser() as browser:
+            becomes(here, WELL)
+            await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            person = Person(browser)
+            told = await person.opens("/")
+            assert told.startswith("All services run The configuration was not looked at")
+            assert "web runs on n1 job runs on n2 Nodes 2 of 2 nodes are there, with quorum" in told
+            becomes(here, LOST)
+            told = await says_soon(person, "n2 does not answer")
+            assert told.startswith("web counts as down, and waits for the fencing of n2")
+            assert here.controller.subscribed == 0
+
+            assert "it is being read" in (await browser.get("/resources")).text
+            await says_soon(person, "Constraints", "/resources")
+            assert here.controller.subscribed == 1
+            assert "was not looked at" not in await person.opens("/")
+
+    asyncio.run(night())
+
+
+@pytest.mark.parametrize(
+    ("given", "sentence", "command"),
+    [
+        (remedy("crm resource clear", "web", text="{} removes it"), "", "crm resource clear web"),
+        (remedy("crm node online", "n2", text="if it is well, {} says so"), "If it is well, say so.",
+         "crm node online n2"),
+        (remedy("crm resource start", "web", text="if it may run: {}"), "Do this if it may run.",
+         "crm resource start web"),
+        (Remedy("", (), "ask there; 'heartbeat status' says why"), "Ask there; this says why.", "heartbeat status"),
+        (Remedy("", (), "look at its log"), "Look at its log.", ""),
+        (last_remedy("n1 has another file: 'heartbeat restart' there")[1], "Do this there.", "heartbeat restart"),
+    ],
+)  # fmt: skip
+def test_no_sentence_runs_through_a_button_or_a_command(tmp_path: Path, given, sentence, command) -> None:
+    (tmp_path / "cib.xml").write_text(WELL)
+    found = way(Watcher(FileOrigin(tmp_path / "cib.xml", "a file")).picture(), given)
+    assert (found.sentence, found.command) == (sentence, command)
+
+
+def test_ids_keep_their_letters() -> None:
+    clauses = ("shop-web can't run", "mail can't run", "node n1 is off")
+    assert [begun(each, {"mail"}) for each in clauses] == ["shop-web can't run", "mail can't run", "Node n1 is off"]
+
+
+def test_a_node_has_its_daemons_and_utilization_and_constraints_a_table(tmp_path: Path) -> None:
+    def has(name: str, amount: int) -> str:
+        return f'<utilization id="u-{name}"><nvpair id="u-{name}-1" name="cpu" value="{amount}"/></utilization>'
+
+    document = WELL.replace('uname="n1"/>', f'uname="n1">{has("n1", 8)}</node>').replace(
+        '"web" class="ocf" provider="heartbeat" type="Dummy"/>',
+        f'"web" class="ocf" provider="heartbeat" type="Dummy">{has("web", 3)}</primitive>',
+    )
+    browser = Browser(tmp_path / "cib.xml", document)
+    told = words(browser.get("/nodes/n1").text)
+    assert "heartbeat is a member crmd has joined" in told
+    assert "cpu 3 of 8" in told
+    assert "job-last web , job order job-last web job" in words(browser.get("/constraints?text=order").text)
+    assert browser.get("/api/v1/constraints?text=power").json() == {"constraints": [], "total": 0}
+
+
+def test_what_if_names_what_is_disturbed_elsewhere(tmp_path: Path) -> None:
+    browser = Browser(tmp_path / "cib.xml", mixed(4, 40, "idle", fencing=True).replace("resource-stickiness", "other"))
+    asked = {"steps": [{"kind": "node", "name": "node1", "becomes": "lost"}]}
+    found = browser.post("/api/v1/what-if", json=asked, headers={"sec-fetch-site": "same-origin"}).json()
+    assert re.fullmatch(
+        r"Yes, but \d+ services on nodes that are not concerned would be interrupted", found["sentence"]
+    )
+    assert found["level"] == "risk"
