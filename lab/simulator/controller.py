@@ -204,6 +204,8 @@ class ControllerProcess(Process):
                     self.machine.cluster.invariants.orders.forwarded(self.machine.name, effect.message, serves)
                 if isinstance(effect.message, Execute):
                     self.machine.cluster.invariants.private.forwarded(self, effect.message)
+                    if self.state is not None:
+                        self.machine.cluster.invariants.beside.ordered(effect.message.operation, self.state.members)
                 if self._executor is not None:
                     self._executor.send(self, effect.message)
             case ToStore():

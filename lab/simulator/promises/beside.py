@@ -25,6 +25,12 @@ class BesideWatch(Watch):
     def __init__(self, world: World, scenario: Scenario, content: bytes) -> None:
         super().__init__(world, scenario)
         self._islands = Islands(unpack(Document.from_bytes(content)))
+        self._members: dict[str, tuple[str, ...]] = {}
+        """By an operation's key, who was in the view when it was ordered."""
+
+    def ordered(self, operation: Operation, members: tuple[str, ...]) -> None:
+        """An executor gets it. It may wait there until the parts of a cluster have become one again."""
+        self._members[operation.transition_key] = members
 
     def began(self, node: str, operation: Operation, running: Iterable[tuple[str, Operation]]) -> None:
         """Nothing that is tied to it is in flight by an earlier decision."""
@@ -34,7 +40,7 @@ class BesideWatch(Watch):
         for where, other in running:
             if not _counts(other) or self._islands.of(other.resource) is not island:
                 continue
-            if _decision(other) != _decision(operation):
+            if where in self._members.get(operation.transition_key, (where,)) and _decision(other) != _decision(operation):
                 self.fail(
                     10,
                     f"{operation.action} of {operation.resource} ({operation.transition_key}) begins on {node} while "
