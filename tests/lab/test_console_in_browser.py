@@ -83,7 +83,7 @@ def lose_quorum(lab: Lab, window: Window) -> None:
 def lose_a_node_that_nothing_can_fence(lab: Lab, window: Window, lost: str) -> None:
     """It is said to be off; then what it ran, resource `four`, is started elsewhere."""
     lab.power_cut(lost)
-    window.wait_for(f"Node {lost} is lost and not fenced yet")
+    window.wait_for(f"Node {lost} does not answer, and may still run")
     window.click("Fencing")
     window.wait_for(f"{lost} could not be fenced on ")
     assert window.says(lab.fencing_refused)
@@ -100,14 +100,14 @@ def lose_a_node_that_nothing_can_fence(lab: Lab, window: Window, lost: str) -> N
 def lose_the_node_that_serves_the_page(lab: Lab, window: Window, other: str) -> None:
     """Nothing can be ordered on its page any more, which leads to the console of another node, and goes on by itself
     once its address has moved there."""
-    window.click("Now")
+    window.click("Nodes")
     window.wait_for("Maintenance")
     window.tell("window.isSame = true")
     lab.power_cut("node1")
     window.wait(12_500)
     window.wait_for("No answer from node1 since")
     window.click("Maintenance")
-    assert window.tell("location.pathname") == "/"
+    assert window.tell("location.pathname") == "/nodes"
     beside = window.tab()
     beside.open(window.tell(f"[...document.querySelectorAll('#silence a')].find((it) => it.text === '{other}').href"))
     beside.wait_until(f"location.host === '{other}:{PORT}'")

@@ -464,7 +464,7 @@ def test_who_only_looks_can_order_nothing_and_what_is_hidden_is_nowhere(house: H
     dave.tell(ASK + LISTEN)
     house.crm("resource", "stop", HIDDEN)
     house.crm("resource", "stop", "three")
-    dave.wait_until("told.includes('four runs nowhere')")
+    dave.wait_until("told.includes('four does not run')")
     naming = json.loads(dave.tell(f"{READ_ALL}('{HIDDEN}')"))
     assert naming == [f"/resources/{HIDDEN}"]  # as of a name that nothing has
     unknown, asked = (

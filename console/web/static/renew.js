@@ -8,7 +8,7 @@ const hand = matchMedia("(hover: hover)");
 function kind(node) {
   if (node.nodeType !== Node.ELEMENT_NODE) return node.nodeType;
   const { href, name, value } = node.matches("a, button") ? node : {};
-  return [node.nodeName, node.id, node.dataset.key, href, name, value].join("\n");
+  return [node.nodeName, node.id, node.dataset.key ?? node.classList[0], href, name, value].join("\n");
 }
 
 const isHeld = (rows) => rows.contains(document.activeElement) || (hand.matches && rows.matches(":hover"));

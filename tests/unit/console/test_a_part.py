@@ -58,7 +58,9 @@ def test_what_is_hidden_is_not_missing(tmp_path: Path, reads: tuple[str, ...], h
 
 def test_what_he_sees_of_a_fault_is_told_without_a_guessed_reason(tmp_path: Path) -> None:
     async def play(person: Person) -> None:
-        assert (await person.opens("/")).startswith("web does not run")
+        told = await person.opens("/")
+        assert told.startswith("web does not run")
+        assert "Start of web failed on n2: can't mount" in told
         told = await person.opens("/resources/web")
         assert "can't be told from the part" in told
         assert "no such device" in told

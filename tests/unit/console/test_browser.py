@@ -6,7 +6,7 @@ import re
 import threading
 
 from bench.mixed import mixed
-from tests.unit.console.chromium import DESK, Window
+from tests.unit.console.chromium import DESK, PHONE, Window
 from tests.unit.console.clusters import SICK, WELL
 from tests.unit.console.served import Served
 
@@ -83,7 +83,7 @@ def test_sixteen_nodes_with_long_names_fit_on_a_screen_and_rows_are_low(console:
 
 
 def test_rows_stay_in_their_places_under_a_hand(console: Served, window: Window) -> None:
-    rows = "[...document.querySelectorAll('main th a')].map((each) => each.textContent).join()"
+    rows = "[...document.querySelectorAll('main tbody th a')].map((each) => each.textContent).join()"
     window.open(f"{console.address}/resources")
     window.wait_until(f"{rows} === 'power,web,job'")
     window.tell("document.querySelector('main tr[data-key=job] a').focus()")
@@ -107,6 +107,7 @@ def test_what_was_opened_stays_open(console: Served, window: Window) -> None:
 
 def test_a_button_stays_under_the_finger(console: Served, window: Window) -> None:
     place = "document.querySelector('main [data-key=cluster] [data-key=n2] a').getBoundingClientRect().top"
+    window.resize(PHONE, 600)
     window.point_at("n2 online")
     before = window.tell(place)
     console.change(SICK)

@@ -31,7 +31,7 @@ def test_a_node_is_said_to_be_off_by_keyboard_alone(tmp_path: Path) -> None:
             def sit() -> None:
                 with chromium.window(tmp_path / "home") as window:
                     window.open(f"{host}/enter/{word}")
-                    window.wait_for("n2 is lost")
+                    window.wait_for("n2 does not answer")
                     window.open(f"{host}/fencing")
                     window.wait_for("Is n2 certainly off?")
                     before = window.tell("document.querySelector('[name=expect]').value")

@@ -215,7 +215,7 @@ def test_what_somebody_changed_is_taken_back_by_three_presses_on_a_phone(alpha: 
         press(window, 'a[href="/history/versions/0.2"]')
         window.wait_for("What it leads to is shown before anything is done.")
         press(window, 'a[href*="version.take-back"]')
-        window.wait_for("Do nothing")
+        window.wait_for("Cancel")
         press(window, "main button.do")
         window.wait_for("Done: Take back")
         assert [each for each in window.complaints if "api/v1/events" not in each] == []
