@@ -47,6 +47,8 @@ class Register:
         self._first_record = True
         self._unprobed: dict[str, frozenset[tuple[str, int]]] = {}
         """Members that are held back until a reset succeeds, with the resets that had before."""
+        self._silent: set[str] = set()
+        """Those of them that have fallen silent meanwhile, and whose reset is not over."""
 
     # what members know
 
@@ -81,6 +83,9 @@ class Register:
         """A member's controller does not take part: it will join again, or is lost with what its fencer was at."""
         self._gate.away(name)
         self._resets.forget(name)
+        for name in sorted(name for name in self._silent if not self._resets.under_way(name)):
+            self._silent.remove(name)
+            self._execution.abort(f"the reset of {name} is over", now)
         self._gate.resets_changed()
         self._execution.node_away(name, now)
         self._execution.fencings.resets_changed(now)
@@ -139,7 +144,7 @@ class Register:
     def unprobed(self) -> list[str]:
         """The members that nobody has reset or looked at. The policy engine takes an idle one for down, and beside
         another one it restarts what runs elsewhere: between that stop and its start, it may be on this one alone."""
-        return [name for name in self._unprobed if self._gate.holds(name)]
+        return [name for name in self._unprobed if self._gate.holds(name) or name in self._silent]
 
     @property
     def advice(self) -> tuple[str, ...]:
@@ -219,6 +224,9 @@ class Register:
         for name in names:
             text = f"{name} fell silent before it was given anything to run: it needs no fencing"
             self._outbox.note("notice", "join.spared", text, node=name)
+            if self._resets.under_way(name):
+                self._unprobed[name] = self._resets.ended(name)
+                self._silent.add(name)
         return names
 
     def _member_requests(

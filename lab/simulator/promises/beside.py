@@ -40,7 +40,9 @@ class BesideWatch(Watch):
         for where, other in running:
             if not _counts(other) or self._islands.of(other.resource) is not island:
                 continue
-            if where in self._members.get(operation.transition_key, (where,)) and _decision(other) != _decision(operation):
+            if where in self._members.get(operation.transition_key, (where,)) and _decision(other) != _decision(
+                operation
+            ):
                 self.fail(
                     10,
                     f"{operation.action} of {operation.resource} ({operation.transition_key}) begins on {node} while "
