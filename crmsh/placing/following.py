@@ -52,13 +52,23 @@ def pacemaker_ends() -> str:
     """Pass a stop or restart on to the node, and wait until that has stopped. Returns what systemd has refused."""
     node = by_systemd.look()  # first: if it has been started again, the next look shows that as well
     asked = by_systemd.look(PACEMAKER).job
-    ordered_by = _ordered_by()
-    if asked not in ("stop", "restart") or (asked == "stop" and _is_followed(node, ordered_by)):
+    if asked not in ("stop", "restart") or (asked == "stop" and _is_followed(node, _ordered_by())):
         return ""
-    order = order_for_node(asked, node, ordered_by=ordered_by)
-    refusal = by_systemd.order("--no-block", order, UNIT) if order and not _is_by_package() else ""
-    by_systemd.wait_while(_is_still_stopping)
+    refusal = _pass_on(asked, node)
+
+    def goes_on(node: Unit) -> bool:
+        nonlocal asked, refusal
+        if asked == "restart" and by_systemd.look(PACEMAKER).job == "stop":  # this command is not run again for that
+            asked, refusal = "stop", _pass_on("stop", node)
+        return _is_still_stopping(node)
+
+    by_systemd.wait_while(goes_on)
     return refusal
+
+
+def _pass_on(asked: str, node: Unit) -> str:
+    order = order_for_node(asked, node, ordered_by=_ordered_by())
+    return by_systemd.order("--no-block", order, UNIT) if order and not _is_by_package() else ""
 
 
 def node_ends(*, ended_well: bool) -> str:

@@ -99,6 +99,7 @@ def test_the_node_does_what_it_was_told_last_by_whichever_name(site: Site) -> No
         held = hold_stop(site)
         site.do("systemd-run --unit=login heartbeat restart")
         site.wait("the service stops", lambda: noted(site)[-1] == "stop-begin")
+        site.says("systemctl show pacemaker --value -p SubState", "stop-post")  # the restart has reached it by sbd
         site.do(f"systemctl stop login; {last}")
         if state == "inactive":
             site.says("systemctl list-jobs --no-legend heartbeat.service", " stop ")
