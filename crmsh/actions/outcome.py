@@ -47,6 +47,8 @@ def outcome(backend: Backend, before: Before, promised: Collection[str] = ()) ->
     known = {(each.node, each.key, each.call) for each in then.failures}
     failed = [each for each in now.failures if (each.node, each.key, each.call) not in known]
     fencings = [each for each in live.fencing if each.why and each.asked >= before.at] if live is not None else []
+    lost = {each.name for each in then.nodes if each.unclean}
+    fencings = [each for each in fencings if each.target not in lost]
     mishaps = [_in_words(each) for each in failed if not each.interval_ms]
     for each in reversed(fencings):
         how = {"success": "was fenced", "failed": "could not be fenced"}.get(each.state, "is being fenced")
