@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from urllib.parse import quote, urlencode, urlsplit
 
 from msgspec.structs import replace
@@ -85,7 +86,7 @@ class Login:
             to = _own_path(request.query_params.get("to", "/"))
             known = await self._keeper.check(token) if token else None
             user = known.user if isinstance(known, LoggedIn) else ""
-            return HTMLResponse(render("login.html", to=to, text="", user=user))
+            return HTMLResponse(render("login.html", node=socket.gethostname(), to=to, text="", user=user))
         form = await _form(request)
         if isinstance(form, Response):
             return form
@@ -152,7 +153,9 @@ def _answered(answer: LoggedIn | Refused, to: str, user: str = "") -> Response:
         return RedirectResponse(to, 303, {"set-cookie": _kept(answer.token, VALID_S)})
     status = 429 if answer.reason == "wait" else 403
     headers = {"retry-after": str(answer.wait_s)} if answer.wait_s else {}
-    return HTMLResponse(render("login.html", to=to, text=answer.text, user=user), status, headers)
+    return HTMLResponse(
+        render("login.html", node=socket.gethostname(), to=to, text=answer.text, user=user), status, headers
+    )
 
 
 def _kept(token: str, duration_s: int) -> str:
