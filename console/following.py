@@ -19,7 +19,7 @@ from cib.document import Document
 from console.engine import Engine
 from console.origin import Contact, Outlined, Reading
 from crmd.incidents.files import Account
-from crmd.incidents.records import Incident
+from crmd.incidents.records import Incident, merged
 from crmd.messages import (
     AskClusterState,
     AskMessaging,
@@ -65,7 +65,8 @@ OUTLINE_S = 1.0
 """How often a large cluster is asked for its outline, for as long as nobody needs all of it."""
 INCIDENTS_KEPT, INCIDENTS_S = 5, 30 * 86400
 """So many of the last ones are at hand, and none that is older."""
-_SUBSCRIPTION, _STATE, _FENCING, _DOCUMENT, _MESSAGING, _OUTLINE, _INCIDENTS, _OTHERS = range(1, 9)
+WITNESSES = 3
+_SUBSCRIPTION, _STATE, _FENCING, _DOCUMENT, _MESSAGING, _OUTLINE, _OTHERS = range(1, 8)
 
 
 class Connector(Protocol):
@@ -115,8 +116,8 @@ class Follower:
         self.is_part = False
         """Whether access lists may hide something of it."""
         self._incidents: tuple[Incident, ...] = ()
-        self._incidents_due = 0
-        """So many more times they are asked for: the node writes one a while after the last change."""
+        self._has_changed = asyncio.Event()
+        """Since they were asked for."""
         self._numbers = itertools.count(_OTHERS)
         self._awaited: dict[int, asyncio.Future[Account | str]] = {}
 
@@ -192,8 +193,8 @@ class Follower:
         reader, writer = await asyncio.open_unix_connection(sock=connected)
         connection = self._connection = unix.Connection(reader, writer)
         self._is_asking = False  # what the connection before was asked is not answered any more
-        self._is_subscribed, self._incidents_due = False, 1
-        asking, outlining = asyncio.create_task(self._ask_again()), asyncio.create_task(self._ask_outlines())
+        self._is_subscribed = False
+        asking = [asyncio.create_task(each()) for each in (self._ask_again, self._ask_outlines, self._learn_incidents)]
         try:
             if self._is_wanted:
                 self._subscribe()
@@ -208,8 +209,8 @@ class Follower:
         except MalformedClientMessage as error:
             raise Failure(exit_codes.PROTOCOL, f"the cluster's answer can't be read: {error}") from None
         finally:
-            asking.cancel()
-            outlining.cancel()
+            for task in asking:
+                task.cancel()
             with contextlib.suppress(OSError):
                 # The keeper has the same socket: closing it here would not end it.
                 writer.get_extra_info("socket").shutdown(socket.SHUT_RDWR)
@@ -223,13 +224,14 @@ class Follower:
                 self._known.set()
                 if isinstance(reply, CibContent):
                     self.is_part = reply.part is not None
-                    self._ask_incidents()
-                self._incidents_due = 2
+                self._has_changed.set()
                 return isinstance(reply, CibContent) or bool(reply.patch)
             case Outline() | Failed() if reply.id == _OUTLINE:
                 return self._take_outline(reply)
-            case Output() | Failed() if reply.id >= _INCIDENTS:
-                return self._take_account(reply.id, reply.text if isinstance(reply, Failed) else account_in(reply.out))
+            case Output() | Failed() if reply.id >= _OTHERS:
+                if (awaited := self._awaited.get(reply.id)) is not None and not awaited.done():
+                    awaited.set_result(reply.text if isinstance(reply, Failed) else account_in(reply.out))
+                return False
             case ClusterState():
                 before, self._state = self._state, reply
                 self._sent.state = reply
@@ -257,20 +259,10 @@ class Follower:
             return False
         if not reply.xml:
             return False
-        if self._outline is None:
-            self._ask_incidents()
-        self._outline, self._incidents_due = reply, 2
+        self._outline = reply
+        self._has_changed.set()
         self._known.set()
         return True
-
-    def _take_account(self, number: int, account: Account | str) -> bool:
-        if number in self._awaited and not self._awaited[number].done():
-            self._awaited[number].set_result(account)
-        if number != _INCIDENTS:
-            return False
-        found = account.incidents if isinstance(account, Account) else []
-        before, self._incidents = self._incidents, tuple(sorted(found, key=lambda each: -each.began)[:INCIDENTS_KEPT])
-        return before != self._incidents
 
     def _subscribe(self) -> None:
         self._is_wanted = True
@@ -278,13 +270,24 @@ class Follower:
             self._is_subscribed = True
             self._ask(Subscribe(_SUBSCRIPTION))
 
-    def _ask_incidents(self) -> None:
-        if self.is_part:
-            self._incidents = ()
-        elif self._state is not None:
-            has_enough = len(self._incidents) == INCIDENTS_KEPT
-            since_ms = self._incidents[-1].began if has_enough else int(time.time() - INCIDENTS_S) * 1000
-            self._ask(ReadIncidents(_INCIDENTS, self._state.node, since_ms))
+    async def _learn_incidents(self) -> None:
+        """From several members: this node has not seen those in which it was down itself."""
+        while True:
+            await self._has_changed.wait()
+            self._has_changed.clear()
+            for _ in range(2):  # a node writes one a while after the last change
+                await self._ask_incidents()
+                await asyncio.sleep(TICK_S)
+
+    async def _ask_incidents(self) -> None:
+        state, now_ms = self._state, int(time.time() * 1000)
+        nodes = [] if self.is_part or state is None else list(dict.fromkeys((state.node, *state.members)))[:WITNESSES]
+        since_ms = self._incidents[-1].began if len(self._incidents) == INCIDENTS_KEPT else now_ms - INCIDENTS_S * 1000
+        accounts = await asyncio.gather(*(self.account(node, since_ms) for node in nodes))
+        seen = (one for each in accounts if isinstance(each, Account) for one in each.incidents[-INCIDENTS_KEPT:])
+        before, self._incidents = self._incidents, tuple(reversed(merged(seen, now_ms)))[:INCIDENTS_KEPT]
+        if before != self._incidents:
+            await self._tell()
 
     async def _ask_outlines(self) -> None:
         """The first answer says whether the cluster is large."""
@@ -311,9 +314,6 @@ class Follower:
             self._ask(AskClusterState(_STATE))
             self._ask(AskMessaging(_MESSAGING))
             self._ask_fencing()  # one that fails changes nothing in the document
-            if self._incidents_due:
-                self._incidents_due -= 1
-                self._ask_incidents()
             if self._sent.is_missing:
                 self._sent.is_missing = False
                 self._ask(QueryCib(_DOCUMENT))

@@ -89,7 +89,7 @@ class Contact(Struct, frozen=True):
     messaging: Status | None = None
     """Votes and links of that node; None: it has not told them."""
     incidents: tuple[Incident, ...] = ()
-    """The last ones that it has seen, the newest first."""
+    """The last ones, the newest first."""
 
 
 @contextmanager

@@ -59,7 +59,7 @@ class Record(Struct, frozen=True):
 
 
 def last_incidents(picture: Picture) -> list[Told]:
-    """As the node that answers has seen them, the newest first."""
+    """The newest first."""
     return [told(each, picture.at * 1000) for each in picture.contact.incidents] if picture.contact is not None else []
 
 

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import shutil
+import ssl
 from pathlib import Path
 
+import httpx2
 import pytest
 
 from console.origin import opened
@@ -46,3 +48,21 @@ def test_the_night_is_told_with_its_cause_and_who_is_missing(make_cluster: Clust
         for name in set(moved["resources"]) & on_node2:
             why = words(browser.get(f"/history/transitions/{moved['transition']}/{name}").text)
             assert "node1" in why.partition("Why")[2]
+
+
+@pytest.mark.long(seconds=25, watches=("lab/console.py", "lab/forwarding.py", "console/following.py"))
+def test_the_console_of_a_kept_lab_has_the_takeover_that_its_own_node_missed(make_cluster: ClusterMaker) -> None:
+    cluster = make_cluster(2)
+    lab = cluster.lab
+    lab.power_cut("node1")
+    lab.wait_for("node1 is fenced", lambda: bool(lab.fencings))
+    lab.start(["node1"])
+    lab.wait_for("it is back", lambda: "[ node1 node2 ]" in lab["node1"].run(["crm_mon", "-1"], check=False).stdout)
+    address = lab.console("node1")
+    known = ssl.create_default_context(cafile=lab["node1"].file("/etc/ha.d/remote/ca.pem"))
+    with httpx2.Client(base_url=address.partition("/enter")[0], verify=known, trust_env=False, timeout=60) as browser:
+        browser.get(address)
+        lab.wait_for("the first page has it", lambda: "node1 lost" in browser.get("/").text)
+        history = browser.get("/api/v1/history").json()
+    assert [each for each in history["missing"] if not each["until"]] == []
+    assert "node1 was fenced" in str(history["happenings"])

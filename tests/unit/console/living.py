@@ -127,7 +127,9 @@ class Controller:
                     document = Document.from_bytes(self.document.encode() or b"<cib/>")
                     connection.send(encode(outline(request, document, self.seen)))
                 case ReadIncidents():
-                    told = zlib.compress(msgspec.json.encode(Account(1, self.incidents)))
+                    told = zlib.compress(
+                        msgspec.json.encode(Account(1, self.incidents if request.node == "n2" else []))
+                    )
                     connection.send(encode(Output(request.id, 0, told)))
                 case FenceHistory():
                     connection.send(encode(FenceRecords(request.id, self.fencings)))

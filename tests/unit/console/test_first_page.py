@@ -96,13 +96,14 @@ def test_of_many_services_those_are_shown_that_are_not_well(tmp_path: Path) -> N
     assert browser.get("/resources?sort=size").status_code == 400
 
 
-def test_incidents_are_on_it_and_have_pages(tmp_path: Path) -> None:
+def test_incidents_are_on_it_and_have_pages(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr("console.following.TICK_S", 0.05)
     at = int(time.time() - 3600) * 1000
     steps = [Step(at, "n2 lost (no answer on any link)"), Step(at + 1000, "n2 fenced")]
     outage = Outage("job", at - 2000, at + 1000, at + 3000, at + 4000, ("n1",))
 
     async def play(here: House, person: Person) -> None:
-        here.controller.incidents = [Incident(["n1"], steps, [outage], ["job"], ["n2"], at + 4000, key="k")]
+        here.controller.incidents = [Incident(["n2"], steps, [outage], ["job"], ["n2"], at + 4000, key="k")]
         here.controller.change(WELL)
         told = await says_soon(person, "Last incidents")
         assert told.startswith("All is well since ")
