@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 from functools import lru_cache
+from itertools import islice
 
 from cib.patches.apply import apply_patch
 from cib.patches.patch import Patch
@@ -67,7 +68,7 @@ class Document(Tree):
             if element.tag not in ("cib", "configuration", "status", "node_state", "lrm", "lrm_resources"):
                 is_left_out = element.tag in ("resources", "constraints", "tags", "lrm_resource")
                 return serialise(shell_of(element) if is_left_out else element)
-            inner = element[:1] if element.tag == "lrm_resources" else element.iterchildren("*")
+            inner = islice(element.iterchildren("*"), 1 if element.tag == "lrm_resources" else None)
             return enclose(serialise(shell_of(element)), [outlined(child) for child in inner])
 
         return outlined(self.root)
