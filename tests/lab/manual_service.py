@@ -36,21 +36,27 @@ def starts(site: Site) -> int:
     return site.lab.journal.read_text().count("one start-begin")
 
 
-def survives_a_power_cut_and_a_reboot(site: Site, *names: str) -> None:
-    """The service's node loses its power and is reset; then the one that took over is rebooted, and is not fenced."""
+def survives_a_power_cut_and_a_reboot(site: Site, *names: str, device_is_slow: bool = False) -> None:
+    """The service's node loses its power and is reset; then the one that took over is rebooted, and is not fenced.
+
+    Before a slow device has said that the reset is done, the node may be back, and then is as good a place as any.
+    """
     names = names or tuple(site.names)
     site.wait_online(*names, on=names[0])
     lost = serves(site, on=names[0])
     site.settle(lost)
     other = next(name for name in names if name != lost)
+    started = starts(site)
     site.power_cut(lost)
-    taker = serves(site, but_on=lost, on=other)
+    if device_is_slow:
+        site.wait("the service is started anew", lambda: starts(site) > started)
+    taker = serves(site, but_on="" if device_is_slow else lost, on=other)
     site.wait_online(*names, on=taker)
     site.settle(taker)
 
     fenced = len(site.lab.fencings)
     site.reboot(taker)
-    serves(site, on=lost)
+    serves(site, on=other if taker == lost else lost)
     site.wait_online(*names, on=taker)
     assert len(site.lab.fencings) == fenced
 

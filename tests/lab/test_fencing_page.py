@@ -51,7 +51,7 @@ def site() -> Iterator[Site]:
         yield site
 
 
-@pytest.mark.long(seconds=200, watches=WATCHED)
+@pytest.mark.long(seconds=330, watches=WATCHED)
 def test_the_questions_of_fence_setup_answered_by_a_script(site: Site) -> None:
     by_boards, by_hypervisor = here(block("fencing.md", "Scripts give the answers")).commands
     site.do(by_hypervisor)
@@ -68,7 +68,7 @@ def test_the_questions_of_fence_setup_answered_by_a_script(site: Site) -> None:
     site.do(f"crm resource start service; {ask_all}")
     assert '"secret"' not in site.do("cibadmin -Q --xpath \"//primitive[@id='fence-node1']\"")
     assert site.everywhere("cat /var/lib/pacekeeper/secrets/fence-node1/password", NODES) == ["secret", "secret"]
-    survives_a_power_cut_and_a_reboot(site, *NODES)
+    survives_a_power_cut_and_a_reboot(site, *NODES, device_is_slow=True)
     assert "node2" in site.do(here(block("fencing.md", "## Watching it")))
 
 
