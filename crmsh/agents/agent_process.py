@@ -18,6 +18,7 @@ from lrmd.agents import AgentFinder
 from lrmd.class_codes import SCRIPTS, to_ocf
 from lrmd.classes.agent_class import AgentNotFound, Answer, Launch
 from lrmd.messages import OcfExit, Operation, OperationStatus
+from lrmd.systemd.drop_in import PAST_THE_CLUSTER
 from ocf.program_output import until_its_end
 
 _ONLY_LOOK = ("meta-data", "metadata", "validate-all", "list")
@@ -108,4 +109,5 @@ def _command(how: Launch) -> tuple[list[str], dict[str, str]]:
     if not how.module:
         return list(how.argv), how.environment
     command, needed = module_command(how.module)
-    return [*command, *how.argv[1:]], {**how.environment, **needed}
+    marks = {PAST_THE_CLUSTER: "1"} if how.standard == "systemd" else {}
+    return [*command, *how.argv[1:]], {**how.environment, **needed, **marks}

@@ -16,6 +16,8 @@ from pathlib import Path
 BEFORE = "heartbeat.service"
 UNITS = Path("/run/systemd/system")
 NAME = "50-pacemaker.conf"
+PAST_THE_CLUSTER = "PACEKEEPER_PAST_THE_CLUSTER"
+"""In the environment of an operation that the cluster knows nothing of: nobody would remove what its monitor wrote."""
 
 _NOTE = "run-by-the-cluster"
 """Beside the drop-in; systemd reads only what ends in .conf."""

@@ -7,6 +7,7 @@ then it says what it was waiting for. What was ordered of systemd goes on; the s
 """
 
 import contextlib
+import os
 import signal
 import sys
 import time
@@ -143,7 +144,7 @@ class _Operation:
         """Give what somebody else has started its place in the order of a shutdown."""
         units = [service.unit, *service.needed]
         missing = [each for each in units if not drop_in.is_ours(each)]
-        if not missing or service.load_state != "loaded":
+        if not missing or service.load_state != "loaded" or drop_in.PAST_THE_CLUSTER in os.environ:
             return
         if systemd.state(systemd.load(drop_in.BEFORE), drop_in.BEFORE).active in ("inactive", "failed"):
             return  # somebody looks by hand

@@ -80,7 +80,7 @@ def test_faults_of_a_web_server(site: Site) -> None:
     # Started by hand on a second node.
     site.do("systemctl start apache2", "node2")
     tells(site, r"^wrong  apache runs on node2 without the cluster, beside .* on node1: stop it there by hand")
-    site.do("systemctl stop apache2", "node2")
+    site.do("test ! -e /run/systemd/system/apache2.service.d; systemctl stop apache2", "node2")  # told, not touched
     assert "without the cluster" not in site.ask("crm cluster health")
 
     # Its unit is enabled, and the node boots.
