@@ -1,0 +1,70 @@
+"""What people come to the console for, done in a browser from its first page: each list of clicks is all it takes.
+
+Taking back a change is in test_past_versions.py, giving a role in test_phone.py.
+"""
+
+from __future__ import annotations
+
+import pytest
+
+from crmd.messages import CleanupResource, ConfirmFenced
+from tests.unit.console.chromium import DESK, PHONE, Window
+from tests.unit.console.clusters import LOST, SICK
+from tests.unit.console.served import Served
+
+ON_THE_FIRST_SCREEN = "document.querySelector('main .sentence').getBoundingClientRect().bottom < innerHeight"
+
+
+def clicks(window: Window, *controls: str) -> None:
+    """Each leads to another page, which is read before the next."""
+    for control in controls:
+        with window.leaving():
+            window.click(control)
+        window.wait(2000)
+
+
+def test_what_is_down_and_why_takes_no_tap_and_its_remedy_two(console: Served, window: Window) -> None:
+    window.resize(PHONE)
+    console.change(SICK)
+    window.wait_for("can't mount /dev/vg/web: no such device")
+    assert window.says("web runs nowhere")
+    assert window.tell(ON_THE_FIRST_SCREEN)
+    clicks(window, "Try web again", "Try web again")
+    window.wait_for("Ordered at")
+    assert {type(order) for order in console.here.controller.orders} == {CleanupResource}
+
+
+def test_that_a_lost_node_is_off_takes_two_taps_and_its_name(console: Served, window: Window) -> None:
+    console.change(LOST)
+    window.wait_for("web counts as down, and waits for the fencing of n2")
+    clicks(window, "n2 is off")
+    window.go_to("confirm")
+    window.type("n2")
+    clicks(window, "n2 is off")
+    window.wait_for("Done: n2 is off")
+    assert [type(order) for order in console.here.controller.orders] == [ConfirmFenced]
+
+
+def test_patching_takes_four_clicks_there_and_back(console: Served, window: Window) -> None:
+    clicks(window, "n1", "Patch it", "Move its services away")
+    window.wait_for("Nothing runs on n1: you may patch it now.")
+    window.wait(2000)
+    clicks(window, "It is patched")
+    window.wait_for("n1 takes part again.")
+
+
+@pytest.mark.parametrize(
+    ("controls", "says"),
+    [
+        (["Move web", "Move web"], "web runs on n2"),
+        (["web", "Stop", "Stop web"], "Done: Stop web"),
+        (["n1", "What if it is lost?"], "Yes"),
+        (["History"], "What happened"),
+    ],
+    ids=["move", "stop", "what if", "last night"],
+)
+def test_the_tasks_of_a_week(console: Served, window: Window, controls: list[str], says: str) -> None:
+    window.resize(DESK)
+    window.wait_for("All is well")
+    clicks(window, *controls)
+    window.wait_for(says)
