@@ -42,6 +42,8 @@ class Trouble(Struct, frozen=True):
     """It is wrong, and the cluster is at work on it: nobody is needed yet."""
     is_about_fencing: bool = False
     """It is over when a node is known to be off."""
+    deed: str = ""
+    """The change of the configuration that it comes of, as `changed` of a version names it; empty: of none."""
 
 
 class Health(Struct, frozen=True):
@@ -123,6 +125,7 @@ def _trouble(picture: Picture, finding: Finding, names: set[str], waiting: set[s
         node=finding.node,
         is_mending=finding.is_mending,
         is_about_fencing=not waiting.isdisjoint((finding.node, *finding.resources)),
+        deed=finding.deed,
     )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Sequence
 from functools import partial
 
 from msgspec import Struct
@@ -16,6 +16,7 @@ from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import Failure
 from crmsh.history.commits import KeptVersion, configuration_in, head_in, kept_versions_in, words_between
 from crmsh.history.kept_file import KeptFile
+from crmsh.status.deeds import may_undo
 from ipc import exit_codes
 
 READ_BYTES_MAX = 8 << 20
@@ -137,6 +138,17 @@ def _words(shelf: Shelf, one: KeptVersion, memory: Memory) -> tuple[str, ...]:
 def configuration(shelf: Shelf, file: KeptFile, memory: Memory) -> Document:
     """A kept document without its status, for reading. Raises Failure."""
     return memory.large(("configuration", stamp(shelf.node, file)), lambda: configuration_in(file))
+
+
+def makers(deeds: Iterable[str], versions: Sequence[Version]) -> dict[str, Version]:
+    """For each deed the version that it is in force by, where that is certain. `versions`: the newest first."""
+    found = {}
+    for deed in deeds:
+        telling = {deed, *may_undo(deed)}
+        last = next((one for one in versions if one.unread or not telling.isdisjoint(one.changed)), None)
+        if last is not None and deed in last.changed and not last.skipped:
+            found[deed] = last
+    return found
 
 
 def all_versions(parts: Iterable[Iterable[Version]]) -> list[Version]:

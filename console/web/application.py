@@ -65,9 +65,11 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
 
     def page(address: str, template: str, answer: Callable[[Picture, Request], dict[str, object]]) -> Route:
         async def show(request: Request) -> Response:
+            earlier = await past.makers(request) if address == "/" else {}
+
             def make() -> str:
                 picture = _picture_for(address, request)
-                return render(template, place=address, **_head(picture, request), **answer(picture, request))
+                return render(template, place=address, **_head(picture, request), **answer(picture, request), **earlier)
 
             return HTMLResponse(await engine.run(make))
 
@@ -88,11 +90,12 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
 
     drafts, undoing = Drafts(), Undoing()
     desk = Desk({APPLY: drafts.kind, TAKE_BACK: undoing.kind, GO_BACK: undoing.kind}, memory=memory)
+    past = Past(engine, _head, undoing)
     return Starlette(
         routes=[
             *Acting(engine, _head, desk).routes(),
             *Drafting(engine, _head, drafts, desk).routes(),
-            *Past(engine, _head, undoing).routes(),
+            *past.routes(),
             *(route for screen in _SCREENS for route in screen(engine, _head).routes()),
             page("/", "now.html", _now),
             page("/resources", "resources.html", _resources),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from datetime import datetime
 from urllib.parse import quote
 
@@ -11,6 +12,7 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from console.answers.details import ResourceDetails, resource_details
+from console.answers.troubles import health
 from console.engine import Engine
 from console.past.changes import Changes, changes_in, compared, documents_of, for_others
 from console.past.decisions import Decision, decision_of, input_of
@@ -21,7 +23,7 @@ from console.past.report import ReportPart, part_of, whole
 from console.past.shelf import Shelf
 from console.past.story import Story, story_of, together
 from console.past.undoing import Documents, Undoing
-from console.past.versions import Version, Versions, all_versions, covering, versions_of
+from console.past.versions import Version, Versions, all_versions, covering, makers, number_of, versions_of
 from console.web.asked_time import asked_frame, frame_in, wanted_in
 from console.web.everywhere import HERE, Everywhere, Place, path_here, place_of
 from console.web.visitor import visitor_of
@@ -30,6 +32,8 @@ from crmsh.simulation.explanation import text_lines
 
 NOW = "now"
 """In the place of a version: the configuration in force."""
+MAKERS_S = 0.5
+"""So long the first page waits to learn who has ordered a standby or a maintenance."""
 
 
 class Then(Struct, frozen=True):
@@ -59,6 +63,8 @@ class History:
         self._engine, self._undoing = engine, undoing
         self._everywhere = Everywhere()
         self._memory = Memory()
+        self._made: tuple[tuple[int, int], list[Version]] = (-1, 0), []
+        """This node's versions, with the number of the newest."""
 
     async def place(self, request: Request) -> Place:
         """What there is to be asked."""
@@ -143,6 +149,28 @@ class History:
         )  # fmt: skip
         missing = [*found.missing, *(one for part in found.parts for one in part.missing)]
         return Versions(all_versions(part.versions for part in found.parts), missing)
+
+    async def makers(self, request: Request) -> dict[str, Version]:
+        """Who has ordered what findings come of, and when, as far as this node knows it at once. Raises nothing."""
+        visitor = visitor_of(request)
+
+        def wanted() -> tuple[set[str], tuple[int, int]]:
+            picture = visitor.watcher.overview()
+            deeds = {each.deed for each in health(picture).findings if each.deed and picture.is_whole}
+            return deeds, number_of(picture.glance.summary.state)
+
+        try:
+            deeds, in_force = await self._engine.run(wanted)
+            if deeds and self._made[0] != in_force:
+                shelves = await self._everywhere.shelves(request, await self._engine.run(lambda: place_of(visitor)))
+                reading = self._everywhere.reader.run(
+                    lambda: all_versions(versions_of(each, self._memory) for each in shelves)
+                )
+                found = await asyncio.wait_for(reading, MAKERS_S)
+                self._made = number_of(found[0].version) if found else in_force, found
+        except (Failure, TimeoutError):
+            return {}
+        return makers(deeds, self._made[1]) if self._made[0] == in_force else {}
 
     async def documents(self, request: Request) -> Documents:
         """A version that this node has kept, for another console: without secrets."""

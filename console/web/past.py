@@ -75,6 +75,10 @@ class Past:
             _data("/versions/{version}/documents", asked.documents),
         ]
 
+    async def makers(self, request: Request) -> Values:
+        """What the first page tells of the past."""
+        return {"makers": await self._history.makers(request)}
+
     def _page(self, template: str, make: Callable[[Request], Awaitable[Values]]) -> Callable[..., Awaitable[Response]]:
         async def show(request: Request) -> Response:
             try:

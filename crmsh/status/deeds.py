@@ -33,6 +33,17 @@ def deeds(patch: Patch, nodes: Document) -> list[str]:
     return list(dict.fromkeys(words for words in told if words))
 
 
+def switched_on(attribute: str, about: str = "") -> str:
+    """The words for it that standby or maintenance begins."""
+    return _SWITCHES[attribute][0].format(about)
+
+
+def may_undo(deed: str) -> set[str]:
+    """The words for what ends that, and for changes of which they don't say whether they did."""
+    about = deed.rpartition(" of ")[2]
+    return {f"end of {deed}", "an option" if about == "the cluster" else about}
+
+
 def _words(change: Change, nodes: Document) -> str:
     steps, name, value = _attribute_of(change)
     if len(steps) < 4:

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from crmsh.ground.durations import in_words
 from crmsh.ground.remedy import Remedy, remedy
+from crmsh.status.deeds import switched_on
 from crmsh.status.fencing_attempts import Attempts
 from crmsh.status.finding import REMEMBERED_S, RISK, WRONG, Finding
 from crmsh.status.model import ClusterStatus, FencingView, NodeView
@@ -73,6 +74,7 @@ def _trouble(node: NodeView, status: ClusterStatus, attempts: Attempts | None) -
             Remedy("crm node clearstate", (node.name,), "if it is off, 'crm node clearstate' says so"),
             is_mending=is_fenced_now,
         )
+    standby = switched_on("standby", node.name)
     if not node.online:
         # Who has a history has been a member since.
         fenced = None if node.has_history else next((each for each in status.fencing if _has_fenced(each, node)), None)
@@ -82,7 +84,7 @@ def _trouble(node: NodeView, status: ClusterStatus, attempts: Attempts | None) -
             return Finding(WRONG, f"{name} is lost: nothing is heard from it any more", way)
         if fenced is None and node.standby:  # as while it is patched
             way = Remedy("crm cluster start", (node.name,), "'crm cluster start' on it")
-            return Finding(RISK, f"{name} is in standby, and was stopped in good order", way)
+            return Finding(RISK, f"{name} is in standby, and was stopped in good order", way, deed=standby)
         text = f"{name} is offline{f'; it {_was_fenced(fenced, status)}' if fenced is not None else ''}"
         return Finding(WRONG, text, Remedy("crm cluster start", (node.name,), "'crm cluster start' on it"))
     if node.pending:
@@ -92,9 +94,10 @@ def _trouble(node: NodeView, status: ClusterStatus, attempts: Attempts | None) -
             WRONG, f"{name} is in standby because something failed there", remedy("crm node online", node.name)
         )
     if node.standby:
-        return Finding(RISK, f"{name} is in standby", remedy("crm node online", node.name))
+        return Finding(RISK, f"{name} is in standby", remedy("crm node online", node.name), deed=standby)
     if node.maintenance:
-        return Finding(RISK, f"{name} is in maintenance: nothing is watched there", remedy("crm node ready", node.name))
+        text, deed = f"{name} is in maintenance: nothing is watched there", switched_on("maintenance", node.name)
+        return Finding(RISK, text, remedy("crm node ready", node.name), deed=deed)
     if node.health_colour != "green":
         return Finding(RISK, f"{name} has bad health ({node.health_colour})")
     return None

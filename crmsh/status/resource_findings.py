@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from crmsh.ground.remedy import remedy
+from crmsh.status.deeds import switched_on
 from crmsh.status.finding import RISK, WRONG, Finding
 from crmsh.status.model import ClusterStatus, FailureView, ResourceView
 from crmsh.status.standing_still import Idle, ended, newest_failure
@@ -16,7 +17,8 @@ _OFTEN, _JUST_NOW_S = 3, 120
 
 def about_resources(status: ClusterStatus, idle: list[Idle]) -> Iterator[Finding]:
     if status.summary.maintenance_mode:
-        yield Finding(RISK, "the cluster is in maintenance: nothing is watched", remedy("crm maintenance off"))
+        text, deed = "the cluster is in maintenance: nothing is watched", switched_on("maintenance-mode")
+        yield Finding(RISK, text, remedy("crm maintenance off"), deed=deed)
     if status.summary.stop_all:
         way = remedy("crm configure property", "stop-all-resources=false")
         yield Finding(RISK, "all resources are stopped on request (stop-all-resources)", way)
@@ -88,8 +90,8 @@ def _without_another_node(status: ClusterStatus, told: set[str]) -> Iterator[Fin
 def _left_alone(primitive: ResourceView) -> Finding:
     name = primitive.id
     if primitive.maintenance:
-        way = remedy("crm maintenance off", name)
-        return Finding(RISK, f"{name} is in maintenance: it is not watched", way, resources=(name,))
+        way, deed = remedy("crm maintenance off", name), switched_on("maintenance", name)
+        return Finding(RISK, f"{name} is in maintenance: it is not watched", way, resources=(name,), deed=deed)
     return Finding(
         RISK, f"{name} is unmanaged: it is not recovered", remedy("crm resource manage", name), resources=(name,)
     )

@@ -73,6 +73,28 @@ def test_each_version_tells_who_changed_what_with_which_program(alpha: Node) -> 
     assert alpha.get("/api/v1/versions/0.9/changes").status_code == 404
 
 
+def test_the_first_page_says_who_ordered_a_standby_or_a_maintenance_and_when(tmp_path: Path) -> None:
+    def standby(document: str, value: str) -> str:
+        attribute = f'<instance_attributes id="s"><nvpair id="s-standby" name="standby" value="{value}"/>'
+        return re.sub(r'(<node [^>]*uname="beta")/>', rf"\1>{attribute}</instance_attributes></node>", document)
+
+    node = Node(tmp_path, "alpha")
+    node.committed(10, TWO_NODES)
+    node.committed(20, standby(TWO_NODES, "on"), "carol")
+    node.committed(30, standby(TWO_NODES, "off"))
+    assert "Since" not in words(node.get("/").text)
+    document = node.committed(40, standby(TWO_NODES, "on"))
+    document = node.committed(50, option(document, "maintenance-mode", "true"), "bob")
+    document = node.committed(55, scored(document, 200), "carol")
+    page = words(node.get("/").text)
+    assert re.findall(r"crm (cluster start|maintenance off) Since .*?10:00.*?, by (\w+)", page) == [
+        ("cluster start", "alice"),
+        ("maintenance off", "bob"),
+    ]
+    node.cib.write_text(document.replace('epoch="6"', 'epoch="9"'))  # what came since is not kept here
+    assert "Since" not in words(node.get("/").text)
+
+
 def test_a_change_is_taken_back_under_a_later_one(alpha: Node) -> None:
     told = order(alpha, "/history/versions/0.2", "Take back this change")
     assert told.startswith("Take back: db-on-beta (version 0.2)? Nothing that runs is interrupted.")
