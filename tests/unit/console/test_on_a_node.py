@@ -8,9 +8,12 @@ from pathlib import Path
 
 import pytest
 
+from crmd.serving.outline import HISTORIES_MIN
 from tests.unit.console.living import house
+from tests.unit.console.test_emergencies import Person
+from tests.unit.console.test_first_page import says_soon
 from tests.unit.console.test_live import done
-from tests.unit.crmd.test_node_on_loopback import Node, wait_for
+from tests.unit.crmd.test_node_on_loopback import Node, shell, wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -31,5 +34,30 @@ def test_a_service_is_stopped_started_and_restarted(tmp_path: Path) -> None:
         asyncio.run(play())
         assert node.story.read_text().split() == ["start", "stop", "start", "stop", "start", "stop"]
         wait_for(lambda: "done for console (root from" in (node.directories.log / "ha-log").read_text())
+    finally:
+        node.close()
+
+
+def test_the_first_page_of_a_large_cluster_follows_its_controller(tmp_path: Path) -> None:
+    node = Node(tmp_path / "node")
+    lines = [f"node far{number}:ping" for number in range(HISTORIES_MIN // 200)]
+    lines += [f"primitive idle{number} ocf:pacekeeper:Dummy meta target-role=Stopped" for number in range(200)]
+    (tmp_path / "more.crm").write_text("\n".join(lines))
+
+    async def play() -> None:
+        async with house(tmp_path, "", door=node.directories.run / "crmd.socket") as here, here.browser() as browser:
+            await browser.get(f"/enter/{here.people.new_word(int(time.time()))}")
+            person = Person(browser)
+            told = await says_soon(person, "The configuration was not looked at")
+            assert "200 stopped" in told
+            await asyncio.to_thread(shell, node, "-w", "resource", "stop", "web_site")
+            assert "was not looked at" in await says_soon(person, "<b>201</b>")
+            await says_soon(person, "idle199", "/resources?text=idle199")
+
+    node.start()
+    try:
+        wait_for(node.is_idle)
+        shell(node, "-F", "-w", "configure", "load", "update", str(tmp_path / "more.crm"))
+        asyncio.run(play())
     finally:
         node.close()
