@@ -288,7 +288,7 @@ ClientRequest = (
 )
 
 
-class CibContent(msgspec.Struct, frozen=True, tag=True):
+class CibContent(msgspec.Struct, frozen=True, tag=True, omit_defaults=True):
     """XML of what was asked for; several matches of an XPath come wrapped in <xpath-query>."""
 
     id: int
