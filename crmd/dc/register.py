@@ -83,9 +83,7 @@ class Register:
         """A member's controller does not take part: it will join again, or is lost with what its fencer was at."""
         self._gate.away(name)
         self._resets.forget(name)
-        for name in sorted(name for name in self._silent if not self._resets.under_way(name)):
-            self._silent.remove(name)
-            self._execution.abort(f"the reset of {name} is over", now)
+        self._release_silent(now)
         self._gate.resets_changed()
         self._execution.node_away(name, now)
         self._execution.fencings.resets_changed(now)
@@ -111,8 +109,15 @@ class Register:
         for name in [name for name, before in self._unprobed.items() if self._resets.ended(name) - before]:
             del self._unprobed[name]
             self._execution.abort(f"{name} was reset", now)
+        self._release_silent(now)
         self._gate.resets_changed()
         self._execution.fencings.resets_changed(now)
+
+    def _release_silent(self, now: Milliseconds) -> None:
+        """Starts wait for a spared node only while a device may still answer."""
+        for name in sorted(name for name in self._silent if not self._resets.under_way(name)):
+            self._silent.remove(name)
+            self._execution.abort(f"the reset of {name} is over", now)
 
     def _may_run_something(self, name: str) -> bool:
         """Whether the CIB does not say that the node is down, or that it left something running before."""

@@ -46,8 +46,8 @@ def test_a_glance_says_what_the_whole_status_says(tmp_path: Path, name: str) -> 
     assert findings(glance, [], []) == findings(whole, [], [])
     assert events(glance, limit=NEWEST) == events(whole, limit=NEWEST)
     assert rows(picture.listing) == rows(whole)
-    for name in {each.id for view in whole.resources for each in view.primitives()}:
-        assert events(picture.operations_of({name}), name) == events(whole, name)
+    for primitive in {each.id for view in whole.resources for each in view.primitives()}:
+        assert events(picture.operations_of({primitive}), primitive) == events(whole, primitive)
     told = nodes(picture)
     vars(picture)["glance"] = whole
     assert told == nodes(picture)

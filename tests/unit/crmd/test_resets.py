@@ -111,6 +111,24 @@ def test_a_node_that_is_back_before_its_late_reset_is_fenced_once(nodes: int) ->
     everything_runs_once(cluster)
 
 
+@pytest.mark.parametrize("device_works", [True, False])
+def test_starts_wait_for_a_node_that_fell_silent_again_until_its_device_has_answered(device_works: bool) -> None:
+    cluster = three(stonith=True)
+    cluster.fence_ms, cluster.fence_ok = 8000, device_works
+    (victim,) = cluster.where("b")
+    cluster.crash_and_view(victim)
+    cluster.run(2000)
+    come_back(cluster, victim)
+    cluster.run(2000)
+    assert join_of(cluster, victim) == "pending"
+    cluster.crash_and_view(victim)
+    cluster.run(2000)
+    assert cluster.where("b") == []
+
+    cluster.run(60_000)
+    assert len(cluster.where("b")) == 1
+
+
 def test_a_node_is_let_in_when_its_reset_ended_while_another_one_joined() -> None:
     """The word of it comes between the other one's request and its confirmation, a few milliseconds later."""
     endings = []
