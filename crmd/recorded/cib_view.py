@@ -40,6 +40,7 @@ from crmd.recorded.result_places import kept
 from ipc.version import NAME, VERSION
 from lrmd.actions import CHANGES_STATE
 from lrmd.messages import AgentTraits, Finished, OcfExit, Operation, OperationStatus, ResourceTable
+from pengine.graph import MAY_ARRIVE_FROM
 
 _WATCHDOG = "have-watchdog"
 _MARKS = {LEFT_RUNNING, OTHER_MANAGER}
@@ -548,6 +549,6 @@ def _record(name: str, result: Finished) -> status.OperationRecord:
         force_restart=restart if reloads else (),
         secure_digest=secure_digest(attributes, interval_ms, private) if private else "",
         secure_params=private,
-        migrate_source=operation.meta.get("CRM_meta_migrate_source", ""),
+        migrate_source=operation.meta.get("CRM_meta_migrate_source") or operation.meta.get(MAY_ARRIVE_FROM, ""),
         migrate_target=operation.meta.get("CRM_meta_migrate_target", ""),
     )

@@ -46,7 +46,7 @@ def ended_by(cib: Histories, node: str, result: Finished) -> list[Request]:
     if not here:
         return []
     # The names in an announcement would outlast the result that is written over it.
-    announced = [each for each in here if each.migrate_target and each.entry.endswith("_last_0")]
+    announced = [each for each in here if each.migrate_source and each.entry.endswith("_last_0")]
     requests = [_delete(cib, node, each) for each in announced if operation.action != _ARRIVAL]
     stopped = operation.action == "stop" and _is_good(result)
     if stopped:

@@ -153,7 +153,7 @@ def _common(task: str, values: dict[str, str]) -> HistoryEntry:
 def _pattern(orders: tuple[tuple[str, ...], ...]) -> Matcher | _RunningPattern | None:
     """Return what matches histories whose results have these attributes; None where they are of neither kind."""
     kinds = _KINDS.get(len(orders), ())
-    if not kinds or any("migrate_target" in names for names in orders):
+    if not kinds or any("migrate_target" in names or "migrate_source" in names for names in orders):
         return None
     groups: list[list[str]] = []
     results = ""

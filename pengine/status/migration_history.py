@@ -6,7 +6,8 @@ controller's decisions, never by two machines' clocks:
 
 - An arrival is over with the next stop or departure on its node.
 - A departure is *answered* when the target has confirmed the arrival since, or that nothing is there.
-- An announcement (`pengine.transition.announcements`) is answered by whatever is ordered next on its node.
+- An announcement (`pengine.transition.announcements`) is answered by whatever is ordered next on its node, but for an
+  *early stop*: one that could not wait for the fencing of the source.
 
 Where nothing proves an answer, the resource may be on the target: see `settle_possible_arrivals`.
 """
@@ -16,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pengine.document.state import HistoryEntry
-from pengine.run.actions import fence_node
+from pengine.run.actions import can_fence, fence_node
 from pengine.run.working import (
     Cluster,
     Node,
@@ -60,7 +61,7 @@ class _Journey:
         words = [each for each in self.there if _tells_state(each)]
         # A decision that did more on the source after the departure was made when that had ended.
         later = [each for each in self.since if compare_decisions(each, departure) != 0]
-        for word in words:
+        for word in (each for each in words if not _is_early_stop(each)):
             if word is not arrival and (compare_decisions(word, departure) or 0) > 0:
                 return True
             if word is not arrival and any(compare_decisions(word, each) in (0, 1) for each in later):
@@ -164,12 +165,23 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
 
     What the node then did by itself has the same names, and is no answer: the resource may have come after that.
     """
-    if not any(_concerns(each.migrate_target, node) for each in entries):
+    if not any(each.migrate_source for each in entries):
         return
     last = _last_word(entries)
+    if _is_early_stop(last) and _is_done(last):
+        source = (last.migrate_source or "").lower()
+        if not may_be_sending(cluster, source):  # until then another stop would prove no more
+            cluster.possible_arrivals.append((resource, source, node))
+        return
     stopped_itself = last.task == "stop" and _is_done(last) and is_unordered(last)
     if (_found_nothing(last) or stopped_itself) and _concerns(last.migrate_target, node) and last.migrate_source:
         cluster.possible_arrivals.append((resource, last.migrate_source.lower(), node))
+
+
+def may_be_sending(cluster: Cluster, source: str) -> bool:
+    """Say whether a node is lost and can't be fenced now, so that nothing can wait for the end of its migrations."""
+    node = cluster.node_by_name.get(source)
+    return node is not None and node.unclean and not node.online and not can_fence(cluster, node)
 
 
 def settle_possible_arrivals(cluster: Cluster) -> None:
@@ -303,6 +315,11 @@ def _is_step(entry: HistoryEntry, task: str, source: str, target: str) -> bool:
 
 def _is_announcement_of(entry: HistoryEntry, departure: HistoryEntry) -> bool:
     return entry.task == "monitor" and bool(entry.migrate_target) and compare_decisions(entry, departure) == 0
+
+
+def _is_early_stop(entry: HistoryEntry) -> bool:
+    """Pacemaker's stops may keep the names of an earlier journey, but always both."""
+    return entry.task == "stop" and bool(entry.migrate_source) and not entry.migrate_target
 
 
 def _is_done(entry: HistoryEntry) -> bool:

@@ -10,8 +10,10 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from pengine.graph import ANNOUNCED, RSC_OP, Action, Graph, Synapse
+from pengine.graph import ANNOUNCED, MAY_ARRIVE_FROM, RSC_OP, Action, Graph, Synapse
 from pengine.run.actions import operation_key
+from pengine.run.working import Cluster
+from pengine.status.migration_history import may_be_sending
 
 _OF_ARRIVAL_ALONE = ("CRM_meta_on_fail", "CRM_meta_start_delay", "CRM_meta_record_pending")
 
@@ -37,6 +39,23 @@ def with_announcements(graph: Graph) -> Graph:
         announced = replace(action, attributes={**(action.attributes or {}), ANNOUNCED: "true"})
         synapses.append(replace(synapse, actions=(announced,), inputs=(*synapse.inputs, number)))
     return replace(graph, synapses=tuple(synapses))
+
+
+def with_early_stops(graph: Graph, cluster: Cluster) -> Graph:
+    """Return the graph in which a stop says so if the resource may arrive after it, as in a part without quorum."""
+    sources = {
+        (resource.id, target.name): source
+        for resource, source, target in cluster.possible_arrivals
+        if may_be_sending(cluster, source)
+    }
+
+    def told(action: Action) -> Action:
+        source = sources.get((_name(action), action.node_name or "")) if action.task == "stop" else None
+        return replace(action, attributes={**(action.attributes or {}), MAY_ARRIVE_FROM: source}) if source else action
+
+    if not sources:
+        return graph
+    return replace(graph, synapses=tuple(replace(one, actions=tuple(map(told, one.actions))) for one in graph.synapses))
 
 
 def _name(action: Action) -> str:

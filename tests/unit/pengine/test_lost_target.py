@@ -1,9 +1,10 @@
-"""Without quorum and with no-quorum-policy=freeze a guest may be restarted where it is: not if it was sent away."""
+"""One end of a live migration is lost, and there is no quorum to fence it."""
 
 import pytest
 
-from pengine.graph import RSC_OP
+from pengine.graph import MAY_ARRIVE_FROM, RSC_OP
 from pengine.scheduler import schedule
+from pengine.transition.announcements import with_early_stops
 from pengine.unpack import unpack_element
 from tests.transcripts.pengine.clusters import NOW, read
 
@@ -39,3 +40,40 @@ def test_a_guest_is_not_started_before_the_lost_target_of_its_migration_is_fence
     operations = [each.task_key for each in possible if each.kind == RSC_OP]
     assert "vm_stop_0" in operations
     assert "vm_start_0" not in operations
+
+
+SOURCE = """
+quorum {quorum}
+node n1 {state}
+node n2
+node n3 offline
+primitive power stonith:fence_sim
+primitive vm ocf:heartbeat:VirtualDomain meta allow-migrate=true
+history n1 vm {last} 0
+history n2 vm {target}
+"""
+EARLY_STOP = "stop 0 migrate_source=n1"
+
+
+def on_target(**given: str) -> dict[str, str | None]:
+    """What is done with the guest on n2, and from where each operation says that it may still come."""
+    outcome = schedule(unpack_element(read(SOURCE.format(**given)).root, as_run=True), NOW)
+    actions = (each.actions[0] for each in with_early_stops(outcome.graph, outcome.cluster).synapses)
+    return {
+        each.task: each.attributes.get(MAY_ARRIVE_FROM)
+        for each in actions
+        if each.kind == RSC_OP and each.node_name == "n2" and each.task_key.startswith("vm_")
+    }
+
+
+@pytest.mark.parametrize(("quorum", "named"), [("no", "n1"), ("yes", None)])
+def test_a_stop_that_can_not_wait_for_the_fencing_of_the_source_names_it(quorum: str, named: str | None) -> None:
+    announced = "monitor 7 migrate_source=n1 migrate_target=n2"
+    assert on_target(quorum=quorum, state="lost", last="start", target=announced)["stop"] == named
+
+
+def test_such_a_stop_is_made_once_more_when_the_source_sends_no_more() -> None:
+    assert "stop" not in on_target(quorum="no", state="lost", last="start", target=EARLY_STOP)
+    assert on_target(quorum="yes", state="lost", last="start", target=EARLY_STOP)["stop"] is None
+    assert on_target(quorum="yes", state="", last="stop", target=EARLY_STOP)["stop"] is None
+    assert "stop" not in on_target(quorum="yes", state="", last="stop", target="stop 0")
