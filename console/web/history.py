@@ -151,7 +151,7 @@ class History:
         return Versions(all_versions(part.versions for part in found.parts), missing)
 
     async def makers(self, request: Request) -> dict[str, Version]:
-        """Who has ordered what findings come of, and when, as far as this node knows it at once. Raises nothing."""
+        """Who has ordered what findings come of, and when, as far as this node knows it at once."""
         visitor = visitor_of(request)
 
         def wanted() -> tuple[set[str], tuple[int, int]]:
@@ -159,8 +159,8 @@ class History:
             deeds = {each.deed for each in health(picture).findings if each.deed and picture.is_whole}
             return deeds, number_of(picture.glance.summary.state)
 
+        deeds, in_force = await self._engine.run(wanted)
         try:
-            deeds, in_force = await self._engine.run(wanted)
             if deeds and self._made[0] != in_force:
                 shelves = await self._everywhere.shelves(request, await self._engine.run(lambda: place_of(visitor)))
                 reading = self._everywhere.reader.run(
