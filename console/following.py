@@ -22,12 +22,14 @@ from crmd.incidents.files import Account
 from crmd.incidents.records import Incident, merged
 from crmd.messages import (
     AskClusterState,
+    AskDisks,
     AskMessaging,
     AskOutline,
     CibChanged,
     CibContent,
     ClientRequest,
     ClusterState,
+    Disks,
     Failed,
     FenceHistory,
     FenceRecords,
@@ -119,7 +121,7 @@ class Follower:
         self._has_changed = asyncio.Event()
         """Since they were asked for."""
         self._numbers = itertools.count(_OTHERS)
-        self._awaited: dict[int, asyncio.Future[Account | str]] = {}
+        self._awaited: dict[int, asyncio.Future[Output | Disks | Failed]] = {}
 
     @property
     def contact(self) -> Contact:
@@ -132,16 +134,25 @@ class Follower:
 
     async def account(self, node: str, since_ms: int) -> Account | str:
         """What a member has kept of incidents, or why that can't be had."""
-        if self._connection is None:
-            return f"the cluster on {self._node} does not answer"
+        answer = await self._answer(lambda number: ReadIncidents(number, node, since_ms))
+        assert not isinstance(answer, Disks)
+        return answer.text if isinstance(answer, Failed) else account_in(answer.out)
+
+    async def disks(self) -> Disks | None:
+        """What sbd and DRBD say on this node; None: the controller does not tell."""
+        answer = await self._answer(AskDisks)
+        return answer if isinstance(answer, Disks) else None
+
+    async def _answer(self, request: Callable[[int], ClientRequest]) -> Output | Disks | Failed:
         number = next(self._numbers)
-        answer: asyncio.Future[Account | str] = self._loop.create_future()
-        self._awaited[number] = answer
-        self._ask(ReadIncidents(number, node, since_ms))
+        if self._connection is None:
+            return Failed(number, exit_codes.DISCONNECT, f"the cluster on {self._node} does not answer")
+        self._awaited[number] = self._loop.create_future()
+        self._ask(request(number))
         try:
-            return await asyncio.wait_for(answer, LOST_S)
+            return await asyncio.wait_for(self._awaited[number], LOST_S)
         except TimeoutError:
-            return f"it does not answer within {LOST_S:g} s"
+            return Failed(number, exit_codes.TIMEOUT, f"it does not answer within {LOST_S:g} s")
         finally:
             del self._awaited[number]
 
@@ -228,9 +239,9 @@ class Follower:
                 return isinstance(reply, CibContent) or bool(reply.patch)
             case Outline() | Failed() if reply.id == _OUTLINE:
                 return self._take_outline(reply)
-            case Output() | Failed() if reply.id >= _OTHERS:
+            case Output() | Disks() | Failed() if reply.id >= _OTHERS:
                 if (awaited := self._awaited.get(reply.id)) is not None and not awaited.done():
-                    awaited.set_result(reply.text if isinstance(reply, Failed) else account_in(reply.out))
+                    awaited.set_result(reply)
                 return False
             case ClusterState():
                 before, self._state = self._state, reply

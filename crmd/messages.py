@@ -182,6 +182,12 @@ class AskMessaging(msgspec.Struct, frozen=True, tag=True):
     id: int
 
 
+class AskDisks(msgspec.Struct, frozen=True, tag=True):
+    """What sbd and DRBD say on this node. For those from whom nothing is hidden; answered with Disks."""
+
+    id: int
+
+
 class AskOutline(msgspec.Struct, frozen=True, tag=True):
     """What is known at a glance, without the document. For those from whom nothing is hidden; answered with Outline."""
 
@@ -283,6 +289,7 @@ ClientRequest = (
     | ReadMetadata
     | ActFor
     | AskMessaging
+    | AskDisks
     | AskOutline
     | Errand
 )
@@ -446,6 +453,18 @@ class Messaging(msgspec.Struct, frozen=True, tag=True):
     status: Status
 
 
+class Disks(msgspec.Struct, frozen=True, tag=True):
+    """Answer to AskDisks. None: that program is not installed."""
+
+    id: int
+    sbd: dict[str, dict[str, int]] | None = None
+    """The timeouts on each disk, in seconds; none where it can't be read."""
+    drbd: bytes | None = None
+    """What `drbdsetup status --json` prints; empty where it fails."""
+    split_brains: tuple[str, ...] = ()
+    """Each as RESOURCE-VOLUME."""
+
+
 class Outline(msgspec.Struct, frozen=True, tag=True):
     """Answer to AskOutline. Where the `stamp` is the known one, or the cluster is not large, it has nothing else."""
 
@@ -485,6 +504,7 @@ ClientReply = (
     | Divergences
     | Metadata
     | Messaging
+    | Disks
     | Outline
     | Output
 )

@@ -10,10 +10,13 @@ from collections.abc import Iterator
 from datetime import datetime
 from email.utils import parsedate
 
+import msgspec
+
 from cib.document import Document
 from cib.values.scalars import INFINITY, score_or
 from console.origin import Contact
 from console.picture import Picture
+from crmd.messages import Disks
 from crmsh.status.links import rings, votes_needed
 from crmsh.status.model import ClusterStatus, ResourceView
 from heartbeat.messages import Status
@@ -24,10 +27,10 @@ _KINDS = {"cluster": "member"}
 """Pacemaker's words for what nodes are; others are the same."""
 
 
-def metrics(picture: Picture) -> str:
+def metrics(picture: Picture, disks: Disks | None = None) -> str:
     """All figures. Raises Failure."""
     status, document = picture.status, picture.reading.document
-    contact = picture.contact
+    contact, drbd = picture.contact, _drbd_resources(disks)
     lines = [
         *_family("corosync_quorate", "Whether the cluster is quorate", [_flag(status.summary.coordinator.quorate)]),
         *_family("pacemaker_nodes", "The nodes; one line for each state", _nodes(status)),
@@ -37,11 +40,15 @@ def metrics(picture: Picture) -> str:
         *_family("pacemaker_migration_threshold", "So many failures are too many", _thresholds(status)),
         *_family("pacemaker_location_constraints", "Scores of location constraints", _locations(document)),
         *_family("pacemaker_node_attributes", "Attributes of the nodes", _attributes(status)),
-        *_family("scrape_success", "Whether that part of the cluster answers", _answering(contact)),
+        *_family("scrape_success", "Whether that part of the cluster answers", _answering(contact, disks, drbd)),
         *_services(picture.glance),
     ]
     if contact is not None and contact.messaging is not None and not contact.is_lost:
         lines += _messaging(contact.messaging, {node.name: node.id for node in status.nodes})
+    if disks is not None and disks.sbd is not None:
+        lines += _sbd(disks.sbd)
+    if disks is not None and disks.drbd is not None:
+        lines += _drbd(drbd or [], disks.split_brains)
     if written := parsedate(document.root.get("cib-last-written", "")):
         at = datetime(*written[:6], tzinfo=picture.reading.zone).timestamp()
         text = "When the configuration was changed last"
@@ -133,11 +140,15 @@ def _resource(resource: ResourceView, within: dict[str, str]) -> Iterator[Sample
             yield {**labels, "status": state}, str(int(holds))
 
 
-def _answering(contact: Contact | None) -> Iterator[Sample]:
+def _answering(contact: Contact | None, disks: Disks | None, drbd: list[_Replicated] | None) -> Iterator[Sample]:
     is_lost = contact is not None and contact.is_lost
     yield {"collector": "pacemaker"}, str(int(not is_lost))
     if contact is not None:
         yield {"collector": "corosync"}, str(int(not is_lost and contact.messaging is not None))
+    if disks is not None and disks.sbd is not None:
+        yield {"collector": "sbd"}, "1"
+    if disks is not None and disks.drbd is not None:
+        yield {"collector": "drbd"}, str(int(drbd is not None))
 
 
 def _messaging(status: Status, ids: dict[str, str]) -> Iterator[str]:
@@ -205,3 +216,102 @@ def _locations(document: Document) -> Iterator[Sample]:
                 "role": element.get("role", "").lower(),
             }
             yield labels, _score(score_or(score))
+
+
+def _sbd(disks: dict[str, dict[str, int]]) -> Iterator[str]:
+    states = (({"device": disk, "status": "healthy" if found else "unhealthy"}, "1") for disk, found in disks.items())
+    yield from _family("sbd_devices", "The disks of sbd, and whether they can be read", states)
+    timeouts = (
+        ({"device": disk, "type": name}, str(found[name]))
+        for disk, found in disks.items()
+        for name in ("watchdog", "msgwait")
+        if name in found
+    )
+    yield from _family("sbd_timeouts", "The timeouts that stand on each disk, in seconds", timeouts)
+
+
+class _Volume(msgspec.Struct, rename="kebab"):
+    volume: int
+    disk_state: str = ""
+    quorum: bool = False
+    written: int = 0
+    read: int = 0
+    al_writes: int = 0
+    bm_writes: int = 0
+    upper_pending: int = 0
+    lower_pending: int = 0
+
+
+class _PeerVolume(msgspec.Struct, rename="kebab"):
+    volume: int
+    peer_disk_state: str = ""
+    percent_in_sync: float = 0
+    received: int = 0
+    sent: int = 0
+    pending: int = 0
+    unacked: int = 0
+
+
+class _Peer(msgspec.Struct, rename={"node": "peer-node-id", "role": "peer-role"}):
+    node: int
+    role: str = ""
+    peer_devices: tuple[_PeerVolume, ...] = ()
+
+
+class _Replicated(msgspec.Struct):
+    """A resource of DRBD's, as `drbdsetup status --json` tells it."""
+
+    name: str
+    role: str = ""
+    devices: tuple[_Volume, ...] = ()
+    connections: tuple[_Peer, ...] = ()
+
+
+_OF_VOLUMES = {
+    "written": "KiB written",
+    "read": "KiB read",
+    "al_writes": "Writes to the activity log",
+    "bm_writes": "Writes to the bitmap",
+    "upper_pending": "Requests that DRBD has not answered yet",
+    "lower_pending": "Requests that the disk has not answered yet",
+    "quorum": "Whether it has DRBD's quorum",
+}
+_OF_PEERS = {
+    "sync": ("percent_in_sync", "So many per cent are in step"),
+    "received": ("received", "KiB received"),
+    "sent": ("sent", "KiB sent"),
+    "pending": ("pending", "Requests that the peer has not answered yet"),
+    "unacked": ("unacked", "Requests of the peer that are not answered yet"),
+}
+
+
+def _drbd_resources(disks: Disks | None) -> list[_Replicated] | None:
+    """None: they are not told."""
+    try:
+        return msgspec.json.decode(disks.drbd or b"", type=list[_Replicated]) if disks is not None else None
+    except msgspec.DecodeError:
+        return None
+
+
+def _drbd(resources: list[_Replicated], split_brains: tuple[str, ...]) -> Iterator[str]:
+    volumes = [({"resource": r.name, "volume": str(each.volume)}, r, each) for r in resources for each in r.devices]
+    states = (({**of, "role": r.role, "disk_state": each.disk_state.lower()}, "1") for of, r, each in volumes)
+    yield from _family("drbd_resources", "The volumes of DRBD's resources", states)
+    for name, text in _OF_VOLUMES.items():
+        yield from _family(f"drbd_{name}", text, ((of, str(int(getattr(each, name)))) for of, _, each in volumes))
+    peers = [
+        ({"resource": r.name, "peer_node_id": str(peer.node), "volume": str(each.volume)}, peer, each)
+        for r in resources
+        for peer in r.connections
+        for each in peer.peer_devices
+    ]
+    states = (
+        ({**of, "peer_role": peer.role, "peer_disk_state": each.peer_disk_state.lower()}, "1")
+        for of, peer, each in peers
+    )
+    yield from _family("drbd_connections", "The volumes at DRBD's peers", states)
+    for name, (field, text) in _OF_PEERS.items():
+        yield from _family(f"drbd_connections_{name}", text, ((of, str(getattr(each, field))) for of, _, each in peers))
+    split = (name.rpartition("-") for name in split_brains)
+    found = (({"resource": resource, "volume": volume}, "1") for resource, _, volume in split if resource)
+    yield from _family("drbd_split_brain", "Split brains that DRBD's handler has noted", found)

@@ -8,6 +8,7 @@ from contextlib import suppress
 
 from crmd.messages import (
     AskClusterState,
+    AskDisks,
     AskMessaging,
     AskOutline,
     CheckFencing,
@@ -34,7 +35,7 @@ def only_reads(request: ClientRequest) -> bool:
     match request:
         case QueryCib() | QueryNode() | QueryPrivate() | Subscribe() | AskOutline() | ReadIncidents():
             return True
-        case AskClusterState() | AskMessaging() | ListDivergences() | ReadMetadata() | WaitIdle():
+        case AskClusterState() | AskDisks() | AskMessaging() | ListDivergences() | ReadMetadata() | WaitIdle():
             return True
         case FenceHistory():
             return not request.cleanup

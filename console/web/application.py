@@ -85,7 +85,10 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
         return Route(f"{_API}{address}", tell)
 
     async def figures(request: Request) -> Response:
-        found = await engine.run(lambda: metrics(visitor_of(request).watcher.picture()))
+        visitor = visitor_of(request)
+        follower = visitor.sight.follower if visitor.sight is not None else None
+        disks = await follower.disks() if follower is not None and not follower.contact.is_lost else None
+        found = await engine.run(lambda: metrics(visitor.watcher.picture(), disks))
         return Response(found, headers={"content-type": TYPE})
 
     drafts, undoing = Drafts(), Undoing()

@@ -24,6 +24,7 @@ from crmd.messages import (
     ActFor,
     ApplyCib,
     AskClusterState,
+    AskDisks,
     AskMessaging,
     AskOutline,
     ChangeFiles,
@@ -34,6 +35,7 @@ from crmd.messages import (
     ClientRequest,
     ClusterState,
     ConfirmFenced,
+    Disks,
     Divergence,
     Divergences,
     Done,
@@ -56,6 +58,7 @@ from crmd.messages import (
     WaitIdle,
 )
 from crmd.serving import audit
+from crmd.serving.disks import DiskReader
 from crmd.serving.fair_turns import FairTurns
 from crmd.serving.query_process import AT_ONCE, QueryProcesses
 from crmd.serving.reception import LARGE_BYTES, Reception, ToolClient, subject_of, unread_text
@@ -143,6 +146,7 @@ class ClientApi:
         self._changing = FairTurns(CHANGES_MAX, of_one=CHANGES_OF_ONE_MAX)
         self._large = FairTurns(LARGE_REQUESTS_MAX, of_one=1)
         self._large_max = limits_of(os.environ).configuration + MIB
+        self._disks = DiskReader()
         self._apart = QueryProcesses()
         self._apart_turns = FairTurns(AT_ONCE, of_one=1, kept=1)
         self._state: ClusterState | None = None
@@ -297,10 +301,11 @@ class ClientApi:
             case RunCommand() | ReadOutput() | LookAround():
                 await self._for_root(client, request, Deed.RUN_COMMANDS, "have nodes run something")
             case AskOutline():
-                is_hidden = bool(client.user) and self._replica.part(client.user) is not None
-                client.send(Outline(request.id, "") if is_hidden else self._outline(request))
-            case ReadIncidents() if client.user and self._replica.part(client.user) is not None:
+                client.send(Outline(request.id, "") if self._hides_from(client) else self._outline(request))
+            case ReadIncidents() if self._hides_from(client):
                 self._refuse(client, request, "incidents are for those from whom the access lists hide nothing")
+            case AskDisks():
+                client.send(Disks(request.id) if self._hides_from(client) else await self._disks.read(request.id))
             case AskMessaging():
                 status = await self._messaging()
                 silent = Failed(request.id, exit_codes.UNAVAILABLE, "the messaging layer does not answer")
@@ -329,6 +334,9 @@ class ClientApi:
         )
         subscription.start()
         client.subscriptions.append(subscription)
+
+    def _hides_from(self, client: ToolClient) -> bool:
+        return bool(client.user) and self._replica.part(client.user) is not None
 
     async def _act_for(self, client: ToolClient, request: ActFor) -> None:
         if client.user:

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import Struct, field
 
 from crmsh.actions.other_nodes import Ran, run_on, why
+from stonith.sbd import SETTINGS, disks_of, read_settings, timeouts_in
 
-SETTINGS = "/etc/default/sbd"
 TIMEOUTS = {"watchdog": "-1", "allocate": "-2", "loop": "-3", "msgwait": "-4"}
 """The timeouts that stand on a disk, in seconds, with the option of `sbd create` for each."""
 DEFAULTS = {"watchdog": 5, "allocate": 2, "loop": 1, "msgwait": 10}
@@ -34,7 +33,7 @@ class Watcher(Struct, frozen=True):
     @property
     def disks(self) -> tuple[str, ...]:
         """The disks that it reads after its next start."""
-        return tuple(filter(None, self.settings.get("SBD_DEVICE", "").split(";")))
+        return disks_of(self.settings)
 
 
 class Slot(Struct, frozen=True):
@@ -57,40 +56,9 @@ def _watcher(ran: Ran) -> Watcher:
     return Watcher(ran.node, tuple(_WATCHER.findall(processes)), read_settings(text))
 
 
-def read_settings(text: str) -> dict[str, str]:
-    """The values of a file of `NAME="value"` lines."""
-    found = {}
-    for line in text.splitlines():
-        try:
-            words = shlex.split(line, comments=True)
-        except ValueError:
-            continue
-        name, equals, value = words[0].partition("=") if words else ("", "", "")
-        if equals:
-            found[name] = value
-    return found
-
-
-def with_settings(text: str, values: Mapping[str, str]) -> str:
-    """The file with other values, each in the line where it was, or at the end."""
-    lines = text.splitlines()
-    for name, value in values.items():
-        new = f'{name}="{value}"'
-        places = [place for place, line in enumerate(lines) if re.match(rf"\s*{name}=", line)]
-        if places:
-            lines[places[-1]] = new  # the last one counts
-        else:
-            lines.append(new)
-    return "\n".join(lines) + "\n"
-
-
 def read_timeouts(node: str, disks: Iterable[str]) -> dict[str, dict[str, int]]:
     """The timeouts in seconds on each disk; none for a disk that sbd has not written to yet."""
-    found = {}
-    for disk in disks:
-        out = run_on([node], ["sbd", "-d", disk, "dump"], _TIMEOUT_S)[0].out
-        found[disk] = {name: int(value) for name, value in re.findall(r"Timeout \((\w+)\)\s*: (\d+)", out)}
-    return found
+    return {disk: timeouts_in(run_on([node], ["sbd", "-d", disk, "dump"], _TIMEOUT_S)[0].out) for disk in disks}
 
 
 def patience_for(msgwait_s: int) -> int:

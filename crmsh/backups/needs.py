@@ -10,9 +10,9 @@ from pathlib import PurePosixPath
 
 from cib.configuration import ConfiguredResource, resources
 from cib.document import Document
-from crmsh.actions import sbd
 from crmsh.placing.system_files import CONSOLE_OPTIONS
 from lrmd.agent_environment import DEFAULT_OCF_ROOT
+from stonith import sbd
 
 SETTINGS = (PurePosixPath("/etc/default/heartbeat"), PurePosixPath(CONSOLE_OPTIONS), PurePosixPath(sbd.SETTINGS))
 """People write these, also where a package has brought them."""

@@ -18,14 +18,12 @@ from crmsh.actions.parameters import find_resource, get_parameter, set_parameter
 from crmsh.actions.sbd import (
     DEFAULTS,
     POWER_TIMEOUT_S,
-    SETTINGS,
     Watcher,
     longest_wait,
     look,
     patience_for,
     read_slots,
     read_timeouts,
-    with_settings,
     write_disk,
 )
 from crmsh.configuration.properties import property_value
@@ -35,6 +33,7 @@ from crmsh.ground.errors import did_you_mean
 from crmsh.levels.framework import Candidate, Command, CommandError, Level, Session, commands
 from crmsh.levels.person import has_person
 from crmsh.shell.candidates import source
+from stonith.sbd import SETTINGS, with_settings
 
 DISKS_MAX = 3
 """More than sbd takes."""

@@ -20,6 +20,22 @@ KEYS = f"auth 1\n1 aes256-gcm {'5a' * 32}\n"
 NAMES = ["node1", "node2", "node3"]
 TELL = '#!/bin/sh\necho "$CRM_alert_state $CRM_alert_service $CRM_alert_service_state" >>"$CRM_alert_recipient"\n'
 HERE = "node3"
+DISKS = """
+mount -t tmpfs tmpfs /etc/default; mount -t tmpfs tmpfs /sys/module; mount -t tmpfs tmpfs /usr/local/sbin
+mkdir -p /sys/module/drbd /run/drbd/splitbrain; touch /run/drbd/splitbrain/drbd-split-brain-detected-shop-data-0
+cat >/run/drbd/status; printf '#!/bin/sh\\ncat /run/drbd/status\\n' >/usr/local/sbin/drbdsetup
+chmod +x /usr/local/sbin/drbdsetup
+echo "SBD_DEVICE=\\"$0;/dev/gone\\"" >/etc/default/sbd
+! command -v sbd || sbd -1 7 -4 14 -d "$0" create
+"""
+"""sbd is the real one. DRBD 9 is in no kernel of Debian's: what it would say is given."""
+VOLUME = {"volume": 0, "disk-state": "UpToDate", "quorum": True, "read": 1, "written": 2**40, "al-writes": 3}
+AT_PEER = {"volume": 0, "peer-disk-state": "Inconsistent", "percent-in-sync": 99.25, "received": 7, "sent": 8}
+PEER = {"peer-node-id": 1, "peer-role": "Secondary", "peer_devices": [{**AT_PEER, "pending": 9, "unacked": 10}]}
+DRBD = [
+    {"name": "shop-data", "role": "Primary", "connections": [PEER], "devices": [{**VOLUME, "bm-writes": 4}]},
+    {"name": "alone", "role": "Secondary", "devices": [{**VOLUME, "upper-pending": 5, "lower-pending": 6}]},
+]
 
 
 class Doors:
@@ -271,8 +287,9 @@ def test_metrics_have_each_line_of_the_exporter(doors: Doors) -> None:
     lab["node1"].run(["rm", "/run/Logged-two"])
     lab.wait_for("it has failed", lambda: "two" in doors.crm("resource", "failures")[1])
     node.run(["crm_resource", "--wait"])
+    node.run(["sh", "-ec", DISKS, lab.shared_disk()], stdin=json.dumps(DRBD))
     doors.open_console()
-    tools = ("crm_mon", "cibadmin", "corosync-cfgtool", "corosync-quorumtool")
+    tools = ("crm_mon", "cibadmin", "corosync-cfgtool", "corosync-quorumtool", "drbdsetup")
     paths = " ".join(f"--{n.replace('_', '-').replace('cfgtool', 'cfgtoolpath')}-path=$(which {n})" for n in tools)
     node.run(["sh", "-c", f"ha_cluster_exporter --web.listen-address=127.0.0.1:9664 {paths} >/run/said 2>&1 &"])
     theirs: set[tuple] = set()
@@ -287,11 +304,14 @@ def test_metrics_have_each_line_of_the_exporter(doors: Doors) -> None:
     except Exception as error:
         lacking = sorted(theirs - set(samples(doors.web("/metrics"))))
         raise AssertionError("\n".join([node.run(["cat", "/run/said"]).stdout, *map(str, lacking)])) from error
-    assert {"ha_cluster_corosync_rings", "ha_cluster_corosync_member_votes"} <= {name for name, _, _ in theirs}
+    families = {name.removeprefix("ha_cluster_") for name, _, _ in theirs}
+    assert {"corosync_rings", "corosync_member_votes", "drbd_connections_sync", "drbd_split_brain"} <= families
+    if shutil.which("sbd"):
+        assert {"sbd_devices", "sbd_timeouts"} <= families
 
 
 def samples(text: str) -> Iterator[tuple[str, tuple[str, ...], float]]:
-    """Without what is about the exporter itself, and about programs beside the cluster."""
+    """Without what is about the exporter itself."""
     for name, labels, value in re.findall(r"^(ha_cluster_\w+)(?:{(.*)})? (\S+)$", text, re.MULTILINE):
-        if not re.search("exporter|duration|sbd|drbd", name + labels):
+        if not re.search("exporter|duration", name + labels):
             yield name, tuple(sorted(re.findall(r'\w+="[^"]*"', labels))), float(value)

@@ -35,12 +35,14 @@ from crmd.messages import (
     ActFor,
     ApplyCib,
     AskClusterState,
+    AskDisks,
     AskMessaging,
     AskOutline,
     CibApplied,
     CibContent,
     ClientRequest,
     ClusterState,
+    Disks,
     Done,
     Failed,
     FenceHistory,
@@ -123,6 +125,8 @@ class Controller:
                     connection.send(encode(replace(self.state, id=request.id)))
                 case AskMessaging():
                     connection.send(encode(Failed(request.id, 69, "the messaging layer does not answer")))
+                case AskDisks():
+                    connection.send(encode(Disks(request.id)))
                 case AskOutline():
                     document = Document.from_bytes(self.document.encode() or b"<cib/>")
                     connection.send(encode(outline(request, document, self.seen)))

@@ -11,6 +11,7 @@ from crmsh.actions import sbd
 from crmsh.backend import FileBackend
 from crmsh.levels import sbd as level
 from crmsh.levels.framework import Session
+from stonith.sbd import read_settings
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 from tests.unit.crmsh.shell import run
@@ -79,7 +80,7 @@ def test_a_first_disk_is_written_and_every_node_watches_it_from_its_next_start(r
     assert f"all nodes reset themselves when {root}/one fails" in ran.err
     assert "Timeout (msgwait)  : 10" in (root / "one").read_text()
     for name in ("alpha", "beta"):
-        settings = sbd.read_settings((root / name / "default/sbd").read_text())
+        settings = read_settings((root / name / "default/sbd").read_text())
         assert settings == {
             "SBD_DEVICE": f"{root}/one",
             "SBD_PACEMAKER": "no",

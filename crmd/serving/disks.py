@@ -1,0 +1,85 @@
+"""What sbd and DRBD say of this node's disks, for those who may open no device themselves."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import shutil
+from contextlib import suppress
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from crmd.messages import Disks
+from stonith import sbd
+
+FRESH_S = 5.0
+"""However many ask, the disks are looked at once in this time."""
+ANSWER_S = 5.0
+SPLIT_BRAINS = "/run/drbd/splitbrain"
+"""Where the handler that goes with ha_cluster_exporter leaves a file for each."""
+_DRBD_MODULE = "/sys/module/drbd"
+_SPLIT = "drbd-split-brain-detected-"
+_PROGRAMS = ("usr/local/sbin", "usr/sbin", "sbin")
+
+
+class DiskReader:
+    """Runs `sbd dump` and `drbdsetup status`, which only read."""
+
+    def __init__(self, root: Path = Path("/")) -> None:
+        self._settings, self._split_brains, self._module = (
+            root / path.lstrip("/") for path in (sbd.SETTINGS, SPLIT_BRAINS, _DRBD_MODULE)
+        )
+        self._path = ":".join(str(root / directory) for directory in _PROGRAMS)
+        self._turn = asyncio.Lock()
+        self._last, self._at = Disks(0), -math.inf
+        self._processes: dict[tuple[str, ...], asyncio.subprocess.Process] = {}
+
+    async def read(self, number: int) -> Disks:
+        """The answer to the request of this number."""
+        now = asyncio.get_running_loop().time
+        async with self._turn:
+            if now() - self._at > FRESH_S:
+                timeouts, drbd = await asyncio.gather(self._sbd(), self._drbd())
+                split = sorted(path.name.removeprefix(_SPLIT) for path in self._split_brains.glob(f"{_SPLIT}*"))
+                self._last, self._at = Disks(0, timeouts, drbd, tuple(split)), now()
+        return replace(self._last, id=number)
+
+    async def _sbd(self) -> dict[str, dict[str, int]] | None:
+        program = shutil.which("sbd", path=self._path)
+        try:
+            disks = tuple(dict.fromkeys(sbd.disks_of(sbd.read_settings(self._settings.read_text("utf-8", "replace")))))
+        except OSError:
+            return None
+        if program is None:
+            return None
+        dumps = await asyncio.gather(*(self._output(program, "-d", disk, "dump") for disk in disks))
+        return {disk: sbd.timeouts_in(dump.decode(errors="replace")) for disk, dump in zip(disks, dumps, strict=True)}
+
+    async def _drbd(self) -> bytes | None:
+        program = shutil.which("drbdsetup", path=self._path)
+        if program is None:
+            return None
+        # It would load the module where that is not there yet: a question must not change the machine.
+        return await self._output(program, "status", "--json") if self._module.exists() else b""
+
+    async def _output(self, *words: str) -> bytes:
+        """Empty where it fails or does not end. No second one is begun beside one that hangs at its disk."""
+        if words in self._processes and self._processes[words].returncode is None:
+            return b""
+        nothing = asyncio.subprocess.DEVNULL
+        try:
+            process = self._processes[words] = await asyncio.create_subprocess_exec(
+                *words, stdin=nothing, stdout=asyncio.subprocess.PIPE, stderr=nothing
+            )
+        except OSError:
+            return b""
+        try:
+            out, _ = await asyncio.wait_for(process.communicate(), ANSWER_S)
+        except TimeoutError:
+            return b""
+        finally:
+            if process.returncode is None:
+                with suppress(ProcessLookupError):
+                    process.kill()
+        return b"" if process.returncode else out
