@@ -8,6 +8,7 @@ import pytest
 from tests.lab import power_devices
 from tests.lab.debian_site import Site, machines
 from tests.lab.manual_service import give_service, serves, survives_a_power_cut_and_a_reboot
+from tests.lab.test_night_on_debian import tells
 from tests.manual import Block, block, inline
 
 WATCHED = ("docs/user/fencing.md", "crmsh/levels/fenc", "crmsh/actions/fencing")
@@ -109,3 +110,17 @@ def test_devices_by_hand_in_levels_and_a_person_when_none_works(site: Site) -> N
     assert not site[other].has_address("172.16.20.50")
     site.do(block("fencing.md", "have somebody pull its power. Then say so").replacing({"n1": lost}), other)
     assert serves(site, but_on=lost, on=other) == other
+
+
+@pytest.mark.long(seconds=200, watches=(*WATCHED, "ipc/complaint.py"))
+def test_a_password_that_was_changed_at_the_board_is_found_by_health_and_its_advice_mends_it(site: Site) -> None:
+    board = f"ip={BOARDS['node2']} username=admin password=secret pcmk_host_list=node2"
+    site.configure(f"primitive board stonith:fence_ipmilan {board} op monitor interval=5s timeout=40s\n")
+    site.wait_running("board")
+    site.do("sed -i s/secret/other/ node2; systemctl restart board-node2", RACK)
+    told = tells(site, r"^wrong  board runs nowhere: its start failed on node1, node2: (.*), last .*then: (crm .*)$")
+    assert told[1].startswith("Failed: Unable to obtain")
+    assert told[1].endswith("(wrong user, password, address or plug?)")
+    site.do(f"crm resource param board set password other; {told[2]}")
+    site.wait_running("board")
+    tells(site, r"^board +node1 +node2 +on ", "crm cluster fence-test")

@@ -34,6 +34,12 @@ AT = "2026-03-01 10:00:00,123"
         ('Traceback (most recent call last):\n  File "x", line 1\nKeyError: 1\n', "KeyError: 1"),
         ("Please use '-h' for usage", "Please use '-h' for usage"),
         ("", ""),
+        (
+            "/usr/sbin/fence_ipmilan:5: DeprecationWarning: 'pipes' is deprecated\n  from pipes import quote\n"
+            "2026-12-26 06:08:33,788 ERROR: Failed: Unable to obtain correct plug status or plug is not available\n",
+            "Failed: Unable to obtain correct plug status or plug is not available"
+            " (wrong user, password, address or plug?)",
+        ),
     ],
 )
 def test_a_device_is_heard_out(output, said):
