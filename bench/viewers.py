@@ -32,13 +32,14 @@ from bench.loopback_nodes import Node, quiet_pair
 from bench.memory import own_kib
 from cib.requests import Request
 from crmd.client import Client
-from lab.console import OPENING, SERVING, way_in
+from lab.console import OPENING, way_in
 from lab.namespaces.node import COMMANDS
 from tests.unit.console import chromium
 
 PAUSE_S = 0.2
 """Between two changes."""
 EVENT_MS = 2000
+SERVING = ("pacekeeper", "console", "--port", "0", "--address", "127.0.0.1")
 BEHIND = ("nice", "-n", "10")
 
 

@@ -35,8 +35,8 @@ async def serve(handed: Handed, how: Serving) -> None:
     """Until the keeper is gone, or this process is ended."""
     keeper, engine = Keeper(socket.socket(fileno=handed.channel)), Engine()
     listener = socket.socket(fileno=handed.port)
-    peers = Peers(keeper, listener.getsockname()[1])
-    subjects = Subjects(socket.gethostname(), keeper, engine, peers)
+    peers = Peers(keeper, listener.getsockname()[1], how.addresses)
+    subjects = Subjects(how.node, keeper, engine, peers)
     guard = Guard(application(engine, handed.memory), (), Login(keeper, subjects))
     answering = BelowPath(guard, how.path) if how.path else guard
     config = configuration(answering, certificate=f"/proc/self/fd/{handed.certificate}", proxy=how.proxy)

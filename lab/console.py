@@ -10,7 +10,6 @@ from importlib.util import find_spec
 
 from lab.namespaces.node import LabError, Node
 
-SERVING = ("pacekeeper", "console", "--port", "0", "--address", "127.0.0.1")
 PORT = 7630
 OPENING = ("crm", "console", "open")
 START_S = 60.0
@@ -29,7 +28,7 @@ def is_installed() -> bool:
 def address(opening: Call, serving: Callable[[], Call]) -> str:
     """An address that lets in one browser, within a minute. The console is started where it does not run yet.
 
-    `opening` carries out OPENING on a node, `serving` SERVING with this machine's loopback address. Raises LabError.
+    `opening` carries out OPENING on a node, `serving` starts its console. Raises LabError.
     """
     found = way_in(opening)
     if found:

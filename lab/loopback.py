@@ -65,9 +65,11 @@ class LoopbackStage:
 
     def __init__(self, example: Path) -> None:
         """Lay everything ready; nothing runs. Raises LabError where the addresses can't be used."""
-        self.web_port = _free_port((SERVICE,))
+        self.web_port = _free_port((SERVICE, *ADDRESSES))
+        """Of the service at its address, and of the consoles at those of the nodes."""
         self.directory = Path(tempfile.mkdtemp(prefix=PREFIX))
-        port = _free_port(ADDRESSES)
+        while (port := _free_port(ADDRESSES)) == self.web_port:
+            pass
         for name in NODES:
             self._lay(example, name, port)
 
@@ -199,10 +201,22 @@ class LoopbackStage:
         return result.stdout
 
     def console(self, node: str) -> str:
-        """See `lab.console.address`."""
-        environment = self.environment(node)
-        opening, serving = ([str(COMMANDS / words[0]), *words[1:]] for words in (console.OPENING, console.SERVING))
-        return console.address((opening, environment), lambda: (serving, environment))
+        """See `lab.console.address`. Each node that is on gets a console, so that history is whole."""
+        first = next((name for name in NODES if self.directories(name).remote.exists()), node)
+        self._console_of(first)
+        for other in NODES:
+            if not self.directories(other).remote.exists():
+                shutil.copytree(self.directories(first).remote, self.directories(other).remote)
+            if any(self._processes(other)):
+                self._console_of(other)
+        return self._console_of(node).replace("//localhost:", f"//{ADDRESSES[NODES.index(node)]}:")
+
+    def _console_of(self, node: str) -> str:
+        environment, address = self.environment(node), ADDRESSES[NODES.index(node)]
+        peers = [f"--peer={name}={at}" for name, at in zip(NODES, ADDRESSES, strict=True)]
+        serving = [str(COMMANDS / "pacekeeper"), "console", "--node", node, "--address", address, *peers]
+        opening = [str(COMMANDS / console.OPENING[0]), *console.OPENING[1:]]
+        return console.address((opening, environment), lambda: ([*serving, f"--port={self.web_port}"], environment))
 
     def probe(self) -> Recording:
         """Ask for the page, from now on."""

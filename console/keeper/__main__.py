@@ -15,7 +15,7 @@ import sys
 from contextlib import suppress
 
 from console.keeper.process import Keeper, say
-from console.keeper.serving import path_of, proxy_of
+from console.keeper.serving import Serving, path_of, peer_of, proxy_of
 from crmd.remote_access.files import Unusable
 from ipc.directories import NodeDirectories
 from ipc.note import Note
@@ -38,13 +38,20 @@ def main(arguments: list[str] | None = None) -> int:
         help="of a proxy, which is believed when it says for whom it asks",
     )  # fmt: skip
     parser.add_argument("--at", type=path_of, metavar="/PATH", help="below which the proxy has the console")
+    parser.add_argument("--node", default=socket.gethostname(), help="as for 'heartbeat start'; else the host's name")
+    parser.add_argument(
+        "--peer", type=peer_of, action="append", default=[], metavar="NODE=ADDRESS",
+        help="where the console of a node is, if its name does not lead there",
+    )  # fmt: skip
     options = parser.parse_args(arguments)
     user = options.user or _usual_user()
     try:
         # Who is not root has no rights that he could give up.
         account = pwd.getpwnam(user) if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
         listener = _listen(options.address, options.port)
-        keeper = Keeper(NodeDirectories.from_environment(), listener, account, options.behind or "", options.at or "")
+        reached = options.behind or "", options.at or "", dict(options.peer)
+        serving = Serving(account.pw_uid, account.pw_gid, options.node, *reached)
+        keeper = Keeper(NodeDirectories.from_environment(), listener, serving)
     except KeyError:
         return _refuse(f"there is no user '{user}': 'crm console enable' makes {USER}; --user names another")
     except (OSError, OverflowError) as error:

@@ -20,12 +20,12 @@ MADE = "console.pem"
 NAMES_MAX = 100
 
 
-def names_of_node() -> list[str]:
-    """What a browser may call this node by: its name, and the addresses that it has now."""
+def names_of_node(node: str) -> list[str]:
+    """What a browser may call this node by: its names, and the addresses that it has now."""
     with IPRoute() as routes:
         found = [message.get_attr("IFA_ADDRESS") for message in routes.get_addr()]
     addresses = sorted({address for address in found if not _is_of_link(address)}, key=_order)
-    return [socket.gethostname(), "localhost", *addresses]
+    return list(dict.fromkeys([socket.gethostname(), node, "localhost", *addresses]))
 
 
 def _order(address: str) -> tuple[bool, int, int]:

@@ -13,6 +13,7 @@ import msgspec
 from console.keeper.messages import (
     BYTES_MAX,
     Answer,
+    AskName,
     AskRegister,
     Check,
     Connect,
@@ -21,6 +22,7 @@ from console.keeper.messages import (
     LoggedIn,
     LogIn,
     LogOut,
+    Named,
     Question,
     Read,
     ReadAuthority,
@@ -100,6 +102,11 @@ class Keeper:
     async def authority(self) -> int | Refused:
         """See `ReadAuthority`. The descriptor is the caller's."""
         return _handed(await self._ask(ReadAuthority))
+
+    async def cluster_name(self) -> str:
+        """See `AskName`."""
+        answer, _ = await self._ask(AskName)
+        return answer.cluster if isinstance(answer, Named) else ""
 
     async def _ask(self, make: Make) -> Told:
         async with self._room:

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import select
 import socket
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
+from cib.tree.xml import parse
 from console.keeper.looking import pass_reading
 from console.keeper.sessions import Session
+from crmd.client import Client
 from crmd.client_errors import ClientError
 from crmd.messages import ActFor, Done, Failed
 from crmd.wire import MalformedClientMessage, decode_reply, encode
@@ -21,6 +25,8 @@ CONNECTIONS_MAX = 256
 PROGRAM = "console"
 """How the CIB and the log name what users change by it."""
 ANSWER_S = 10.0
+NAME_KEPT_S, NAME_WAIT_S = 10.0, 1.0
+"""Everybody may ask for the cluster's name: the controller is asked so seldom, and waited for so long."""
 
 
 class Connections:
@@ -30,6 +36,26 @@ class Connections:
         self._controller = controller
         self._given: list[tuple[Session, socket.socket]] = []
         self._passing: set[asyncio.Task[None]] = set()
+        self._name, self._name_at = "", -math.inf
+        self._naming = asyncio.Lock()
+
+    async def cluster_name(self) -> str:
+        """As the controller has told it last; empty: it has none."""
+        async with self._naming:
+            if time.monotonic() - self._name_at > NAME_KEPT_S:
+                with suppress(ClientError, OSError):
+                    self._name = await asyncio.to_thread(self._ask_name)
+                self._name_at = time.monotonic()
+        return self._name
+
+    def _ask_name(self) -> str:
+        """Raises ClientError and OSError."""
+        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connected:
+            connected.settimeout(NAME_WAIT_S)
+            connected.connect(str(self._controller))
+            options = Client(lambda: FramedSocket(connected), NAME_WAIT_S).query(section="crm_config")
+        pair = parse(options, "the CIB").find(".//nvpair[@name='cluster-name']")
+        return pair.get("value", "") if pair is not None else ""
 
     async def make(self, session: Session, address: str) -> socket.socket:
         """A connection that can do what this user may, or see it, if the session only looks. Raises ClientError."""

@@ -88,6 +88,12 @@ class ReadAuthority(msgspec.Struct, frozen=True, tag=True):
     id: int
 
 
+class AskName(msgspec.Struct, frozen=True, tag=True):
+    """What the cluster is called, for the page on which people log in. Answered with Named."""
+
+    id: int
+
+
 class AskRegister(msgspec.Struct, frozen=True, tag=True):
     """Who can get in, and who is in. Answered with Opened, of a `register.Register` as JSON, or Refused."""
 
@@ -139,6 +145,13 @@ class Ended(msgspec.Struct, frozen=True, tag=True):
     id: int
 
 
+class Named(msgspec.Struct, frozen=True, tag=True):
+    """As cluster-name says it; empty: it has none, or has not told it."""
+
+    id: int
+    cluster: str
+
+
 class Refused(msgspec.Struct, frozen=True, tag=True):
     """It is not so, and why."""
 
@@ -151,5 +164,7 @@ class Refused(msgspec.Struct, frozen=True, tag=True):
     """After so long it can be tried again."""
 
 
-Question = Enter | LogIn | UseToken | Switch | Check | LogOut | Connect | Read | ReadAuthority | AskRegister | End
-Answer = LoggedIn | Connected | Opened | Ended | Refused
+Question = (
+    Enter | LogIn | UseToken | Switch | Check | LogOut | Connect | Read | ReadAuthority | AskName | AskRegister | End
+)
+Answer = LoggedIn | Connected | Opened | Ended | Named | Refused

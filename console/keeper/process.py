@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import pwd
 import socket
 import sys
 import time
@@ -41,23 +40,15 @@ _SERVICE = "console.service"
 class Keeper:
     """Owns the port, the certificate, and the process without rights."""
 
-    def __init__(
-        self,
-        directories: NodeDirectories,
-        listener: socket.socket,
-        account: pwd.struct_passwd,
-        proxy: str = "",
-        path: str = "",
-    ) -> None:
-        """`proxy` and `path`: see `Serving`. Raises Unusable where there is no certificate and none can be made, and
-        OSError."""
+    def __init__(self, directories: NodeDirectories, listener: socket.socket, serving: Serving) -> None:
+        """Raises Unusable where there is no certificate and none can be made, and OSError."""
         self._directories = directories
         self._listener = listener
-        self._serving = Serving(account.pw_uid, account.pw_gid, proxy, path)
+        self._serving = serving
         self._people = People(directories.remote)
         self._connections = Connections(directories.crmd_socket)
         self._questions = Questions(self._people, self._connections, directories, say, self._shown)
-        self._names = names_of_node()
+        self._names = names_of_node(self._serving.node)
         self._trouble = ""
         """What was said last of the certificate for other nodes."""
         self._pem, self._pem_for_nodes = self._certificates()
@@ -139,7 +130,7 @@ class Keeper:
     def _needs_other_certificate(self) -> bool:
         """Whether it was renewed or replaced. One that can't be used changes nothing."""
         try:
-            self._names = names_of_node()
+            self._names = names_of_node(self._serving.node)
             pem, for_nodes = self._certificates()
             fingerprint(pem)
         except (Unusable, NotSigned, OSError) as error:

@@ -16,9 +16,11 @@ from console.keeper.known import Known
 from console.keeper.messages import (
     BYTES_MAX,
     Answer,
+    AskName,
     Enter,
     LoggedIn,
     LogIn,
+    Named,
     Opened,
     Question,
     ReadAuthority,
@@ -54,7 +56,7 @@ class Questions:
         note: Callable[[Note], None],
         certificate: Callable[[], Certificate | None] = lambda: None,
     ) -> None:
-        self._people = people
+        self._people, self._connections = people, connections
         self._authority = directories.remote / CA
         self._known = Known(people, connections, directories, note, certificate)
         self._note = note
@@ -96,6 +98,8 @@ class Questions:
                 return await self._log_in(question, now), None
             case UseToken():
                 return self._use_token(question, now), None
+            case AskName():
+                return Named(question.id, await self._connections.cluster_name()), None
             case ReadAuthority():
                 try:
                     return Opened(question.id), os.open(self._authority, os.O_RDONLY | os.O_CLOEXEC)

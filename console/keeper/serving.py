@@ -28,10 +28,14 @@ class Serving(msgspec.Struct, frozen=True):
 
     uid: int
     gid: int
+    node: str
+    """What the cluster calls this machine."""
     proxy: str = ""
     """The address that is believed when it says for whom it asks; empty: none."""
     path: str = ""
     """Below which a proxy has the console; empty: it has a name of its own."""
+    addresses: dict[str, str] = {}
+    """Of nodes whose names do not lead to their consoles."""
 
 
 def proxy_of(text: str) -> str:
@@ -44,3 +48,11 @@ def path_of(text: str) -> str:
     if _PATH.fullmatch(text) is None:
         raise ValueError(f"'{text}' is no path: expected one like /ha")
     return text
+
+
+def peer_of(text: str) -> tuple[str, str]:
+    """A node and its address, given as NODE=ADDRESS. Raises ValueError."""
+    node, _, address = text.rpartition("=")
+    if not node:
+        raise ValueError(f"expected NODE=ADDRESS, found '{text}'")
+    return node, str(ip_address(address))

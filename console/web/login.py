@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import socket
 from urllib.parse import quote, urlencode, urlsplit
 
 from msgspec.structs import replace
@@ -47,7 +46,7 @@ class Login:
         if (path.startswith(ENTER) or path == LOGIN) and _comes_without_tls(request):
             return problem(path, 403, "Nobody can log in without HTTPS", _WITHOUT_TLS)
         if path.startswith(ENTER) and request.method == "GET":
-            return _answered(await self._enter(request, path.removeprefix(ENTER), token), "/")
+            return await self._answered(await self._enter(request, path.removeprefix(ENTER), token), "/")
         if path == LOGIN:
             return await self._log_in(request, token)
         if path == LOGOUT and request.method == "POST":
@@ -86,7 +85,7 @@ class Login:
             to = _own_path(request.query_params.get("to", "/"))
             known = await self._keeper.check(token) if token else None
             user = known.user if isinstance(known, LoggedIn) else ""
-            return HTMLResponse(render("login.html", node=socket.gethostname(), to=to, text="", user=user))
+            return await self._page(to, user)
         form = await _form(request)
         if isinstance(form, Response):
             return form
@@ -96,7 +95,7 @@ class Login:
         else:
             looks_only = await self._looks_only(request, token, user)
             answer = await self._keeper.log_in(user, password, address_of(request), looks_only=looks_only)
-        return _answered(answer, _own_path(form.get("to", "/")), user)
+        return await self._answered(answer, _own_path(form.get("to", "/")), user)
 
     async def _log_out(self, request: Request, token: str) -> None:
         known = await self._keeper.check(token)
@@ -113,7 +112,20 @@ class Login:
         answer = await self._keeper.switch(token, looks_only=form.get("orders") != "yes")
         if isinstance(answer, Refused):
             return _refusal(request, None)
-        return _answered(answer, _own_path(form.get("to", "/")))
+        return await self._answered(answer, _own_path(form.get("to", "/")))
+
+    async def _answered(self, answer: LoggedIn | Refused, to: str, user: str = "") -> Response:
+        """On to the page that was asked for, or the form again."""
+        if isinstance(answer, LoggedIn):
+            return RedirectResponse(to, 303, {"set-cookie": _kept(answer.token, VALID_S)})
+        page = await self._page(to, user, answer.text, 429 if answer.reason == "wait" else 403)
+        if answer.wait_s:
+            page.headers["retry-after"] = str(answer.wait_s)
+        return page
+
+    async def _page(self, to: str, user: str, text: str = "", status: int = 200) -> Response:
+        names = {"cluster": await self._keeper.cluster_name(), "node": self._subjects.node}
+        return HTMLResponse(render("login.html", **names, to=to, text=text, user=user), status)
 
 
 def address_of(request: Request) -> str:
@@ -145,17 +157,6 @@ async def _form(request: Request) -> dict[str, str] | Response:
         return await form_of(request)
     except HTTPException as error:
         return problem(path_of(request), error.status_code, error.detail)
-
-
-def _answered(answer: LoggedIn | Refused, to: str, user: str = "") -> Response:
-    """On to the page that was asked for, or the form again."""
-    if isinstance(answer, LoggedIn):
-        return RedirectResponse(to, 303, {"set-cookie": _kept(answer.token, VALID_S)})
-    status = 429 if answer.reason == "wait" else 403
-    headers = {"retry-after": str(answer.wait_s)} if answer.wait_s else {}
-    return HTMLResponse(
-        render("login.html", node=socket.gethostname(), to=to, text=answer.text, user=user), status, headers
-    )
 
 
 def _kept(token: str, duration_s: int) -> str:

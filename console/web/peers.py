@@ -6,7 +6,7 @@ import asyncio
 import errno
 import socket
 import ssl
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
 import h11
 import msgspec
@@ -37,8 +37,9 @@ _STATUS = {
 class Peers:
     """The consoles of this cluster, which all answer at the same port."""
 
-    def __init__(self, keeper: Keeper, port: int) -> None:
-        self._keeper, self._port = keeper, port
+    def __init__(self, keeper: Keeper, port: int, addresses: Mapping[str, str] | None = None) -> None:
+        """`addresses`: of the nodes whose names do not lead to them."""
+        self._keeper, self._port, self._addresses = keeper, port, addresses or {}
 
     async def ask(self, node: str, path: str, cookie: str, nodes: Collection[str], order: bytes | None = None) -> bytes:
         """The answer of a node to GET, or to POST with an `order` as JSON. Raises Failure.
@@ -53,7 +54,7 @@ class Peers:
         headers = [("host", host), ("cookie", cookie), ("connection", "close")]
         if order is not None:
             headers += [("origin", f"https://{host}"), ("content-length", str(len(order)))]
-        return await ask_console((node, self._port), context, path, headers, order)
+        return await ask_console((node, self._port), context, path, headers, order, self._addresses.get(node, ""))
 
     async def _context(self) -> ssl.SSLContext:
         """Raises Failure."""
@@ -76,14 +77,18 @@ async def ask_console(
     path: str,
     headers: list[tuple[str, str]],
     order: bytes | None = None,
+    address: str = "",
 ) -> bytes:
-    """One question. A `context` that checks no names is for a node of this cluster. Raises Failure."""
-    node, is_ours = place[0], not context.check_hostname
+    """One question. A `context` that checks no names is for a node of this cluster. Raises Failure.
+
+    `address`: where the host of `place` is, if its name does not lead there.
+    """
+    (node, port), is_ours = place, not context.check_hostname
     try:
         question = h11.Request(method="GET" if order is None else "POST", target=path, headers=headers)
         async with asyncio.timeout(ANSWER_S):
             reader, writer = await asyncio.open_connection(
-                *place, ssl=context, server_hostname=FOR_NODES if is_ours else node, limit=_CHUNK
+                address or node, port, ssl=context, server_hostname=FOR_NODES if is_ours else node, limit=_CHUNK
             )
             try:
                 if is_ours:

@@ -67,7 +67,7 @@ class Subjects:
     """One subscription for each user, and one for all whom no list holds for, however many browsers look."""
 
     def __init__(self, node: str, keeper: Keeper, engine: Engine, peers: Peers) -> None:
-        self._node, self._keeper, self._engine = node, keeper, engine
+        self.node, self._keeper, self._engine = node, keeper, engine
         self._peers, self._groups = peers, Groups()
         self._sights: dict[str, tuple[Sight, asyncio.Task[None]]] = {}
         self._audiences: dict[str, Audience] = {}
@@ -78,7 +78,7 @@ class Subjects:
         subject = "" if user in EXEMPT else user
         if subject not in self._sights:
             self._audiences[subject] = Audience(self._keeper)
-            follower = Follower(self._node, self._audiences[subject], self._engine)
+            follower = Follower(self.node, self._audiences[subject], self._engine)
             self._sights[subject] = Sight(follower, self._engine), asyncio.create_task(follower.run())
         (sight, _), audience = self._sights[subject], self._audiences[subject]
         audience.meet(token, address)
@@ -117,7 +117,7 @@ class Subjects:
         return Visitor(
             watcher, user, known.session, sight, connect=connect, still_holds=still_holds, logged_in_at=known.at,
             looks_only=known.looks_only, read=read, ask=ask,
-            account=Account(self._keeper, self._peers, token, cookie, nodes, self._node),
+            account=Account(self._keeper, self._peers, token, cookie, nodes, self.node),
         )  # fmt: skip
 
     async def end(self) -> None:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -12,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from lab.loopback import NODES, LoopbackStage
 from lab.namespaces.lab import available, detach_disks
 
 ROOT = Path(__file__).parents[2]
@@ -115,3 +117,20 @@ def test_the_nodes_of_a_killed_demo_end_with_it(place: Path) -> None:
     for directory in place.iterdir():
         detach_disks(directory)
     shutil.rmtree(place)
+
+
+@pytest.mark.long(seconds=25, watches=("lab/loopback.py", "lab/console.py", "console/web/peers.py"))
+def test_history_has_the_part_of_both_nodes_without_root_too(tmp_path: Path) -> None:
+    stage = LoopbackStage(ROOT / "examples/web-ha")
+    try:
+        stage.start()
+        address, jar = stage.console(NODES[0]), str(tmp_path / "jar")
+        get = ["curl", "-sSkL", "--noproxy", "*", "-b", jar, "-c", jar]
+        subprocess.run([*get, address], capture_output=True, check=True)
+        page, deadline = "", time.monotonic() + 60
+        while "are together" not in page and time.monotonic() < deadline:
+            page = subprocess.check_output([*get, f"{address.partition('/enter')[0]}/history"], text=True)
+        for name in NODES:
+            assert re.search(f"What {name} did before .* is missing: its log begins then", page), page
+    finally:
+        stage.close()

@@ -190,3 +190,14 @@ def test_a_session_that_looks_only_gets_a_connection_that_changes_nothing(tmp_pa
             assert client.fence_history() == ()
 
     asyncio.run(play())
+
+
+@pytest.mark.parametrize(("name", "shown"), [("shop", "shop"), ("&lt;b>", "&lt;b&gt;"), (None, "the cluster")])
+def test_the_page_says_which_cluster_and_node_one_logs_in_to(tmp_path: Path, name: str | None, shown: str) -> None:
+    document = WELL.replace('value="shop"', f'value="{name}"') if name else WELL.replace("cluster-name", "other")
+
+    async def play() -> None:
+        async with house(tmp_path, document, ALICE) as here, here.browser() as browser:
+            assert f"<h1>Log in to {shown} on n1</h1>" in (await browser.get("/login")).text
+
+    asyncio.run(play())
