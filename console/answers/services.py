@@ -13,6 +13,8 @@ from crmsh.status.finding import RISK, WELL, WRONG
 from pengine.explain.service_values import Service, State
 
 CHIPS_MAX = 30
+WITH_ALL_DEEDS_MAX = 8
+"""Where there are more chips, each has room for a move alone."""
 _LOOKS: dict[State, tuple[str, str]] = {
     "down": (WRONG, "down"),
     "waits": (WRONG, "waits"),
@@ -58,8 +60,9 @@ def chips(picture: Picture) -> Chips:
 
     def chip(service: Service) -> Chip:
         nodes, view = service.nodes or service.targets, views.get(service.name)
-        offered = at_a_glance(picture, view) if view is not None and service.is_served else []
-        moves = [each for each in offered if each.order.action == "resource.move"]
-        return Chip(service.name, *_LOOKS[service.state], nodes if len(nodes) <= _NODES_MAX else (), len(nodes), moves)
+        is_settled = service.is_served or service.state == "off"
+        offered = at_a_glance(picture, view) if view is not None and is_settled else []
+        deeds = [each for each in offered if len(shown) <= WITH_ALL_DEEDS_MAX or each.order.action == "resource.move"]
+        return Chip(service.name, *_LOOKS[service.state], nodes if len(nodes) <= _NODES_MAX else (), len(nodes), deeds)
 
     return Chips([chip(each) for each in shown], [(*_LOOKS[state], others[state]) for state in _LOOKS if others[state]])

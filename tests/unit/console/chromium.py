@@ -81,7 +81,8 @@ class Chromium:
             if window is None:
                 continue
             if answer.get("method") in ("Log.entryAdded", "Runtime.exceptionThrown"):
-                window.complaints.append(json.dumps(answer["params"]))
+                if answer["params"].get("entry", {}).get("source") != "recommendation":  # hints for autofill
+                    window.complaints.append(json.dumps(answer["params"]))
             elif answer.get("method") == "Fetch.requestPaused":
                 window.answered.append(answer["params"]["requestId"])
 

@@ -52,7 +52,7 @@ def headline(page: str) -> tuple[str, str]:
 @pytest.mark.parametrize(
     ("document", "tone", "sentence", "chip"),
     [
-        (WELL, "well", "All is well", "web runs on n1 Move job runs on n2 Move"),
+        (WELL, "well", "All is well", "web runs on n1 Stop Move job runs on n2 Stop Move"),
         (SICK, "wrong", "web runs nowhere", "web down job down"),
         (MENDED, "busy", "job is down, and is being started on n", "job changing on n"),
         (LOST, "busy", "web counts as down, and waits for the fencing of n2", "web waits"),

@@ -5,11 +5,13 @@ Taking back a change is in test_past_versions.py, giving a role in test_phone.py
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from crmd.messages import CleanupResource, ConfirmFenced
 from tests.unit.console.chromium import DESK, PHONE, Window
-from tests.unit.console.clusters import LOST, SICK
+from tests.unit.console.clusters import LOST, SICK, cluster, node
 from tests.unit.console.served import Served
 
 ON_THE_FIRST_SCREEN = "document.querySelector('main .sentence').getBoundingClientRect().bottom < innerHeight"
@@ -21,6 +23,12 @@ def clicks(window: Window, *controls: str) -> None:
         with window.leaving():
             window.click(control)
         window.wait(2000)
+
+
+def fill(window: Window, fields: dict[str, str]) -> None:
+    for name, text in fields.items():
+        window.tell(f"document.querySelector('[name=\"{name}\"]').focus()")
+        window.type(text)
 
 
 def test_what_is_down_and_why_takes_no_tap_and_its_remedy_two(console: Served, window: Window) -> None:
@@ -57,14 +65,36 @@ def test_patching_takes_four_clicks_there_and_back(console: Served, window: Wind
     ("controls", "says"),
     [
         (["Move web", "Move web"], "web runs on n2"),
-        (["web", "Stop", "Stop web"], "Done: Stop web"),
+        (["Stop web", "Stop web"], "Done: Stop web"),
+        (["Restart web", "Restart web"], "Ordered at"),
         (["n1", "What if it is lost?"], "Yes"),
         (["History"], "What happened"),
     ],
-    ids=["move", "stop", "what if", "last night"],
+    ids=["move", "stop", "restart", "what if", "last night"],
 )
 def test_the_tasks_of_a_week(console: Served, window: Window, controls: list[str], says: str) -> None:
     window.resize(DESK)
     window.wait_for("All is well")
     clicks(window, *controls)
     window.wait_for(says)
+
+
+def test_a_value_is_changed_by_five_clicks_and_its_field(console: Served, window: Window) -> None:
+    window.resize(DESK)
+    clicks(window, "Resources", "power", "Change its configuration")
+    fill(window, {"params.ip": "192.0.2.9"})
+    clicks(window, "See what it leads to", "Apply")
+    window.wait_for("Done")
+    assert 'value="192.0.2.9"' in console.here.controller.document
+
+
+def test_a_new_cluster_is_asked_for_fencing_first_and_has_it_after_five_clicks(console: Served, window: Window) -> None:
+    window.resize(DESK)
+    console.change(
+        re.sub("<resources>.*</constraints>", "<resources/><constraints/>", cluster(node(1) + node(2)), flags=re.S)
+    )
+    clicks(window, "Set up the first service", "Set it up", "fence_ipmilan")
+    fill(window, {"n1:ip": "192.0.2.1", "n2:ip": "192.0.2.2", "username": "admin", "password": "secret"})
+    clicks(window, "See what it leads to", "Apply")
+    window.wait_for("Done")
+    assert all(f'<primitive id="fence-{name}"' in console.here.controller.document for name in ("n1", "n2"))
