@@ -226,7 +226,9 @@ def _apply_quorum_policy(cluster: Cluster, action: Action, resource: Resource) -
         action.clear(RUNNABLE)
         action.reason = "no quorum"
     elif policy == "freeze":
-        if not is_active(resource, True) or resource.placement.next_role > resource.found.orig_role:
+        # What has only perhaps arrived does not run here yet, and may well run in the other part.
+        is_doubted = any(each is resource for each, _, _ in cluster.possible_arrivals)
+        if is_doubted or not is_active(resource, True) or resource.placement.next_role > resource.found.orig_role:
             action.clear(RUNNABLE)
             action.reason = "quorum freeze"
         # What may stay keeps what was found before: an action that had no node then stays blocked, so that a resource

@@ -77,3 +77,13 @@ def test_such_a_stop_is_made_once_more_when_the_source_sends_no_more() -> None:
     assert on_target(quorum="yes", state="lost", last="start", target=EARLY_STOP)["stop"] is None
     assert on_target(quorum="yes", state="", last="stop", target=EARLY_STOP)["stop"] is None
     assert "stop" not in on_target(quorum="yes", state="", last="stop", target="stop 0")
+
+
+def test_a_frozen_part_starts_no_guest_that_was_only_announced_to_it() -> None:
+    """Its controller has begun anew, and knows nothing of the others."""
+    text = SOURCE.format(quorum="no", state="lost", last="", target="monitor 7 migrate_source=n1 migrate_target=n2")
+    root = read("option no-quorum-policy=freeze" + text.replace("history n1 vm  0\n", "")).root
+    graph = schedule(unpack_element(root, as_run=True), NOW).graph
+    assert [each.actions[0].task_key for each in graph.synapses if each.actions[0].task in ("start", "stop")] == [
+        "vm_stop_0"
+    ]
