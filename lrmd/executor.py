@@ -77,7 +77,7 @@ class Executor:
         self._runs = Runs(self._settings.kill_grace_ms, self._settings.stuck_ms)
         self._once = OnceRuns(self._runs)
         self._turns = Turns(self._out, self._registry, self._runs, self._settings.max_parallel)
-        self._timetable = Timetable(self._out, self._registry, self._turns)
+        self._timetable = Timetable(self._out, self._registry, self._turns, self._report)
         self._leftovers: set[int] = set()
         """Run ids; only counted, never iterated."""
         self._self_stop = SelfStop()

@@ -92,10 +92,16 @@ def nothing_to_cancel(order: Cancel, agent: AgentName | None) -> Finished:
 
 def cancelled(order: Cancel, call_id: int, operation: Operation) -> Finished:
     """The answer to Cancel. `call_id` 0: there was nothing to cancel."""
+    key = order.transition_key or operation.transition_key
+    return without_result(order.request, call_id, msgspec.structs.replace(operation, transition_key=key))
+
+
+def without_result(request: int, call_id: int, operation: Operation) -> Finished:
+    """The answer that a recurring operation has ended, which is no part of a history."""
     return Finished(
-        request=order.request,
+        request=request,
         call_id=call_id,
-        operation=msgspec.structs.replace(operation, transition_key=order.transition_key or operation.transition_key),
+        operation=operation,
         stamp=None,
         exit_code=OcfExit.OK,
         status=OperationStatus.CANCELLED,

@@ -1,11 +1,14 @@
 """Recurring operations: each on the grid that begins with its first execution."""
 
+from collections.abc import Callable
+
 from ipc.timers import CancelTimer, SetTimer
 from ipc.units import Milliseconds
 from lrmd.events import Effect
-from lrmd.messages import OcfExit, OperationStatus
+from lrmd.messages import Finished, OcfExit, OperationStatus
 from lrmd.registry import Registry
 from lrmd.resource import Job, Recurring, Resource
+from lrmd.results import without_result
 from lrmd.turns import Turns
 
 _TIMER = "recurring:"
@@ -17,8 +20,9 @@ class Timetable:
     At most one execution of each waits or runs, so an agent that is slower than its interval can't fill the queue.
     """
 
-    def __init__(self, out: list[Effect], registry: Registry, turns: Turns) -> None:
-        """`out` is the executor's list of effects."""
+    def __init__(self, out: list[Effect], registry: Registry, turns: Turns, report: Callable[[Finished], None]) -> None:
+        """`out` is the executor's list of effects, `report` tells the controller."""
+        self._report = report
         self._out = out
         self._registry = registry
         self._turns = turns
@@ -56,6 +60,8 @@ class Timetable:
         recurring.cancelled = True
         self._out.append(CancelTimer(_timer(resource, recurring)))
         resource.unqueue(recurring)
+        if recurring.last_status is OperationStatus.PENDING:  # whoever ordered it waits for its first result
+            self._report(without_result(recurring.request, recurring.call_id, recurring.operation))
 
     def end_all(self, resource: Resource, but_expecting: OcfExit | None = None) -> None:
         """End those of a resource, except for what expects this exit code."""

@@ -1,6 +1,7 @@
 """The executor's core: order in a resource, time limits, recurring operations, what the controller is told."""
 
 import msgspec
+import pytest
 
 from ipc.note import Note
 from lrmd.events import AgentNotRun, AgentsFound, CrmdConnected, CrmdGone, FindAgents
@@ -179,21 +180,21 @@ def test_a_recurring_operation_with_the_same_action_and_interval_replaces_the_ol
     node.order(operation("vip", "monitor", 10_000, timeout_ms=1_000))
     node.order(operation("vip", "monitor", 10_000, timeout_ms=2_000))
     node.end("vip", 7)
-    assert node.told() == []
+    assert node.told() == ["vip monitor CANCELLED 0"]
     node.end("vip", 0)
-    assert node.told() == ["vip monitor DONE 0"]
-    assert node.finished()[0].operation.timeout_ms == 2_000
+    assert node.told() == ["vip monitor CANCELLED 0", "vip monitor DONE 0"]
+    assert [each.operation.timeout_ms for each in node.finished()] == [1_000, 2_000]
     assert [name for name in node.timers if name.startswith("recurring")] == ["recurring:monitor:10000:vip"]
 
 
 def test_a_cancelled_operation_in_flight_is_waited_for_and_its_result_not_reported() -> None:
     node = Node.ready()
-    node.order(operation("vip", "monitor", 10_000))
+    ordered = node.order(operation("vip", "monitor", 10_000))
     request = node.cancel("vip", "monitor", 10_000)
-    assert node.told() == []
+    assert [each.request for each in node.finished()] == [ordered]
     node.end("vip", 7)
-    assert node.told() == ["vip monitor CANCELLED 0"]
-    assert node.finished()[0].request == request
+    assert node.told() == ["vip monitor CANCELLED 0"] * 2
+    assert [each.request for each in node.finished()] == [ordered, request]
     node.advance(60_000)
     assert node.begun == ["vip monitor"]
 
@@ -227,7 +228,7 @@ def test_the_answer_to_a_cancel_goes_to_the_next_controller_without_the_number_o
     node.give(CrmdGone())
     node.give(CrmdConnected())
     node.end("vip")
-    assert [(each.status, each.request) for each in node.finished()] == [(OperationStatus.CANCELLED, 0)]
+    assert [(each.status, each.request) for each in node.finished()[1:]] == [(OperationStatus.CANCELLED, 0)]
 
 
 def test_a_monitor_that_can_not_be_killed_is_cancelled_at_once() -> None:
@@ -247,7 +248,7 @@ def test_a_stop_ends_the_recurring_monitors_before_it_runs() -> None:
     node.end("vip", 0)
     node.advance(60_000)
     assert node.begun == ["vip monitor", "vip stop"]
-    assert node.told() == ["vip stop DONE 0"]
+    assert node.told() == ["vip monitor CANCELLED 0", "vip stop DONE 0"]
 
 
 def test_a_probe_that_finds_nothing_ends_the_monitors_of_what_ran_and_no_others() -> None:
@@ -353,6 +354,20 @@ def test_forget_drops_the_history_after_what_is_queued() -> None:
     assert node.directory.resources == {}
     node.say(Forget(91, STAMP, "vip"))
     assert Forgotten(91, "vip") in node.reports
+
+
+@pytest.mark.parametrize("ended_by", ["cleanup", "stop"])
+@pytest.mark.parametrize("has_result", [False, True])
+def test_who_waits_for_the_first_result_of_a_monitor_is_told_that_none_will_come(ended_by, has_result) -> None:
+    node = Node.ready()
+    node.run(operation("vip", "start"))
+    monitor = operation("vip", "monitor", 10_000)
+    node.order(monitor)
+    if has_result:
+        node.end("vip")
+    node.say(Forget(90, STAMP, "vip")) if ended_by == "cleanup" else node.order(operation("vip", "stop"))
+    told = [each.status for each in node.reports if isinstance(each, Finished) and each.operation == monitor]
+    assert told == [OperationStatus.DONE if has_result else OperationStatus.CANCELLED]
 
 
 def test_a_forgotten_resource_that_may_be_active_stays_in_the_order_of_start_until_a_probe() -> None:
