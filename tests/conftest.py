@@ -46,6 +46,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item, said in long.items():
         item.add_marker(pytest.mark.slow)
         item.add_marker(pytest.mark.timeout(max(TEST_HANGS_S, HANGS * said["seconds"])))
+    items.sort(key=lambda item: item not in long)  # begun last, one would leave the other processors idle
     if os.environ.get("PACEKEEPER_TEST_TURNS"):
         _leave_to_other_runs(items, long)
 

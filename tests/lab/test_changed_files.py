@@ -33,6 +33,7 @@ def view(node: Node) -> tuple[str, str]:
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.long(seconds=40, watches=("heartbeat/",))
 def test_keys_and_nodes_change_under_a_busy_cluster(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(3, fencing=False, start=False)
     lab, names = cluster.lab, cluster.names

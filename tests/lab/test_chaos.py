@@ -19,13 +19,16 @@ from tests.lab.conftest import RESOURCES, ClusterMaker
 from tests.seeds import first_seed
 
 pytestmark = pytest.mark.lab
+LONG = pytest.mark.long(seconds=35, watches=("crmd/dc/", "crmd/member/", "heartbeat/", "stonith/"))
 
 ROUNDS = int(os.environ.get("PACEKEEPER_CHAOS_ROUNDS", "1"))
 
 
 @pytest.mark.timeout(0)
 @pytest.mark.parametrize(
-    ("count", "fencing"), [(2, True), (3, True), (2, False)], ids=["two-fenced", "three-fenced", "two-unfenced"]
+    ("count", "fencing"),
+    [(2, True), pytest.param(3, True, marks=LONG), pytest.param(2, False, marks=LONG)],
+    ids=["two-fenced", "three-fenced", "two-unfenced"],
 )
 def test_after_random_faults_one_dc_runs_everything_once(make_cluster: ClusterMaker, count: int, fencing: bool) -> None:
     seed = int(os.environ.get("PACEKEEPER_CHAOS_SEED", "0")) or first_seed("the chaos")

@@ -130,6 +130,7 @@ def prepare(lab: Lab) -> None:
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.long(seconds=55, watches=("ipc/", "crmd/serving/", "docs/user/security.md"))
 def test_everybody_may_do_what_the_table_says_and_nothing_else(make_cluster: ClusterMaker) -> None:
     lab = make_cluster(1, fencing=False).lab
     node = lab["node1"]

@@ -94,6 +94,7 @@ def play(cluster: Cluster, commands: list[Command]) -> list[str]:
 
 
 @pytest.mark.parametrize("name", ["crmsh", "pcs"])
+@pytest.mark.long(seconds=30, watches=("crmsh/tools/", "tests/lab/clients/"))
 def test_everyday_commands_work(name: str, tmp_path: Path) -> None:
     if not Path(f"/var/lib/dpkg/info/{name}.list").exists() or shutil.which("crm_mon", path="/usr/sbin") is None:
         pytest.skip(f"needs Debian's {name}")

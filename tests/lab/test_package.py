@@ -84,6 +84,7 @@ def machine(tmp_path: Path) -> Iterator[Machine]:
         machine.close()
 
 
+@pytest.mark.long(seconds=55, watches=("debian/", "pyproject.toml"))
 def test_a_package_lives_beside_others_and_is_replaced_under_a_running_node(
     machine: Machine, packages: dict[str, str]
 ) -> None:

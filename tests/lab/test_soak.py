@@ -16,6 +16,7 @@ Connection("{ADDRESS}", 10).query("delete from rows where number = 7")
 
 
 @pytest.mark.timeout(600 + MINUTES * 60)
+@pytest.mark.long(seconds=40, watches=("lab/soak/", "crmd/dc/", "crmd/incidents/"))
 def test_a_database_keeps_every_acknowledged_row_under_faults(capsys: pytest.CaptureFixture[str]) -> None:
     if reason := lacking():
         pytest.skip(f"no soak can run here: {reason}")
