@@ -24,7 +24,7 @@ SHELLS = {
         "helper_process", "incidents.files", "incidents.keeper", "log",
         "remote_access.client",
         "remote_access.files", "remote_access.gate", "remote_access.port", "remote_access.session", "serving.api",
-        "serving.fair_turns", "serving.local_askers", "serving.open_files", "serving.query_process",
+        "serving.disks", "serving.fair_turns", "serving.local_askers", "serving.open_files", "serving.query_process",
         "serving.query_worker", "serving.reception", "serving.subscription", "serving.tool_connection",
     },
     "heartbeat": {
