@@ -29,12 +29,19 @@ settings.load_profile("pacekeeper")
 
 HERE = Path(__file__).parent
 SLOW = (
-    "bad_input", "differential", "property", "unit/console/test_command.py", "unit/console/test_keyboard.py",
-    "unit/console/test_past", "unit/console/test_process.py", "unit/crmd/test_chaos.py", "unit/crmsh/test_warm.py",
-    "unit/crmsh/test_warm_tools.py", "unit/heartbeat/test_command.py", "unit/heartbeat/test_daemon.py",
-    "unit/lrmd/test_daemon.py", "unit/lrmd/test_random_lives.py",
+    "bad_input", "differential", "property", "unit/cib/test_against_pacemaker.py", "unit/cib/test_power_cuts.py",
+    "unit/console/test_command.py", "unit/console/test_drafts", "unit/console/test_hidden.py",
+    "unit/console/test_keyboard.py", "unit/console/test_past", "unit/console/test_process.py",
+    "unit/crmd/test_back_from_a_stop.py", "unit/crmd/test_chaos.py", "unit/crmd/test_daemon_deaths.py",
+    "unit/crmd/test_file_changes.py", "unit/crmd/test_journeys.py", "unit/crmd/test_legacy_files.py",
+    "unit/crmd/test_private_attributes.py", "unit/crmd/test_resets.py", "unit/crmd/test_shutdown_locks.py",
+    "unit/crmsh/test_agent_trial.py", "unit/crmsh/test_placing.py", "unit/crmsh/test_sbd.py",
+    "unit/crmsh/test_shell_completion.py", "unit/crmsh/test_warm.py", "unit/crmsh/test_warm_tools.py",
+    "unit/heartbeat/test_command.py", "unit/heartbeat/test_daemon.py", "unit/heartbeat/test_membership.py",
+    "unit/heartbeat/test_two_nodes.py", "unit/lrmd/test_daemon.py", "unit/lrmd/test_random_lives.py",
+    "unit/options/test_effects.py", "unit/pengine/test_growth.py", "unit/test_installation.py",
 )  # fmt: skip
-"""What starts many processes or tries many inputs. `./run test --quick` leaves it out, and all other runs have it."""
+"""What starts many processes, tries many inputs or plays whole clusters. `./run test --quick` leaves it out, and all other runs have it."""
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

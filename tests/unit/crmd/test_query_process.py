@@ -121,6 +121,7 @@ async def reply(connection: unix.Connection, request: ClientRequest) -> ClientRe
     return decode_reply(payload)
 
 
+@pytest.mark.slow
 def test_nobody_waits_for_another_ones_expression(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(client_api, "QueryProcesses", partial(QueryProcesses, processor_s_max=2.0))
     monkeypatch.setattr("crmd.serving.query_process.ELAPSED_S_MAX", 900.0)
