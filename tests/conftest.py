@@ -41,7 +41,7 @@ SLOW = (
     "unit/heartbeat/test_two_nodes.py", "unit/lrmd/test_daemon.py", "unit/lrmd/test_random_lives.py",
     "unit/options/test_effects.py", "unit/pengine/test_growth.py", "unit/test_installation.py",
 )  # fmt: skip
-"""What starts many processes, tries many inputs or plays whole clusters. `./run test --quick` leaves it out, and all other runs have it."""
+"""What starts many processes, tries many inputs or plays whole clusters: `./run test --quick` leaves it out."""
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
