@@ -25,6 +25,11 @@ class Document(Tree):
         """Read a document; `source` names it in errors. Raises `ParseError` (also where the root is not `cib`)."""
         return cls(parse_cib(data, source, max_bytes))
 
+    @classmethod
+    def of(cls, given: Document | bytes, source: str = "the CIB") -> Document:
+        """Return a document that was read already as it is, for reading; else as `from_bytes`."""
+        return given if isinstance(given, Document) else cls.from_bytes(given, source)
+
     def to_bytes(self) -> bytes:
         """Return the document as Pacemaker's files have it: indented, no XML declaration."""
         return serialise_pretty(self.root)

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import os
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
-from typing import Protocol, TypeVar
+from typing import TypeVar
 
 from cib.access.lists import EXEMPT, Subject, access_for
 from cib.document import Document
 from cib.editing.query import query
-from cib.errors import CibError
-from cib.operations import Validator, apply_requests
+from cib.errors import CibError, ParseError
+from cib.operations import perform, seal
 from cib.requests import Request
 from cib.schema import validate
+from cib.tree.xml import Element
 from crmd.client import DEFAULT_TIMEOUT_S, Client, ClientError
 from crmd.remote_access.client import names_server
 from crmsh.ground.failure import BackendError as BackendError  # a part of this module for who loads it
@@ -25,24 +27,41 @@ from ipc.accounts import groups_of
 Result = TypeVar("Result")
 
 
-class Backend(Protocol):
+class Backend(ABC):
     """A CIB that can be read and changed."""
 
     name: str
     """What the prompt shows: `live`, the shadow's name, or the file's."""
     live: bool
+    _known: tuple[bytes, Document] | None = None
+    """What was parsed last."""
 
+    @abstractmethod
     def read(self) -> bytes:
         """The whole document. Raises BackendError."""
 
+    def parsed(self) -> Document:
+        """The same, parsed once for as long as it stays the same: nobody changes it. Raises BackendError, CibError."""
+        data = self.read()
+        if self._known is None or self._known[0] != data:
+            self._known = data, Document.from_bytes(data, "the CIB")
+        return self._known[1]
+
+    def has_configuration_of(self, cib: Element) -> bool:
+        """True where that is what was `parsed` last, and at most the status has changed since. Raises BackendError."""
+        known = self._known
+        return known is not None and known[1].root is cib and _configuration(known[0]) == _configuration(self.read())
+
+    @abstractmethod
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
         """Carry out all requests or none; returns what each found. Raises BackendError."""
 
+    @abstractmethod
     def client(self) -> Client:
         """The connection to the cluster. Raises BackendError where there is none (a file)."""
 
 
-class FileBackend:
+class FileBackend(Backend):
     """A document in a file, which others may hold open: it stays the same file. `user`: whose access lists hold."""
 
     live = False
@@ -75,13 +94,16 @@ class FileBackend:
         """As the cluster would, without its status kept. Raises BackendError."""
         if all(request.op == "query" for request in requests):
             return self._query(requests)
-        document = _document(self.content(), self._path)
-        subject = _subject(self._user)
+        data, known = self.content(), self._known
+        document = known[1].copy() if known is not None and known[0] == data else _document(data, self._path)
+        subject, version = _subject(self._user), document.version
         # Without a record of who changed it when: that is for what the cluster itself wrote.
-        applied = _told(lambda: apply_requests(document, requests, validator=_validator(), subject=subject))
-        if applied.patch is not None:
-            self.write(document.to_bytes())
-        return applied.results
+        results = _told(lambda: perform(document, requests, validator=validate, subject=subject))
+        if seal(document, 0, version, with_digest=False) is not None:
+            data = document.to_bytes()
+            self.write(data)
+            self._known = data, Document(document.root)
+        return results
 
     def _query(self, requests: Sequence[Request]) -> tuple[bytes, ...]:
         """Without what only changes need: agents and scripts ask often."""
@@ -102,7 +124,7 @@ class FileBackend:
         )
 
 
-class LiveBackend:
+class LiveBackend(Backend):
     """The cluster of this node, through its controller."""
 
     name = "live"
@@ -157,6 +179,22 @@ class LiveBackend:
         )
 
 
+def read_cib(backend: Backend) -> Element:
+    """The root of `Backend.parsed`. Raises BackendError."""
+    try:
+        return backend.parsed().root
+    except ParseError as error:
+        place = f"{error.line}:{error.column}: " if error.line else ""
+        text = f"the CIB of {backend.name} is not well-formed: {place}{error.problem}"
+        raise BackendError(exit_codes.CONFIG, text) from None
+
+
+def _configuration(data: bytes) -> bytes:
+    """The part of a text that has the configuration, with nothing of it left out."""
+    start, end = data.find(b"<configuration"), data.rfind(b"</configuration>")
+    return data[start:end] if 0 <= start < end else data
+
+
 def query_node(backend: Backend, node: str, request: Request) -> bytes:
     """What a query finds in the replica of one node of the cluster. Raises BackendError."""
     try:
@@ -190,7 +228,3 @@ def _subject(user: str) -> Subject | None:
     if user in EXEMPT:
         return None
     return Subject(user, groups_of(user))
-
-
-def _validator() -> Validator:
-    return validate

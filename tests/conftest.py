@@ -2,11 +2,15 @@
 
 import os
 import signal
+from collections import deque
+from copy import deepcopy
 from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
 
+from cib.tree.xml import serialise
+from crmsh.configuration.working_copy import WorkingCopy
 from tests import turns
 from tests.run import HANGS, TEST_HANGS_S
 from tests.seeds import FULL
@@ -28,6 +32,8 @@ settings.register_profile(
 settings.load_profile("pacekeeper")
 
 HERE = Path(__file__).parent
+COPIES_LOOKED_AT = 20
+"""The last ones of a test."""
 SLOW = (
     "bad_input", "differential", "property", "unit/cib/test_against_pacemaker.py", "unit/cib/test_power_cuts.py",
     "unit/console/test_command.py", "unit/console/test_drafts", "unit/console/test_hidden.py",
@@ -70,3 +76,22 @@ def _leave_to_other_runs(items, long):
             item.add_marker(pytest.mark.skip(reason="emulated machines are for --full"))
         elif item in long and item.nodeid not in chosen:
             item.add_marker(pytest.mark.skip(reason="takes long, and it is not its turn; --full has it"))
+
+
+@pytest.fixture(autouse=True)
+def _journals_are_whole():
+    """What is done to a working copy behind its journal would not be committed, nor taken back."""
+    made, begin = deque(maxlen=COPIES_LOOKED_AT), WorkingCopy.__init__
+
+    def noting(copy, cib, *arguments, **keywords):
+        begin(copy, cib, *arguments, **keywords)
+        made.append((copy, deepcopy(cib)))
+
+    WorkingCopy.__init__ = noting
+    yield
+    WorkingCopy.__init__ = begin
+    for copy, was in list(made):
+        assert serialise(copy.base) == serialise(was), "the base of a working copy was changed"
+        taken_back = copy.document.take_back(0)
+        assert serialise(copy.cib) == serialise(was), "a working copy was changed behind its journal"
+        copy.document.reverse(taken_back)  # it may belong to a fixture that lives on

@@ -10,7 +10,7 @@ from bisect import bisect_left
 
 from cib.patches.patch import Attributes, Change, Create, Delete, Modify, Move
 from cib.patches.record import modification
-from cib.tree.elements import attributes_of
+from cib.tree.elements import AttributesChanged, Inserted, Tree, attributes_of
 from cib.tree.xml import Element, is_comment, name_of, path_step, serialise
 
 _Key = tuple[str, str | None]
@@ -22,6 +22,45 @@ def compare(before: Element, after: Element, unchanged: Element | None = None) -
     `unchanged` is an element of `before` whose partner in `after` only stands for it.
     """
     return Comparison(unchanged).changes(before, after)
+
+
+def compare_by_journal(before: Element, tree: Tree) -> tuple[Change, ...]:
+    """As `compare`, where the journal of `tree` has all that was done to a copy of `before`: only that is looked at.
+
+    Unlike `record.changes_of` it finds that an element which was replaced differs in one value, or not at all.
+    """
+    return _JournalComparison(Touched(tree)).changes(before, tree.root)
+
+
+class Touched:
+    """The elements of a tree that may be others than before the entries of its journal."""
+
+    def __init__(self, tree: Tree) -> None:
+        self._around: set[Element] = set()
+        """What was changed, and what stands around it."""
+        self._new: set[Element] = set()
+        """What came in or got another id: nothing in it is known to be where it was."""
+        for entry in tree.entries_since(0):
+            element: Element | None
+            if isinstance(entry, AttributesChanged):
+                element = entry.element
+                if dict(entry.before).get("id") != element.get("id"):
+                    self._new.add(element)
+            elif isinstance(entry, Inserted):
+                self._new.add(entry.node)
+                element = entry.node.getparent()
+            else:
+                element = entry.parent
+            while element is not None and element not in self._around:
+                self._around.add(element)
+                element = element.getparent()
+
+    def __contains__(self, element: Element) -> bool:
+        return element in self._around or self.is_new(element)
+
+    def is_new(self, element: Element) -> bool:
+        """Whether it, or something around it, came in or got another id."""
+        return element in self._new or not self._new.isdisjoint(element.iterancestors())
 
 
 class Comparison:
@@ -96,6 +135,19 @@ class Comparison:
 
     def _differ(self, before: Element, after: Element) -> bool:
         return not (is_comment(after) or before is self._unchanged or serialise(before) == serialise(after))
+
+
+class _JournalComparison(Comparison):
+    def __init__(self, touched: Touched) -> None:
+        super().__init__()
+        self._touched = touched
+
+    def _differ(self, before: Element, after: Element) -> bool:
+        if after not in self._touched:
+            return False
+        if self._touched.is_new(after) or _is_replaced(before, after):
+            return super()._differ(before, after)
+        return True  # whether it does is seen inside, without writing all of it
 
 
 def _is_replaced(before: Element, after: Element) -> bool:

@@ -12,7 +12,7 @@ from functools import lru_cache
 
 import msgspec
 
-from cib.tree.xml import Element, exchange_elements, is_comment, name_of, path_step
+from cib.tree.xml import Element, exchange_elements, is_comment, name_of, new_element, path_step
 
 _STEP = re.compile(r"/([^/\[]+)(?:\[@id='(.*?)'\])?(?=/|$)")
 _INDEX_FROM = 12
@@ -167,6 +167,28 @@ class Tree:
         self._attach(parent, node, position)
         self._journal.append(Inserted(node))
 
+    def add(self, parent: Element, name: str, attributes: Mapping[str, str] | None = None) -> Element:
+        """Return a new last child of `parent`."""
+        element = new_element(name, **(attributes or {}))
+        self.insert(parent, element)
+        return element
+
+    def insert_before(self, following: Element, node: Element) -> None:
+        """Put a node that hangs in no tree before another one."""
+        parent = following.getparent()
+        assert parent is not None
+        assert node.getparent() is None
+        following.addprevious(node)
+        self._note_child(parent, node, is_last=False)
+        self._journal.append(Inserted(node))
+
+    def replace(self, old: Element, new: Element) -> None:
+        """Put a node that hangs in no tree into the place of another one."""
+        parent, following = old.getparent(), old.getnext()
+        assert parent is not None
+        self.remove(old)
+        self._put(parent, new, following)
+
     def remove(self, node: Element) -> None:
         """Take a node with everything below it out of the tree."""
         parent = node.getparent()
@@ -201,6 +223,10 @@ class Tree:
         """Return what was done since `mark`, oldest first."""
         return self._journal[mark:]
 
+    def entry_before(self, mark: int) -> JournalEntry | None:
+        """Return what was done last before `mark`. For as long as that is the same entry, so is all before it."""
+        return self._journal[mark - 1] if 0 < mark <= len(self._journal) else None
+
     def forget_journal(self) -> None:
         """Make everything done so far final."""
         self._journal.clear()
@@ -221,7 +247,31 @@ class Tree:
             else:
                 self._reattach(entry)
 
+    def take_back(self, mark: int) -> list[JournalEntry]:
+        """As `undo_to`; `reverse` of what is returned does it all again."""
+        end = self.mark()
+        self.reverse(self._journal[mark:])
+        taken_back = self._journal[end:]
+        del self._journal[mark:]
+        return taken_back
+
+    def reverse(self, entries: list[JournalEntry]) -> None:
+        """Do the opposite of what was done last, as changes of their own."""
+        for entry in reversed(entries):
+            if isinstance(entry, AttributesChanged):
+                self.set_attributes(entry.element, entry.before)
+            elif isinstance(entry, Inserted):
+                self.remove(entry.node)
+            else:
+                self._put(entry.parent, entry.node, entry.following)
+
     # details
+
+    def _put(self, parent: Element, node: Element, following: Element | None) -> None:
+        if following is None:
+            self.insert(parent, node)
+        else:
+            self.insert_before(following, node)
 
     def _note_attributes(self, element: Element, *, identity: bool) -> None:
         if identity:
@@ -241,19 +291,23 @@ class Tree:
 
     def _attach(self, parent: Element, node: Element, position: int) -> None:
         index = self._children.get(parent)
-        if position < 0 or (index is not None and position >= index.count):
+        is_last = position < 0 or (index is not None and position >= index.count)
+        if is_last:
             parent.append(node)
         else:
             parent.insert(position, node)
-            if index is not None and not is_comment(node) and (name_of(node), node.get("id")) in index.by_key:
-                # It may now be the first of its kind.
-                del self._children[parent]
-                index = None
+        self._note_child(parent, node, is_last=is_last)
+
+    def _note_child(self, parent: Element, node: Element, *, is_last: bool) -> None:
         self._tell(parent, node)
-        if index is not None:
-            index.count += 1
-            if not is_comment(node) and index.by_key.setdefault((name_of(node), node.get("id")), node) is not node:
-                index.unique = False
+        index = self._children.get(parent)
+        if index is None:
+            return
+        index.count += 1
+        if not is_comment(node) and index.by_key.setdefault((name_of(node), node.get("id")), node) is not node:
+            index.unique = False
+            if not is_last:
+                del self._children[parent]  # it may now be the first of its kind
 
     def _reattach(self, entry: Removed) -> None:
         if entry.following is None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
+from copy import deepcopy
 from typing import TypeAlias, cast
 
 from lxml import etree
@@ -148,6 +149,13 @@ def shell_of(element: Element) -> Element:
     for name, value in element.attrib.items():
         shell.set(name, value)
     return shell
+
+
+def without_status(cib: Element) -> Element:
+    """Return a copy of a document that has its configuration alone."""
+    copy = shell_of(cib)
+    copy.extend([deepcopy(each) for each in cib.iterchildren("configuration")])
+    return copy
 
 
 def shell_text(element: Element, **changed: str) -> bytes:

@@ -32,7 +32,7 @@ _UNHEARD = (exit_codes.DISCONNECT, exit_codes.TIMEOUT)
 """Nobody is there any more who could tell what comes of it."""
 
 
-class _Written:
+class _Written(Backend):
     """A backend that says when it has changed something."""
 
     def __init__(self, backend: Backend, tell: Callable[[], None]) -> None:
@@ -131,8 +131,6 @@ def _remember(job: Job, kind: Kind, before: bytes, keep: Callable[[Change], None
     change_before = trial.document.to_bytes_without_status()
     rehearse(kind, trial, job.order, lambda sentence: None)
     change = Change(change_before, trial.document.to_bytes_without_status())
-    between = WorkingCopy(parse_xml(change.before))
-    between.cib = parse_xml(change.after)
-    if touched_names(between):
+    if touched_names(WorkingCopy.between(parse_xml(change.before), parse_xml(change.after))):
         keep(change)
         job.back = Order(TAKING_BACK, job.id)

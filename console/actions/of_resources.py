@@ -76,7 +76,7 @@ def _forget(backend: Backend, order: Order, tell: Tell) -> None:
 def _refresh(backend: Backend, order: Order, tell: Tell) -> None:
     """What is under way ends first."""
     check_resource(read_copy(backend), order.name)
-    limit_ms = max((each.limit_ms for each in read_status(backend.read()).under_way), default=0)
+    limit_ms = max((each.limit_ms for each in read_status(backend.parsed()).under_way), default=0)
     try:
         done = backend.client().cleanup(order.name, order.node, refresh=True, limit_ms=limit_ms)
     except ClientError as error:

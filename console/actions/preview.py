@@ -135,9 +135,7 @@ def _let_go(now: Picture, then: Picture) -> list[str]:
 
 def _changes(now: WorkingCopy, then: WorkingCopy) -> Iterator[str]:
     """The lines that differ, of those objects alone that do: in a large configuration all would take seconds."""
-    between = WorkingCopy(now.cib)
-    between.cib = then.cib
-    names = touched_names(between)
+    names = touched_names(WorkingCopy.between(now.cib, then.cib))
     old, new = (text_of(copy, [each for name in names for each in copy.find_all(name)]) for copy in (now, then))
     for line in differences(old, new, ("now", "then"), 0):
         if not line.startswith(("---", "+++", "@@")):

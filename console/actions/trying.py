@@ -10,11 +10,11 @@ from cib.operations import apply_requests
 from cib.requests import Request
 from cib.schema import validate
 from crmd.client import Client
-from crmsh.backend import BackendError
+from crmsh.backend import Backend, BackendError
 from ipc import exit_codes
 
 
-class Trial:
+class Trial(Backend):
     """A backend in memory."""
 
     name = "a copy"

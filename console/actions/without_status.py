@@ -11,7 +11,7 @@ from crmd.client import Client
 from crmsh.backend import Backend
 
 
-class WithoutStatus:
+class WithoutStatus(Backend):
     """Reads what another backend has but for the status, and changes that one."""
 
     def __init__(self, backend: Backend) -> None:

@@ -17,8 +17,10 @@ from itertools import count
 from msgspec import Struct
 from msgspec.structs import replace
 
+from cib.tree.elements import Tree
 from crmsh.configuration.commit import touched_names
-from crmsh.configuration.merging import Clash, Key, configuration_in, merged, put_object, says, top_objects
+from crmsh.configuration.merging import Clash, Key, merged, put_object, says, top_objects
+from crmsh.configuration.sections import configuration_in
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError
 from crmsh.ground.failure import NO_TEXT, is_about_characters
@@ -112,8 +114,7 @@ class Draft:
         Where it changes an object that others have changed too, this decides what becomes of it.
         """
         view = self.view(now)
-        copy = WorkingCopy(now)
-        copy.cib = clone(view.copy.cib)
+        copy = WorkingCopy.between(now, view.copy.cib)
         with only_text():
             work(copy)
         before, after = top_objects(view.copy.root), top_objects(copy.root)
@@ -160,9 +161,7 @@ class Draft:
 
     def become(self, base: Element, document: Element, said: str) -> None:
         """Take a step to what `document` makes of `base`."""
-        copy = WorkingCopy(base)
-        copy.cib = document
-        names = tuple(touched_names(copy))
+        names = tuple(touched_names(WorkingCopy.between(base, document)))
         made = Stage(next(_numbers), said[:SAID_MAX] or "a change", names, _packed(base), _packed(document))
         stages, place = self._at
         kept = (*stages[: place + 1], made)[-STEPS_MAX:]
@@ -190,24 +189,20 @@ def _is_same(one: Element, other: Element) -> bool:
 
 def copy_of(stage: Stage) -> WorkingCopy:
     """What was changed, on top of what was in force then."""
-    copy = WorkingCopy(parse_xml(zlib.decompress(stage.base)))
-    copy.cib = parse_xml(zlib.decompress(stage.text))
-    return copy
+    return WorkingCopy.between(parse_xml(zlib.decompress(stage.base)), parse_xml(zlib.decompress(stage.text)))
 
 
 def seen_from(stage: Stage, now: Element) -> View:
     """A stage on top of what is in force now."""
     document, clashes = merged(copy_of(stage), now)
     for each in clashes:
-        _put(document, each.key, each.settled("yours"))
-    copy = WorkingCopy(now)
-    copy.cib = document
+        _put(document.root, each.key, each.settled("yours"))
+    copy = WorkingCopy.between(now, document.root)
     return View(stage.number, copy, tuple(clashes), tuple(touched_names(copy)))
 
 
 def _put(document: Element, key: Key, wanted: Element | None) -> None:
-    root = configuration_in(document)
-    put_object(root, key, top_objects(root).get(key), wanted, wanted)
+    put_object(Tree(document), key, top_objects(configuration_in(document)).get(key), wanted, wanted)
 
 
 def _packed(document: Element) -> bytes:

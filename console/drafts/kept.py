@@ -63,7 +63,7 @@ def bring_back(drafts: Drafts, kept: Kept, user: str, now: Element) -> Draft:
     for name, secret in kept.secrets:
         for pair in (pair for element in wanted.find_all(name) for pair in _own_pairs(element)):
             if pair.get("name") == secret:
-                pair.set("value", MASK)
+                wanted.document.set_attribute(pair, "value", MASK)
     try:
         before = _with(now, kept.names, kept.was)
     except (Failure, LanguageError):

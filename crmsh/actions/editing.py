@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
-from crmsh.backend import Backend, BackendError
+from crmsh.backend import Backend, BackendError, read_cib
 from crmsh.configuration.commit import Conflict, commit
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.objects import AttributeSet, Pair, Properties
-from crmsh.language.xml import MalformedXml
 from ipc import exit_codes
 
 Result = TypeVar("Result")
@@ -23,10 +22,7 @@ class ActionError(BackendError):
 
 def read_copy(backend: Backend) -> WorkingCopy:
     """A working copy of the configuration in force. Raises BackendError."""
-    try:
-        return WorkingCopy.from_bytes(backend.read())
-    except MalformedXml as error:
-        raise BackendError(exit_codes.CONFIG, f"the CIB of {backend.name} is not well-formed: {error}") from None
+    return WorkingCopy(read_cib(backend))
 
 
 def set_property(backend: Backend, name: str, value: str, force: bool = False) -> None:

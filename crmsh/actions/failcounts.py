@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
+from cib.document import Document
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, failures_of
 from cib.values.scalars import ValueFormatError, parse_interval_ms
 from crmd.client import ClientError
 from crmsh.actions.editing import ActionError, read_copy
 from crmsh.actions.nodes import change_attribute, node_element
 from crmsh.backend import Backend, BackendError
-from crmsh.language.xml import children, descendants, parse_xml
+from crmsh.language.xml import children, descendants
 from ipc import exit_codes
 
 
-def failcounts_of(data: bytes, resource: str = "", node: str = "") -> list[tuple[str, str, str]]:
+def failcounts_of(data: Document | bytes, resource: str = "", node: str = "") -> list[tuple[str, str, str]]:
     """(node, attribute, value) for every count of the resource (on the node, where one is named)."""
     found = []
-    for section in children(parse_xml(data)):
+    for section in children(Document.of(data).root):
         if section.tag != "status":
             continue
         for state in children(section):
@@ -40,7 +41,7 @@ def set_failcount(backend: Backend, resource: str, node: str, value: str, operat
     task = operation[0] if operation else ""
     interval_ms = _interval_ms(operation[1]) if len(operation) > 1 else -1
     node = node_element(read_copy(backend), node).get("uname", "")
-    counts = [name for _, name, _ in failcounts_of(backend.read(), "", node)]
+    counts = [name for _, name, _ in failcounts_of(backend.parsed(), "", node)]
     counted = failures_of(counts, resource, task, interval_ms)
     if value.strip("0"):
         name = f"{FAIL_COUNT}{resource}#{task or 'start'}_{max(interval_ms, 0)}"
@@ -71,5 +72,5 @@ def delete_failcount(backend: Backend, resource: str, node: str, operation: str 
         except ClientError as error:
             raise BackendError(error.rc, error.text, error.details) from error
         return
-    for where, name, _ in failcounts_of(backend.read(), resource, node):
+    for where, name, _ in failcounts_of(backend.parsed(), resource, node):
         _forget(backend, where, name)

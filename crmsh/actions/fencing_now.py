@@ -51,7 +51,7 @@ def _told_later(backend: Backend, target: str, since: int, wait_until_idle: Call
         raise ActionError(exit_codes.ERROR, f"{target} was not reset: {record.reason}")
     # It was the DC itself. The others recover nothing before they know that it is down.
     wait_until_idle()
-    if any(node.name == target and node.unclean for node in read_status(backend.read()).nodes):
+    if any(node.name == target and node.unclean for node in read_status(backend.parsed()).nodes):
         raise ActionError(exit_codes.ERROR, f"{target}, which was the DC, is lost and was not fenced")
     return f"{target}, which was the DC, was reset"
 

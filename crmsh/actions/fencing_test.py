@@ -8,7 +8,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.configuration import fencing_devices, nodes
-from cib.document import Document
 from crmd.client import ClientError
 from crmd.messages import FenceRecord
 from crmd.recorded.fencing_link import devices_of
@@ -68,7 +67,7 @@ def ask_all_devices(
     `last`: ask no device; what came of it the last time. Raises BackendError, and Failure where there is no device.
     """
     client = backend.client()
-    document = Document.from_bytes(backend.read())
+    document = backend.parsed()
     configured = devices_of(document, concurrent=True)
     used = {device.id for device in configured.devices}
     stopped = [device.id for device in fencing_devices(document) if device.id not in used]
@@ -117,7 +116,7 @@ def last_test(backend: Backend) -> FencingTest | None:
 
 def known_node(backend: Backend, name: str) -> str:
     """A node as the configuration spells it. Raises Failure where there is none of that name."""
-    known = [node.uname for node in nodes(Document.from_bytes(backend.read())) if node.kind == "member"]
+    known = [node.uname for node in nodes(backend.parsed()) if node.kind == "member"]
     found = next((each for each in known if is_same_node(each, name)), None)
     if found is None:
         raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}'{did_you_mean(name, known)}")

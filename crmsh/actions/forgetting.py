@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from cib.document import Document
 from cib.patches.diff import compare
 from cib.patches.patch import Patch
 from cib.requests import Request
@@ -11,7 +10,7 @@ from crmd.client import ClientError
 from crmsh.actions.editing import read_copy
 from crmsh.actions.leftovers import check_resource
 from crmsh.backend import Backend, BackendError
-from crmsh.language.xml import Element, clone, descendants, parent_of, to_line
+from crmsh.language.xml import Element, clone, descendants, parent_of
 from crmsh.status.reader import read_status
 
 _FAILURE = "_last_failure_0"
@@ -29,7 +28,7 @@ def forget_failures(backend: Backend, resource: str, node: str = "") -> None:
     if not backend.live:
         _forget_in_status(backend, copy.cib, resource, node)
         return
-    under_way = read_status(backend.read()).under_way
+    under_way = read_status(backend.parsed()).under_way
     try:
         backend.client().cleanup(resource, node, limit_ms=max((each.limit_ms for each in under_way), default=0))
     except ClientError as error:
@@ -47,8 +46,7 @@ def _forget_in_status(backend: Backend, cib: Element, resource: str, node: str) 
                 holder = parent_of(each)
                 assert holder is not None
                 holder.remove(each)
-    now, then = (Document.from_bytes(to_line(each).encode()) for each in (cib, after))
-    changes = compare(now.root, then.root)
+    changes = compare(cib, after)
     if changes:
         backend.apply([Request(op="patch", xml=Patch(changes=changes).to_xml())])
 

@@ -15,7 +15,7 @@ from msgspec import Struct
 from crmsh.actions.editing import ActionError
 from crmsh.actions.moving import prefer
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import Element, children, to_line
+from crmsh.language.xml import Element, children
 from crmsh.status.model import ClusterStatus
 from crmsh.status.reader import read_status
 from ipc import exit_codes
@@ -37,12 +37,12 @@ class Placed(Struct, frozen=True):
 
 def placed(copy: WorkingCopy) -> list[Placed]:
     """All that runs on one node at a time, in the order of the configuration."""
-    return _placed(copy, read_status(to_line(copy.cib).encode()))
+    return _placed(copy, read_status(copy.document))
 
 
 def give_away(copy: WorkingCopy, share: Share, here: str) -> list[str]:
     """Have this node's resources run on another; returns their names. Raises ActionError where no other is there."""
-    status = read_status(to_line(copy.cib).encode())
+    status = read_status(copy.document)
     leaving = [each for each in _placed(copy, status) if each.node == here and each.is_of(share)]
     others = _ready(status)
     after = [name for name in others if name > here] + [name for name in others if name < here]
@@ -55,7 +55,7 @@ def give_away(copy: WorkingCopy, share: Share, here: str) -> list[str]:
 
 def take_over(copy: WorkingCopy, share: Share, here: str) -> list[str]:
     """Have the others' resources run on this node; returns their names. Raises ActionError where it can't run any."""
-    status = read_status(to_line(copy.cib).encode())
+    status = read_status(copy.document)
     coming = [each for each in _placed(copy, status) if each.node not in ("", here) and each.is_of(share)]
     if coming and here not in _ready(status):
         raise ActionError(exit_codes.NO_HOST, f"{here} is not online or in standby, and can't run {coming[0].resource}")
@@ -66,7 +66,7 @@ def take_over(copy: WorkingCopy, share: Share, here: str) -> list[str]:
 
 def held(copy: WorkingCopy, here: str) -> Literal["all", "local", "foreign", "none"]:
     """Which share of the cluster's resources this node has."""
-    status = read_status(to_line(copy.cib).encode())
+    status = read_status(copy.document)
     running = [each for each in _placed(copy, status) if each.node]
     ready = _ready(status)
     has_local = here in ready and all(each.node == here for each in running if each.home == here)

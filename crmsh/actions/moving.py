@@ -16,7 +16,7 @@ from crmsh.configuration.sections import section_for
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.remedy import Remedy, remedy
-from crmsh.language.xml import Element, add, children, descendants
+from crmsh.language.xml import Element, children, descendants
 from ipc import exit_codes
 
 _PREFER, _BAN = "cli-prefer-", "cli-ban-"
@@ -64,17 +64,17 @@ def _checked_node(copy: WorkingCopy, node: str) -> str:
 
 def _drop(copy: WorkingCopy, identifiers: list[str]) -> list[str]:
     dropped = []
-    section = section_for(copy.root, "rsc_location")
+    section = section_for(copy.document, "rsc_location")
     for element in children(section):
         if element.get("id") in identifiers:
-            section.remove(element)
+            copy.document.remove(element)
             dropped.append(element.get("id", ""))
     return dropped
 
 
 def _constrain(copy: WorkingCopy, identifier: str, resource: str, node: str, score: str, role: str, end: str) -> None:
-    section = section_for(copy.root, "rsc_location")
-    named = Nesting(copy.root).nameable(resource)
+    section = section_for(copy.document, "rsc_location")
+    named, add = Nesting.of(copy.root).nameable(resource), copy.document.add
     if not end:
         add(
             section,
@@ -138,14 +138,14 @@ def clear(copy: WorkingCopy, resource: str, node: str = "") -> list[str]:
 
 def _made_for(copy: WorkingCopy, resource: str) -> list[Element]:
     """What move and ban made for a resource, also under a name that it had then, or for a part of it that is cloned."""
-    names = (resource, Nesting(copy.root).nameable(resource))
-    constraints = children(section_for(copy.root, "rsc_location"))
+    names = (resource, Nesting.of(copy.root).nameable(resource))
+    constraints = children(section_for(copy.document, "rsc_location"))
     return [each for each in constraints if each.get("rsc") in names and each.get("id", "").startswith((_PREFER, _BAN))]
 
 
 def for_the_whole(copy: WorkingCopy, resource: str) -> str:
     """What is to be said where a move or ban holds for more than what was named; else empty."""
-    why = Nesting(copy.root).why_hidden(resource)
+    why = Nesting.of(copy.root).why_hidden(resource)
     return f"{why}: the constraint is about that" if why else ""
 
 
@@ -180,6 +180,6 @@ def leftovers(copy: WorkingCopy) -> list[Leftover]:
     """The constraints that move and ban left."""
     return [
         Leftover(element.get("id", ""), element.get("rsc", ""))
-        for element in children(section_for(copy.root, "rsc_location"))
+        for element in children(section_for(copy.document, "rsc_location"))
         if element.get("id", "").startswith((_PREFER, _BAN))
     ]

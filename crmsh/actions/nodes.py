@@ -15,7 +15,7 @@ from crmsh.backend import Backend, BackendError
 from crmsh.configuration.sections import section_for
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import did_you_mean
-from crmsh.language.xml import Element, add, children, descendants, make, to_line
+from crmsh.language.xml import Element, children, descendants, make, to_line
 from ipc import exit_codes
 
 Lifetime = Literal["forever", "reboot"]
@@ -31,8 +31,8 @@ class AttributePlace(Struct, frozen=True):
 
 def node_element(copy: WorkingCopy, name: str) -> Element:
     """The node of that name or id. Raises ActionError."""
-    for element in copy.objects():
-        if element.tag == "node" and name in (element.get("uname"), element.get("id")):
+    for element in copy.find_all(name):
+        if element.tag == "node":
             return element
     near = did_you_mean(name, copy.node_names()) or f"; nodes: {', '.join(copy.node_names()) or 'none'}"
     raise ActionError(exit_codes.NO_SUCH, f"node '{name}' is not known{near}")
@@ -71,24 +71,26 @@ def set_attribute(
         if known.tag == tag:
             for pair in children(known):
                 if pair.get("name") == name and (not set_name or known.get("id") == set_name):
-                    pair.set("value", value)
+                    copy.document.set_attribute(pair, "value", value)
                     return AttributePlace(value, pair.get("id", ""), known.get("id", ""))
     set_id = set_name or (f"nodes-{node.get('id')}" + ("-utilization" if tag == "utilization" else ""))
     content = next((e for e in children(node) if e.get("id") == set_id), None)
     if content is None:
-        content = add(node, tag, {"id": set_id})
+        content = copy.document.add(node, tag, {"id": set_id})
     pair_id = f"{set_id}-{name}".replace("#", ".")
-    add(content, "nvpair", {"id": pair_id, "name": name, "value": value})
+    copy.document.add(content, "nvpair", {"id": pair_id, "name": name, "value": value})
     return AttributePlace(value, pair_id, set_id)
 
 
-def delete_attribute(node: Element, name: str, tag: str = "instance_attributes") -> AttributePlace | None:
+def delete_attribute(
+    copy: WorkingCopy, node: Element, name: str, tag: str = "instance_attributes"
+) -> AttributePlace | None:
     """Remove an attribute from the node's configuration; None when it is not there."""
     for content in children(node):
         if content.tag == tag:
             for pair in children(content):
                 if pair.get("name") == name:
-                    content.remove(pair)
+                    copy.document.remove(pair)
                     return AttributePlace(pair.get("value", ""), pair.get("id", ""), content.get("id", ""))
     return None
 
@@ -110,7 +112,7 @@ def change_attribute(
     def change(copy: WorkingCopy) -> None:
         element = node_element(copy, node)
         if value is None:
-            delete_attribute(element, name)
+            delete_attribute(copy, element, name)
         else:
             set_attribute(copy, element, name, value, set_name=set_name)
 
@@ -139,8 +141,7 @@ def add_node(copy: WorkingCopy, name: str) -> None:
     """Give a new node a vote: it may join once it is in the list. Raises ActionError."""
     if name in copy.node_names():
         raise ActionError(exit_codes.EXISTS, f"node '{name}' is in the configuration already")
-    section = section_for(copy.root, "node")
-    add(section, "node", {"id": _new_id(copy, name), "uname": name})
+    copy.document.add(section_for(copy.document, "node"), "node", {"id": _new_id(copy, name), "uname": name})
 
 
 def _new_id(copy: WorkingCopy, name: str) -> str:
@@ -159,10 +160,7 @@ def _new_id(copy: WorkingCopy, name: str) -> str:
 
 def remove_node(copy: WorkingCopy, name: str) -> None:
     """Take a node's vote away. Raises ActionError."""
-    element = node_element(copy, name)
-    parent = element.getparent()
-    assert parent is not None
-    parent.remove(element)
+    copy.document.remove(node_element(copy, name))
 
 
 def forget_node_status(backend: Backend, identifier: str, name: str) -> None:

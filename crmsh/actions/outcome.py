@@ -42,7 +42,7 @@ class Outcome(Struct, frozen=True):
 
 def outcome(backend: Backend, before: Before, promised: Collection[str] = ()) -> Outcome:
     """What is other than before. `promised`: primitives that were foretold to run. Raises BackendError, CibError."""
-    then, now = read_served(before.data, before.at), read_served(backend.read())
+    then, now = read_served(before.data, before.at), read_served(backend.parsed())
     live = live_parts(backend)
     known = {(each.node, each.key, each.call) for each in then.failures}
     failed = [each for each in now.failures if (each.node, each.key, each.call) not in known]

@@ -11,7 +11,7 @@ from crmsh.configuration.deciding import going_before, has_rule, in_order
 from crmsh.configuration.sections import RESOURCES
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import did_you_mean
-from crmsh.language.xml import Element, add, children, descendants, make
+from crmsh.language.xml import Element, children, descendants
 from ipc import exit_codes
 
 SET_TAGS = ("instance_attributes", "meta_attributes", "utilization")
@@ -74,14 +74,16 @@ def get_parameter(element: Element, tag: str, name: str, set_id: str = "", pair_
     return found[0][1].get("value", "") if found else None
 
 
-def _free_id(element: Element, base: str) -> str:
-    root = element.getroottree().getroot()
-    used = {other.get("id") for other in descendants(root)}
-    return base if base not in used else next(f"{base}-{n}" for n in range(len(used) + 1) if f"{base}-{n}" not in used)
-
-
 def set_parameter(
-    element: Element, tag: str, name: str, value: str, set_id: str = "", pair_id: str = "", *, join: bool = False
+    copy: WorkingCopy,
+    element: Element,
+    tag: str,
+    name: str,
+    value: str,
+    set_id: str = "",
+    pair_id: str = "",
+    *,
+    join: bool = False,
 ) -> Written:
     """Set a value wherever it is, else add it. `join` adds to an existing set, else the standard set is used.
 
@@ -91,7 +93,7 @@ def set_parameter(
     resource = element.get("id", "")
     meant = _meant(element, tag, name, set_id, pair_id)
     for _, pair in meant:
-        pair.set("value", value)
+        copy.document.set_attribute(pair, "value", value)
     if meant:
         content, pair = meant[0]
         return Written(resource, name, value, pair.get("id", ""), content.get("id", ""), made=False)
@@ -99,11 +101,10 @@ def set_parameter(
     sets = [child for child in children(element) if child.tag == tag]
     wanted = next((content for content in sets if content.get("id") == standard or (join and _joinable(content))), None)
     if wanted is None:
-        wanted = make(tag, {"id": _free_id(element, standard)})
-        _insert_set(element, wanted)
+        wanted = copy.document.add(element, tag, {"id": copy.free_id(standard)})
     made_in = wanted.get("id", "")
-    identifier = _free_id(element, pair_id or f"{made_in}-{name}")
-    add(wanted, "nvpair", {"id": identifier, "name": name, "value": value})
+    identifier = copy.free_id(pair_id or f"{made_in}-{name}")
+    copy.document.add(wanted, "nvpair", {"id": identifier, "name": name, "value": value})
     return Written(resource, name, value, identifier, made_in, made=True)
 
 
@@ -111,15 +112,13 @@ def _joinable(content: Element) -> bool:
     return "id-ref" not in content.attrib and not has_rule(content)
 
 
-def _insert_set(element: Element, content: Element) -> None:
-    element.append(content)
-
-
-def delete_parameter(element: Element, tag: str, name: str, set_id: str = "", pair_id: str = "") -> Written | None:
+def delete_parameter(
+    copy: WorkingCopy, element: Element, tag: str, name: str, set_id: str = "", pair_id: str = ""
+) -> Written | None:
     """Remove a value wherever it is; None when it is not there."""
     meant = _meant(element, tag, name, set_id, pair_id)
-    for content, pair in meant:
-        content.remove(pair)
+    for _, pair in meant:
+        copy.document.remove(pair)
     if not meant:
         return None
     content, pair = meant[0]
@@ -145,10 +144,10 @@ def set_meta_of(
                 continue
             what = f"{attribute}={own} of '{child.get('id')}'"
             if may_remove(what):
-                delete_parameter(child, "meta_attributes", attribute)
+                delete_parameter(copy, child, "meta_attributes", attribute)
                 said.append(f"{what} was removed: it contradicts '{name}'")
             else:
                 said.append(f"{what} was left: it goes before what '{name}' has")
-    written = set_parameter(element, "meta_attributes", attribute, value, join=True)
+    written = set_parameter(copy, element, "meta_attributes", attribute, value, join=True)
     assert written.value == value
     return said + going_before(element, "meta_attributes", attribute, value)

@@ -12,7 +12,7 @@ from crmsh.actions.waiting import Failed, StillToDo, wait_until_idle
 from crmsh.backend import Backend
 from crmsh.configuration.sections import section_for
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import add, children
+from crmsh.language.xml import children
 
 PAUSE = datetime.timedelta(minutes=2)
 """A stop that takes longer is ended all the same, and followed by the start."""
@@ -23,19 +23,21 @@ def pause(copy: WorkingCopy, name: str, now: datetime.datetime) -> str:
     resource = find_resource(copy, name).get("id", "")
     identifier = f"cli-ban-{resource}-on-all-nodes"
     end_pause(copy, identifier)
-    section = section_for(copy.root, "rsc_location")
-    constraint = add(section, "rsc_location", {"id": identifier, "rsc": resource, "role": "Started"})
-    rule = add(constraint, "rule", {"id": f"{identifier}-rule", "score": "-INFINITY", "boolean-op": "and"})
+    section = section_for(copy.document, "rsc_location")
+    constraint = copy.document.add(section, "rsc_location", {"id": identifier, "rsc": resource, "role": "Started"})
+    rule = copy.document.add(
+        constraint, "rule", {"id": f"{identifier}-rule", "score": "-INFINITY", "boolean-op": "and"}
+    )
     end = (now + PAUSE).astimezone(datetime.UTC).strftime("%Y-%m-%d %H:%M:%SZ")
-    add(rule, "date_expression", {"id": f"{identifier}-lifetime", "operation": "lt", "end": end})
+    copy.document.add(rule, "date_expression", {"id": f"{identifier}-lifetime", "operation": "lt", "end": end})
     return identifier
 
 
 def end_pause(copy: WorkingCopy, constraint: str) -> None:
     """Let it run again at once."""
-    section = section_for(copy.root, "rsc_location")
+    section = section_for(copy.document, "rsc_location")
     for element in [each for each in children(section) if each.get("id") == constraint]:
-        section.remove(element)
+        copy.document.remove(element)
 
 
 def restart_surely(backend: Backend, names: Sequence[str], tell: Callable[[StillToDo | Failed], None]) -> None:

@@ -77,7 +77,7 @@ def check_move(copy: WorkingCopy, moved: Constrained, node: str) -> None:
 
     `copy` has the constraint already. Raises ActionError with the reason.
     """
-    data = copy.text.encode()
+    data = copy.document
     nodes = destinations_of(data, moved.resource)
     if nodes and (not node or node in nodes):
         return
@@ -127,9 +127,9 @@ def settle(
     if (node and node not in nodes) or not nodes or left in nodes:
         edit(backend, lambda copy: clear(copy, name), force)
         return Settled(name, nodes, is_held=False, is_there=False)
-    before = plan_of(copy.text.encode(), notes=False)
+    before = plan_of(copy.document, notes=False)
     made = clear(copy, name)
-    is_held = bool(interruptions(plan_of(copy.text.encode(), notes=False), before))
+    is_held = bool(interruptions(plan_of(copy.document, notes=False), before))
     is_banned = f"cli-prefer-{name}" not in made
     if not is_held:
         edit(backend, lambda copy: clear(copy, name), force)

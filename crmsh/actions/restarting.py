@@ -99,7 +99,7 @@ def restart_on(
     if active_nodes(copy.cib, name) == [node]:
         _restart_whole(backend, [name], tell, force, lambda what: True, limit_ms)
         return
-    nesting = Nesting(copy.root)
+    nesting = Nesting.of(copy.root)
     whole = nesting.outermost(name)
     if nesting[whole].tag in ("primitive", "group"):
         raise ActionError(exit_codes.MULTIPLE, f"{name} runs on {', '.join(nodes)}, and is no clone: name no node")
@@ -126,7 +126,7 @@ def _instances_on(backend: Backend, name: str, node: str) -> int:
     """How many instances of a resource in a clone run on a node."""
     views = (
         view
-        for top in read_status(backend.read()).resources
+        for top in read_status(backend.parsed()).resources
         for each in top.children
         for view in (each, *each.children)
     )
@@ -166,6 +166,6 @@ def _give_back(copy: WorkingCopy, roles: dict[str, str | None]) -> None:
     for name, value in roles.items():
         element = find_resource(copy, name)
         if value is None:
-            delete_parameter(element, _META, _ROLE)
+            delete_parameter(copy, element, _META, _ROLE)
         else:
-            set_parameter(element, _META, _ROLE, value, join=True)
+            set_parameter(copy, element, _META, _ROLE, value, join=True)

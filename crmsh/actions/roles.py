@@ -11,7 +11,7 @@ from crmsh.actions.parameters import find_resource, get_parameter, set_meta_of
 from crmsh.backend import Backend
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.remedy import Remedy, remedy
-from crmsh.status.reader import read_status
+from crmsh.status.activity import status_about
 
 
 def set_promotion(
@@ -40,7 +40,7 @@ class LeftAlone(Struct, frozen=True):
 
 def left_alone(backend: Backend, names: list[str], on: str = "") -> list[LeftAlone]:
     """Those of the resources that the cluster does not act on now; with `on`, their parts on that node."""
-    status = read_status(backend.read())
+    status = status_about(backend.parsed(), names)
     at_rest = {node.name for node in status.nodes if node.maintenance}
     views, found = list(status.resources), {}
     for view in views:  # grows meanwhile

@@ -52,9 +52,7 @@ def _parts(element: Element | None) -> dict[str, str]:
 
 
 def _reverse(before: bytes, after: bytes) -> WorkingCopy:
-    copy = WorkingCopy(parse_xml(after))
-    copy.cib = parse_xml(before)
-    return copy
+    return WorkingCopy.between(parse_xml(after), parse_xml(before))
 
 
 def with_today_s_secrets(document: bytes, current: bytes) -> bytes:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from crmsh.actions.editing import ActionError
 from crmsh.actions.parameters import delete_parameter, find_resource, set_parameter
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import Element, add, children, descendants
+from crmsh.language.xml import Element, children, descendants
 from ipc import exit_codes
 
 _ALWAYS = ("start", "stop")
@@ -26,16 +26,16 @@ def trace(copy: WorkingCopy, name: str, operation: str = "", interval: str = "",
     for primitive in _primitives(copy, name):
         operations = next((child for child in children(primitive) if child.tag == "operations"), None)
         if operations is None:
-            operations = add(primitive, "operations")
+            operations = copy.document.add(primitive, "operations")
         for wanted in (operation,) if operation else _ALWAYS:
             if not _chosen(operations, wanted, interval):
                 every = interval or "0"
                 identifier = f"{primitive.get('id')}-{wanted}-{every}"
-                add(operations, "op", {"id": identifier, "name": wanted, "interval": every})
+                copy.document.add(operations, "op", {"id": identifier, "name": wanted, "interval": every})
         for element in _chosen(operations, operation, interval):
-            set_parameter(element, _SET, _SWITCH, "1", join=True)
+            set_parameter(copy, element, _SET, _SWITCH, "1", join=True)
             if directory:
-                set_parameter(element, _SET, _PLACE, directory, join=True)
+                set_parameter(copy, element, _SET, _PLACE, directory, join=True)
             traced.append(f"{primitive.get('id')}:{element.get('name')}")
     return traced
 
@@ -46,22 +46,22 @@ def untrace(copy: WorkingCopy, name: str, operation: str = "", interval: str = "
     for primitive in _primitives(copy, name):
         for operations in [child for child in children(primitive) if child.tag == "operations"]:
             for element in _chosen(operations, operation, interval):
-                if delete_parameter(element, _SET, _SWITCH) is None:
+                if delete_parameter(copy, element, _SET, _SWITCH) is None:
                     continue
-                delete_parameter(element, _SET, _PLACE)
+                delete_parameter(copy, element, _SET, _PLACE)
                 ended.append(f"{primitive.get('id')}:{element.get('name')}")
-                _remove_what_tracing_made(operations, element)
+                _remove_what_tracing_made(copy, element)
             if not children(operations):
-                primitive.remove(operations)
+                copy.document.remove(operations)
     return ended
 
 
-def _remove_what_tracing_made(operations: Element, element: Element) -> None:
+def _remove_what_tracing_made(copy: WorkingCopy, element: Element) -> None:
     for content in children(element):
         if content.tag == _SET and not children(content):
-            element.remove(content)
+            copy.document.remove(content)
     if set(element.attrib) == {"id", "name", "interval"} and not children(element) and element.get("name") in _ALWAYS:
-        operations.remove(element)
+        copy.document.remove(element)
 
 
 def _chosen(operations: Element, name: str, interval: str) -> list[Element]:

@@ -7,6 +7,7 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
+from cib.document import Document
 from crmd.client import ClientError
 from crmsh.actions.editing import ActionError
 from crmsh.backend import Backend
@@ -66,7 +67,7 @@ def wait_until_idle(
         looked = time.monotonic()
         if before is None:
             before = {failure_line(failure) for failure in _failures(backend)}
-        doing = tuple(plans_of(backend.read()))
+        doing = tuple(plans_of(backend.parsed()))
         if doing and doing != told:
             tell(StillToDo(time.monotonic() - begun, doing))
             told = doing
@@ -76,10 +77,10 @@ def wait_until_idle(
             tell(Failed(failure))
 
 
-def plans_of(data: bytes) -> list[str]:
+def plans_of(data: Document | bytes) -> list[str]:
     """What the policy engine would still have done, as `stop vip on n1`."""
     return [without_will(sentence) for sentence in plan_of(data, notes=False)]
 
 
 def _failures(backend: Backend) -> list[FailureView]:
-    return read_status(backend.read()).failures
+    return read_status(backend.parsed()).failures

@@ -29,9 +29,9 @@ TIMEOUT_MS = 20_000
 """For an operation that has no time of its own."""
 
 
-def primitive_of(data: bytes, name: str) -> tuple[Cluster, Resource]:
+def primitive_of(data: Document | bytes, name: str) -> tuple[Cluster, Resource]:
     """A primitive as the cluster sees it. Raises Failure for what is none."""
-    state = unpack(Document.from_bytes(data, "the CIB"), zone_here())
+    state = unpack(Document.of(data, "the CIB"), zone_here())
     cluster = read_cluster(state, int(time.time()))
     resource = cluster.by_id.get(name) or cluster.by_id.get(f"{name}:0")
     if resource is None:
@@ -43,7 +43,7 @@ def primitive_of(data: bytes, name: str) -> tuple[Cluster, Resource]:
     return cluster, resource
 
 
-def operation_of(data: bytes, name: str, action: str, node: str, timeout_ms: int = 0) -> Operation:
+def operation_of(data: Document | bytes, name: str, action: str, node: str, timeout_ms: int = 0) -> Operation:
     """The operation as the cluster would order it on a node. Raises Failure for what is no primitive."""
     cluster, resource = primitive_of(data, name)
     where = find_node(cluster, node, node) or next(iter(cluster.nodes), None)

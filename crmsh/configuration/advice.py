@@ -5,7 +5,7 @@ from __future__ import annotations
 from crmsh.agents.metadata import read_metadata
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError, did_you_mean
-from crmsh.language.xml import Element, add, children
+from crmsh.language.xml import Element, children
 
 BUILT_IN_TIMEOUT = "20s"
 """What an operation has for which nobody says anything. Source: Pacemaker Explained, "Operation properties"."""
@@ -74,12 +74,12 @@ def apply_advised_timeouts(copy: WorkingCopy, name: str) -> None:
         raise LanguageError("", f"the agent of '{name}' is not on this node, so that its advice is not known")
     operations = next((child for child in children(element) if child.tag == "operations"), None)
     if operations is None:
-        operations = add(element, "operations")
+        operations = copy.document.add(element, "operations")
     for operation in children(operations):
         if timeout := advised.get(operation.get("name", "")):
-            operation.set("timeout", timeout)
+            copy.document.set_attribute(operation, "timeout", timeout)
     present = {operation.get("name") for operation in children(operations)}
     for wanted in ("start", "stop"):
         if wanted not in present and wanted in advised:
             attributes = {"name": wanted, "timeout": advised[wanted], "interval": "0", "id": f"{name}-{wanted}-0"}
-            add(operations, "op", attributes)
+            copy.document.add(operations, "op", attributes)

@@ -20,6 +20,7 @@ from crmsh.agents.metadata import (
     standards,
 )
 from crmsh.configuration.advice import general_timeout
+from crmsh.configuration.sections import configuration_in
 from crmsh.configuration.unique_values import Known, check_unique
 from crmsh.configuration.units_check import UnitsCheck
 from crmsh.configuration.working_copy import WorkingCopy
@@ -48,7 +49,7 @@ def check_agents(copy: WorkingCopy, executor: Executor | None) -> list[Report]:
 
     Without an executor only those agents are known that this process finds.
     """
-    before = {element.get("id"): to_line(element) for element in WorkingCopy(copy.base).objects()}
+    before = {element.get("id"): to_line(element) for element in configuration_in(copy.base).iter("primitive")}
     changed = [
         element
         for element in copy.objects()

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from cib.tree.elements import Tree
 from crmsh.configuration.sections import RESOURCES, a_kind, section_for
 from crmsh.configuration.show import referenced_ids
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError, did_you_mean
 from crmsh.language.agents import agent_text
-from crmsh.language.xml import Element, add, attributes_of, children, clone, descendants, make, remove, tag_of
+from crmsh.language.xml import Element, add, attributes_of, children, clone, descendants, make, tag_of
 
 _AGENT = ("class", "provider", "type")
 _SETS = ("instance_attributes", "meta_attributes", "utilization")
@@ -38,13 +39,11 @@ def make_template(copy: WorkingCopy, names: list[str]) -> str:
     referenced = referenced_ids(copy.root)
     if len(primitives) > 1:
         for tag in _SETS:
-            _share_pairs(primitives, template, tag, referenced)
-        _share_operations(primitives, template, referenced)
+            _share_pairs(copy.document, primitives, template, tag, referenced)
+        _share_operations(copy.document, primitives, template, referenced)
     for element in primitives:
-        for part in _AGENT:
-            element.attrib.pop(part, None)
-        element.set("template", name)
-    section_for(copy.root, "template").insert(0, template)
+        copy.document.update_attributes(element, {**dict.fromkeys(_AGENT), "template": name})
+    copy.document.insert(section_for(copy.document, "template"), template, 0)
     return name
 
 
@@ -67,7 +66,9 @@ def _plain_set(element: Element, tag: str, referenced: frozenset[str]) -> Elemen
     return sets[0] if all(pair.tag == "nvpair" and pair.get("name") for pair in children(sets[0])) else None
 
 
-def _share_pairs(primitives: list[Element], template: Element, tag: str, referenced: frozenset[str]) -> None:
+def _share_pairs(
+    document: Tree, primitives: list[Element], template: Element, tag: str, referenced: frozenset[str]
+) -> None:
     """Move the values that all have into the template."""
     sets = [content for element in primitives if (content := _plain_set(element, tag, referenced)) is not None]
     if len(sets) != len(primitives):
@@ -81,13 +82,13 @@ def _share_pairs(primitives: list[Element], template: Element, tag: str, referen
                 made = add(template, tag, {"id": f"{name}-{tag}"})
             identifier = f"{name}-{tag}-{pair.get('name')}"
             add(made, "nvpair", {"name": pair.get("name", ""), "value": pair.get("value", ""), "id": identifier})
-            _remove_all(same)
+            _remove_all(document, same)
     for content in sets:
         if not len(content):
-            remove(content)
+            document.remove(content)
 
 
-def _share_operations(primitives: list[Element], template: Element, referenced: frozenset[str]) -> None:
+def _share_operations(document: Tree, primitives: list[Element], template: Element, referenced: frozenset[str]) -> None:
     """Move the operations that all have into the template."""
     lists = [[e for e in children(element) if e.tag == "operations" and not e.get("id-ref")] for element in primitives]
     if any(len(found) != 1 for found in lists):
@@ -104,10 +105,10 @@ def _share_operations(primitives: list[Element], template: Element, referenced: 
         copied = clone(operation)
         copied.set("id", f"{name}-{operation.get('name')}-{operation.get('interval', '0')}")
         made.append(copied)
-        _remove_all(same)
+        _remove_all(document, same)
     for content in own:
         if not len(content):
-            remove(content)
+            document.remove(content)
 
 
 def _same(content: Element, wanted: Element) -> Element | None:
@@ -119,10 +120,10 @@ def _says(element: Element) -> dict[str, str]:
     return {name: value for name, value in attributes_of(element).items() if name != "id"}
 
 
-def _remove_all(elements: list[Element | None]) -> None:
+def _remove_all(document: Tree, elements: list[Element | None]) -> None:
     for element in elements:
         if element is not None:
-            remove(element)
+            document.remove(element)
 
 
 def make_weak_bond(copy: WorkingCopy, names: list[str], may: Callable[[str], bool]) -> tuple[str, str] | None:

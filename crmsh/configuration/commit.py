@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from cib.document import Document
-from cib.patches.diff import compare
+from cib.patches.diff import compare_by_journal
 from cib.patches.patch import Patch
 from cib.requests import Request
-from crmsh.backend import Backend
+from cib.tree.xml import without_status
+from crmsh.backend import Backend, read_cib
 from crmsh.configuration.merging import merged
-from crmsh.configuration.sections import CONTAINERS, RESOURCES, kind_of, object_id
+from crmsh.configuration.sections import CONTAINERS, RESOURCES, configuration_in, kind_of, object_id, objects_of
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import Element, children, clone, parse_xml, to_canonical, to_line
+from crmsh.language.xml import Element, children, clone, to_canonical
 
 
 class Conflict(Exception):
@@ -25,8 +26,8 @@ class Conflict(Exception):
         self.objects = objects
 
 
-def rebased(copy: WorkingCopy, current: Element) -> Element:
-    """The document in force with this working copy's changes in it. Raises Conflict."""
+def rebased(copy: WorkingCopy, current: Element) -> Document:
+    """The document in force with this working copy's changes in it, and in its journal. Raises Conflict."""
     document, clashes = merged(copy, current)
     if clashes:
         raise Conflict([clash.name for clash in clashes])
@@ -35,11 +36,10 @@ def rebased(copy: WorkingCopy, current: Element) -> Element:
 
 def commit(copy: WorkingCopy, backend: Backend, force: bool = False) -> None:
     """Write the changes as one patch. Raises Conflict, BackendError."""
-    current = parse_xml(backend.read())
-    wanted = rebased(copy, current)
-    before = Document.from_bytes(to_line(current).encode())
-    after = Document.from_bytes(to_line(wanted).encode())
-    changes = compare(before.root, after.root)
+    # A change of the schema is one of the outermost element, which has the numbers of the status too.
+    is_known = copy.cib.items() == copy.base.items() and backend.has_configuration_of(copy.base)
+    current = without_status(copy.base if is_known else read_cib(backend))
+    changes = compare_by_journal(current, rebased(copy, current))
     if changes:
         # Without versions in it: it applies to this configuration whatever happened to the status meanwhile.
         backend.apply([Request(op="patch", xml=Patch(changes=changes).to_xml())], force=force)
@@ -47,12 +47,12 @@ def commit(copy: WorkingCopy, backend: Backend, force: bool = False) -> None:
 
 def touched_names(copy: WorkingCopy) -> list[str]:
     """Names of objects that are new, changed or removed."""
-    before, after = _all(WorkingCopy(copy.base)), _all(copy)
+    before, after = _all(configuration_in(copy.base)), _all(copy.root)
     return [key[1] for key in {**before, **after} if before.get(key) != after.get(key)]
 
 
-def _all(copy: WorkingCopy) -> dict[tuple[str, str], str]:
-    return {(kind_of(e), object_id(e)): _own_text(e) for e in copy.objects()}
+def _all(root: Element) -> dict[tuple[str, str], str]:
+    return {(kind_of(e), object_id(e)): _own_text(e) for e in objects_of(root)}
 
 
 def _own_text(element: Element) -> str:

@@ -6,7 +6,9 @@ and a loaded file come to the same. Each constraint that changes, or that can't 
 
 from __future__ import annotations
 
+from cib.tree.elements import Tree
 from cib.values.scalars import is_false, score_or
+from crmsh.configuration.name_index import NameIndex, in_order
 from crmsh.configuration.nesting import Nesting
 from crmsh.configuration.references import (
     PERMISSIONS,
@@ -20,29 +22,81 @@ from crmsh.configuration.references import (
     stand_ins,
     tags_of,
 )
-from crmsh.configuration.sections import kind_of
-from crmsh.language.xml import REFERENCES, Element, children, clone, descendants, ids_in, parent_of, remove, tag_of
+from crmsh.configuration.sections import RESOURCES, configuration_in, kind_of, objects_in, outermost
+from crmsh.language.xml import REFERENCES, Element, children, clone, descendants, ids_in, parent_of, tag_of
+
+
+class Everything:
+    """What has to be looked at for any change."""
+
+    def __init__(self, document: Tree) -> None:
+        self._document = document
+
+    def nesting(self) -> Nesting:
+        """The resources as they are now."""
+        return Nesting.of(configuration_in(self._document.root))
+
+    def referring(self) -> list[Element]:
+        """The constraints and tags."""
+        root = configuration_in(self._document.root)
+        return [*constraints_of(root), *tags_of(root)]
+
+
+class Around:
+    """What one new object can concern, so that each line of a long text costs the same."""
+
+    def __init__(self, index: NameIndex, name: str, members: tuple[str, ...]) -> None:
+        """`members`: the resources that it takes in."""
+        self._index, self._name, self._members = index, name, members
+
+    def nesting(self) -> Nesting:
+        """All that is in one container with the object, with its members, or with what it or its tags name."""
+        own = self._index.objects(self._name)
+        named = [reference.name for each in (*own, *self._tags_named_by(own)) for reference in references_of(each)]
+        found = (each for name in (self._name, *self._members, *named) for each in self._index.objects(name))
+        return Nesting(dict.fromkeys(outermost(each) for each in found if each.tag in RESOURCES))
+
+    def referring(self) -> list[Element]:
+        """The object and its tags; what may mean a resource that it takes in; the constraints of all these tags."""
+        index, own = self._index, self._index.objects(self._name)
+        found = [*(each for each in own if each.tag not in (*RESOURCES, "node")), *self._tags_named_by(own)]
+        moved = [
+            each for name in self._members for whole in index.objects(name) for each in (whole, *objects_in(whole))
+        ]
+        names = [name for each in moved for name in (each.get("id"), each.get("template")) if name]
+        if moved:
+            found += (*index.with_patterns(), *(each for name in (self._name, *names) for each in index.naming(name)))
+        tags = [each.get("id", "") for each in found if each.tag == "tag"]
+        found += (each for name in tags for each in index.naming(name))
+        return sorted(in_order(list(dict.fromkeys(found))), key=lambda each: each.tag == "tag")
+
+    def _tags_named_by(self, elements: list[Element]) -> list[Element]:
+        names = (reference.name for each in elements for reference in references_of(each))
+        return [each for name in names for each in self._index.objects(name) if each.tag == "tag"]
 
 
 class Following:
     """Made before a `configuration` is changed; `catch_up` is for afterwards."""
 
-    def __init__(self, root: Element, *, may_add: bool = True, equips: bool = False) -> None:
+    def __init__(self, document: Tree, scope: Around | None, *, may_add: bool = True, equips: bool = False) -> None:
         """`may_add`: whether constraints may be made, which a text that is to be the whole configuration forbids.
 
         `equips`: whether who leaves a container gets copies of its constraints. A text has said what he is to have.
         """
-        self._root, self._may_add, self._equips = root, may_add, equips
-        self._before = self._after = Nesting(root)
+        self._document, self._may_add, self._equips = document, may_add, equips
+        self._scope = scope or Everything(document)
+        self._before = self._after = self._scope.nesting()
         self._named = {
-            (each.get("id", ""), reference.name) for each in self._referring() for reference in references_of(each)
+            (each.get("id", ""), reference.name)
+            for each in self._scope.referring()
+            for reference in references_of(each)
         }
         self._used = {name for _, name in self._named}
         self._said: list[str] = []
 
     def catch_up(self) -> list[str]:
         """Let constraints, tags and permissions mean what they meant; returns what was done and what could not be."""
-        before, after = self._before, Nesting(self._root)
+        before, after = self._before, self._scope.nesting()
         self._after = after
         for name in before:
             if name not in after and before.members(name):
@@ -57,8 +111,12 @@ class Following:
         self._tell_of_templates_and_patterns()
         return list(dict.fromkeys(self._said))
 
-    def _referring(self) -> list[Element]:
-        return [*constraints_of(self._root), *tags_of(self._root)]
+    @property
+    def _root(self) -> Element:
+        return configuration_in(self._document.root)
+
+    def _constraints(self) -> list[Element]:
+        return [each for each in self._scope.referring() if each.tag != "tag"]
 
     def _naming(self, name: str, among: list[Element]) -> list[Element]:
         return [each for each in among if any(reference.name == name for reference in references_of(each))]
@@ -81,20 +139,20 @@ class Following:
         """What was about a group or clone is about what it held."""
         heirs = self._successors([name for name in self._before.primitives(container) if name in self._after])
         if not heirs:
-            self._said += drop_references(self._root, container)
+            self._said += drop_references(self._document, container)
             return
-        for element in self._naming(container, [*self._referring(), *permissions_of(self._root)]):
+        for element in self._naming(container, [*self._scope.referring(), *permissions_of(self._root)]):
             references = [each for each in references_of(element) if each.name == container]
             named = _heirs_in(references[0], heirs)
             if references[0].is_listed and not _keeps_apart(element):
                 for reference in references:
-                    reference.become(named)
+                    reference.become(self._document, named)
                 self._said.append(f"{_title(element)} now is about {', '.join(named)}, not {container}")
                 continue
             self._said.append(f"{_title(element)} now is about {named[0]}")
             copies = {heir: _copy_for(element, container, heir) for heir in named[1:]}
             for reference in references:
-                reference.become(named[:1])
+                reference.become(self._document, named[:1])
             for heir, made in copies.items():
                 self._add(made, element, heir)
 
@@ -113,7 +171,7 @@ class Following:
                 free = next(each for n in range(len(used) + 1) if (each := f"{wanted}{f'-{n}' * (n > 0)}") not in used)
                 part.set("id", free)
                 used.add(free)
-        section.append(made)
+        self._document.insert(section, made)
         self._said.append(f"{_title(made)} made: {model.get('id')} goes on to hold for {name}")
 
     # --- a member leaves a container that stays, or joins a group
@@ -127,14 +185,14 @@ class Following:
             return
         tags = [name for name, members in stand_ins(self._root).items() if container in members]
         for name in self._successors(gone):
-            for element in self._naming(container, [*constraints_of(self._root), *permissions_of(self._root)]):
+            for element in self._naming(container, [*self._constraints(), *permissions_of(self._root)]):
                 made = _inherited(element, container, name)
                 if made is not None and self._equips:
                     self._add(made, element, name)
                 elif not self._naming(name, [element]):
                     self._said.append(f"{_title(element)} stays with {container}: it does not hold for {name} any more")
             for tag in tags:
-                for element in self._naming(tag, constraints_of(self._root)):
+                for element in self._naming(tag, self._constraints()):
                     self._said.append(f"{_title(element)} stays with tag {tag}: it does not hold for {name} any more")
 
     def _join(self, name: str) -> None:
@@ -143,12 +201,12 @@ class Following:
         group = next((each for each in after.containers(name) if after[each].tag == "group"), "")
         if not group or group in self._before.containers(name):
             return
-        constraints = constraints_of(self._root)
+        constraints = self._constraints()
         by_id = {each.get("id", ""): each for each in (*constraints, *permissions_of(self._root))}
         for element in self._naming(name, list(by_id.values())):
             model = by_id.get(element.get("id", "").removesuffix(f"-{name}"), element)
             if model is not element and group in self._before and self._is_inherited(element, model, name):
-                remove(element)
+                self._document.remove(element)
                 self._said.append(f"{_title(element)} removed: for {name} holds what holds for {group}")
             elif element in constraints and self._naming(group, [element]):
                 self._among_members(element, group)
@@ -161,7 +219,7 @@ class Following:
     def _among_members(self, constraint: Element, whole: str) -> None:
         """A constraint between parts of one resource, which can't be kept as such."""
         if self._is_implied(constraint):
-            remove(constraint)
+            self._document.remove(constraint)
             self._said.append(f"{_title(constraint)} removed: {whole} says the same")
         elif constraint.tag in ("rsc_order", "rsc_colocation"):
             self._said.append(f"{_title(constraint)} can't follow: it is between parts of {whole}; change or delete it")
@@ -187,8 +245,8 @@ class Following:
     def _name_clones(self) -> None:
         """Of what is cloned there are only instances, which no constraint can name: they name the clone."""
         after = self._after
-        used = {reference.name for each in constraints_of(self._root) for reference in references_of(each)}
-        for element in self._referring():
+        used = {reference.name for each in self._constraints() for reference in references_of(each)}
+        for element in self._scope.referring():
             hidden = [each for each in references_of(element) if self._is_newly_hidden(element, each.name, used)]
             if not hidden:
                 continue
@@ -201,9 +259,11 @@ class Following:
                 continue
             for name in dict.fromkeys(each.name for each in hidden):
                 self._said.append(f"{_title(element)} now is about {after.nameable(name)}, not {name}")
-            element.attrib.clear()
-            element.attrib.update(dict(changed.attrib))
-            element[:] = list(changed)
+            self._document.set_attributes(element, changed.items())
+            for part in list(element):
+                self._document.remove(part)
+            for part in changed:
+                self._document.insert(element, clone(part))
 
     def _is_newly_hidden(self, element: Element, name: str, used: set[str]) -> bool:
         """`used`: what constraints name. Other tags are for commands, which can name anything."""
@@ -216,7 +276,7 @@ class Following:
     def _tell_of_templates_and_patterns(self) -> None:
         before, after = self._before, self._after
         moved = [name for name in before if name in after and before.outermost(name) != after.outermost(name)]
-        for constraint in constraints_of(self._root) if moved else ():
+        for constraint in self._constraints() if moved else ():
             templates = {reference.name for reference in references_of(constraint)}
             for name in moved:
                 why = after.why_hidden(name)
@@ -260,7 +320,7 @@ def _copy_for(element: Element, container: str, name: str) -> Element:
             part.set("id", f"{part.get('id')}-{name}")
     for reference in references_of(made):
         if reference.name == container:
-            reference.become([name])
+            reference.become(Tree(made), [name])
     return made
 
 
@@ -281,8 +341,8 @@ def _inherited(element: Element, container: str, name: str) -> Element | None:
     for index, other in enumerate(references):
         is_beside = parent_of(other.element) is content and is_false(content.get("sequential"))
         if index != place and (made.tag != "rsc_order" or index > place or is_beside):
-            other.become([])
-    return None if simplify(made) else made
+            other.become(Tree(made), [])
+    return None if simplify(Tree(made), made) else made
 
 
 def _with_clones(element: Element, nesting: Nesting, hidden: set[str]) -> Element | None:
@@ -295,14 +355,14 @@ def _with_clones(element: Element, nesting: Nesting, hidden: set[str]) -> Elemen
         name = nesting.nameable(reference.name) if reference.name in hidden else reference.name
         key = (name, reference.mark)
         if name not in clones or key not in seen:
-            reference.become([name])
+            reference.become(Tree(made), [name])
             seen.append(key)
             continue
         if not reference.is_listed or (is_relation and (seen[-1] != key or _keeps_apart(made))):
             return None
-        reference.become([])
+        reference.become(Tree(made), [])
         is_shorter = True
-    return None if is_shorter and made.tag != "tag" and simplify(made) else made
+    return None if is_shorter and made.tag != "tag" and simplify(Tree(made), made) else made
 
 
 def _meaning(element: Element) -> list[tuple[str, list[tuple[str, str]]]]:

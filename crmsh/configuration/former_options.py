@@ -3,28 +3,41 @@
 from __future__ import annotations
 
 from cib.catalogue.former_names import CLUSTER_NAMES, DROPPED_CLUSTER_OPTIONS, FORMER_STACKS, TO_DEFAULTS
+from cib.tree.elements import Tree
 from cib.tree.schema_versions import is_former
+from cib.tree.xml import shell_of
 from cib.upgrade.to_3 import upgrade_to_3
+from crmsh.configuration.sections import configuration_in
 from crmsh.language.build import DEFAULT_SET_IDS
-from crmsh.language.xml import Element, children, descendants, find_by_id, parent_of, tag_of
+from crmsh.language.xml import Element, children, clone, find_by_id, parent_of, tag_of
 
 _FAILURE_STICKINESS = "default-resource-failure-stickiness"
 
 
-def bring_up_to_date(cib: Element, changed: Element | None = None) -> list[str]:
+def bring_up_to_date(document: Tree, changed: Element | None = None) -> list[str]:
     """Upgrade what no configuration of this version can have; returns a sentence for each change that must be known.
 
     `changed`: the only object that can have such things.
     """
+    cib = document.root
     if is_former(cib.get("validate-with", "")):
         return []
     sets = _option_sets(cib) if changed is None else [changed] if changed.tag == "cluster_property_set" else []
-    pairs = [pair for holder in sets for pair in children(holder)]
-    old = [pair for pair in pairs if _is_old(pair.get("name", ""), pair.get("value", ""))]
-    operations = descendants(cib if changed is None else changed)
-    if not old and not any(each.tag == "op" and "requires" in each.attrib for each in operations):
+    has_old = any(_is_old(pair.get("name", ""), pair.get("value", "")) for holder in sets for pair in children(holder))
+    operations = (configuration_in(cib) if changed is None else changed).iter("op")
+    if not has_old and not any("requires" in each.attrib for each in operations):
         return []
-    moved = [pair for pair in old if pair.get("name") in TO_DEFAULTS]
+    # An upgrade keeps no journal.
+    upgraded, configuration = shell_of(cib), clone(configuration_in(cib))
+    upgraded.append(configuration)
+    said = _upgrade(upgraded)
+    upgraded.remove(configuration)
+    document.replace(configuration_in(cib), configuration)
+    return said
+
+
+def _upgrade(cib: Element) -> list[str]:
+    moved = [pair for holder in _option_sets(cib) for pair in children(holder) if pair.get("name") in TO_DEFAULTS]
     said = [report.sentence() for report in upgrade_to_3(cib)]
     for pair in moved:
         holder = parent_of(pair)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from cib.tree.xml import strip_text
 from crmsh.configuration.many_objects import take_xml
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError
@@ -24,15 +25,8 @@ def load_xml(copy: WorkingCopy, data: bytes, name: str, method: str = "replace")
         return
     ours, theirs = copy.root.find("nodes"), source.find("nodes")
     if ours is not None and theirs is not None and not len(theirs):
-        source.replace(theirs, ours)  # `replace` keeps the nodes, which `save` may have left out
-    become(copy, source)
-
-
-def become(copy: WorkingCopy, source: Element) -> None:
-    """Let the copy have this `configuration` in the place of its own."""
-    parent = copy.root.getparent()
-    assert parent is not None
-    parent.replace(copy.root, source)
+        source.replace(theirs, clone(ours))  # `replace` keeps the nodes, which `save` may have left out
+    copy.become(source)
 
 
 def configuration_of(data: bytes, name: str) -> Element:
@@ -45,6 +39,7 @@ def configuration_of(data: bytes, name: str) -> Element:
     if source is None:
         wanted = "expected a <cib> or <configuration> element"
         raise Failure(exit_codes.ERROR, f"{name}: {wanted}, found <{tag_of(element)}>")
+    strip_text(source)
     return clone(source)
 
 

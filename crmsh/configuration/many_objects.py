@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
+from cib.tree.elements import Tree
 from crmsh.configuration.former_options import bring_up_to_date
 from crmsh.configuration.members import free_members
-from crmsh.configuration.name_index import NameIndex
 from crmsh.configuration.order import arrange, as_shown, key_of, keys_of
 from crmsh.configuration.raw_xml import put_raw
 from crmsh.configuration.remarks import add_remarks, hand_over, set_remarks
@@ -41,8 +41,8 @@ def load_objects(
         copy.drop_empty_topology()
         if method == "replace" and as_shown(elements) != elements:
             order = []
-        arrange(copy.root, [*order, *map(key_of, elements)])
-        copy.notices += bring_up_to_date(copy.cib)
+        arrange(copy.document, [*order, *map(key_of, elements)])
+        copy.notices += bring_up_to_date(copy.document)
 
 
 def replace_objects(
@@ -63,13 +63,13 @@ def replace_objects(
         staying = [each for each in chosen if not wanted.isdisjoint((object_id(each), each.get("id", "")))]
         for element in staying:
             if element.tag in CONTAINERS:
-                free_members(element)
+                free_members(copy.document, element)
         for element in chosen:
             if element not in staying and parent_of(element) is not None:  # it may have gone with another one
                 remove_object(copy, element, force=True)  # what runs is asked about when this is committed
         with _loading(copy, former, exactly=True):
             _put_each(copy, things, remarks)
-        arrange(copy.root, order)
+        arrange(copy.document, order)
 
 
 def take_xml(copy: WorkingCopy, source: Element, shown: list[Element]) -> None:
@@ -92,7 +92,7 @@ def take_xml(copy: WorkingCopy, source: Element, shown: list[Element]) -> None:
 
 @contextmanager
 def _loading(copy: WorkingCopy, former: dict[str, Element], exactly: bool = False) -> Iterator[None]:
-    copy.loading = Loading(NameIndex(copy.root), former, exactly)
+    copy.loading = Loading(former, exactly)
     try:
         yield
     finally:
@@ -122,20 +122,22 @@ def _put_each(
         except LanguageError as error:
             error.about = thing
             raise
-        _put_remarks(elements[place], thing, remarks[place] if remarks else (), loading)
+        _put_remarks(copy.document, elements[place], thing, remarks[place] if remarks else (), loading)
         owners += [thing] * (len(loading.open_references) - len(owners))
     _close_references(copy, loading, owners)
     return [elements[place] for place in sorted(elements)]
 
 
-def _put_remarks(element: Element, thing: ConfigurationObject, remarks: tuple[str, ...], loading: Loading) -> None:
+def _put_remarks(
+    document: Tree, element: Element, thing: ConfigurationObject, remarks: tuple[str, ...], loading: Loading
+) -> None:
     if isinstance(thing, (Monitor, RawXml)) or (isinstance(thing, (Properties, Node)) and not loading.exactly):
-        add_remarks(element, remarks)
+        add_remarks(document, element, remarks)
         return
     if loading.exactly and isinstance(thing, (Container, Bundle)) and name_of(thing) in loading.former:
-        hand_over(loading.former[name_of(thing)], element)
+        hand_over(document, loading.former[name_of(thing)], element)
     if remarks or loading.exactly:
-        set_remarks(element, remarks)
+        set_remarks(document, element, remarks)
 
 
 def _close_references(copy: WorkingCopy, loading: Loading, owners: list[ConfigurationObject]) -> None:
@@ -155,7 +157,7 @@ def _close_references(copy: WorkingCopy, loading: Loading, owners: list[Configur
             raise
     for element in descendants(copy.root) if meant else ():
         if element.get("id-ref") in meant:
-            element.set("id-ref", meant[element.get("id-ref", "")])
+            copy.document.set_attribute(element, "id-ref", meant[element.get("id-ref", "")])
 
 
 def _refuse_second(thing: ConfigurationObject, names: set[str]) -> None:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.configuration.sections import CONTAINERS, RESOURCES, a_kind, kind_of
+from cib.tree.elements import Tree
+from crmsh.configuration.sections import CONTAINERS, RESOURCES, a_kind, kind_of, outermost
 from crmsh.ground.errors import LanguageError
-from crmsh.language.xml import Element, children, parent_of, remove
+from crmsh.language.xml import Element, children, parent_of
 
 if TYPE_CHECKING:
     from crmsh.configuration.working_copy import WorkingCopy
@@ -16,7 +17,6 @@ def set_members(copy: WorkingCopy, container: Element, members: tuple[str, ...])
     """Let a group, clone or bundle have these members, in this order; others go back to the resources."""
     kind = kind_of(container)
     allowed = ("primitive",) if kind in ("group", "bundle") else ("primitive", "group")
-    place = 0
     current = [child for child in children(container) if child.tag in RESOURCES]
     elements = []
     for name in members:
@@ -34,30 +34,26 @@ def set_members(copy: WorkingCopy, container: Element, members: tuple[str, ...])
         elements.append(element)
     for child in current:
         if child not in elements:
-            to_top(child)
+            _to_top(copy.document, child)
     for element in elements:
-        remove(element)
+        copy.document.remove(element)
+    place = -1
     if container.tag == "bundle":
-        place = next((n for n, c in enumerate(container) if c.tag == "meta_attributes"), len(container))
-        for element in elements:
-            container.insert(place, element)
-        return
+        place = next((n for n, c in enumerate(container) if c.tag == "meta_attributes"), -1)
     for element in elements:
-        container.append(element)
+        copy.document.insert(container, element, place)
 
 
-def to_top(element: Element) -> None:
+def _to_top(document: Tree, element: Element) -> None:
     """Put a member of a container back among the resources, where its outermost container stands."""
-    outermost = element
-    while (parent := parent_of(outermost)) is not None and parent.tag in CONTAINERS:
-        outermost = parent
-    if outermost is not element:
-        remove(element)
-        outermost.addprevious(element)
+    container = outermost(element)
+    if container is not element:
+        document.remove(element)
+        document.insert_before(container, element)
 
 
-def free_members(container: Element) -> None:
+def free_members(document: Tree, container: Element) -> None:
     """Put what a container holds back among the resources. It stays where it is, for other members."""
     for child in children(container):
         if child.tag in RESOURCES:
-            to_top(child)
+            _to_top(document, child)

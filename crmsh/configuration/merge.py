@@ -2,56 +2,57 @@
 
 from __future__ import annotations
 
+from cib.tree.elements import Tree
 from crmsh.language.xml import Element, attributes_of, children, clone
 
 _SETS = ("instance_attributes", "meta_attributes", "utilization", "cluster_property_set")
 
 
-def merge(old: Element, new: Element) -> None:
+def merge(document: Tree, old: Element, new: Element) -> None:
     """Bring `new`, a node or a set of options, into `old`: values of the same name are replaced, others stay.
 
     Sets without a rule are merged into the first such set; sets with rules are replaced as wholes.
     """
     for name, value in attributes_of(new).items():
         if name != "id":
-            old.set(name, value)
+            document.set_attribute(old, name, value)
     if old.tag in _SETS:
-        _merge_pairs(old, new)
+        _merge_pairs(document, old, new)
         return
     for child in children(new):
-        _merge_set(old, child)
+        _merge_set(document, old, child)
 
 
-def _replace_content(old: Element, new: Element) -> None:
+def _replace_content(document: Tree, old: Element, new: Element) -> None:
     for name in list(old.attrib):
         if name not in new.attrib:
-            del old.attrib[name]
+            document.remove_attribute(old, name)
     for child in children(old):
-        old.remove(child)
+        document.remove(child)
     for child in children(new):
-        old.append(clone(child))
+        document.insert(old, clone(child))
 
 
 def _has_rule(element: Element) -> bool:
     return any(child.tag == "rule" for child in children(element)) or "id-ref" in element.attrib
 
 
-def _merge_set(old: Element, content: Element) -> None:
+def _merge_set(document: Tree, old: Element, content: Element) -> None:
     if not _has_rule(content):
         for child in children(old):
             same_score = child.get("score") == content.get("score")
             if child.tag == content.tag and not _has_rule(child) and same_score:
-                _merge_pairs(child, content)
+                _merge_pairs(document, child, content)
                 return
     else:
         for child in children(old):
             if child.tag == content.tag and _identity(child) == _identity(content):
-                _replace_content(child, content)
+                _replace_content(document, child, content)
                 return
-    old.append(clone(content))
+    document.insert(old, clone(content))
 
 
-def _merge_pairs(old: Element, new: Element) -> None:
+def _merge_pairs(document: Tree, old: Element, new: Element) -> None:
     for pair in children(new):
         if pair.tag == "rule":
             continue
@@ -60,11 +61,9 @@ def _merge_pairs(old: Element, new: Element) -> None:
             made = clone(pair)
             if made.get("id", "").startswith(f"{new.get('id')}-"):
                 made.set("id", f"{old.get('id')}-{made.get('name')}")
-            old.append(made)
-        elif pair.get("value") is None:
-            known.attrib.pop("value", None)
+            document.insert(old, made)
         else:
-            known.set("value", pair.get("value", ""))
+            document.update_attributes(known, {"value": pair.get("value")})
 
 
 def _is_same(known: Element, pair: Element) -> bool:

@@ -6,19 +6,19 @@ from collections import Counter
 
 from msgspec import Struct
 
+from cib.document import Document
+from cib.patches.diff import Touched
+from cib.tree.elements import Tree
 from crmsh.configuration.order import arrange, keys_of
 from crmsh.configuration.remarks import stand_above
-from crmsh.configuration.sections import RESOURCES, section_for
+from crmsh.configuration.sections import RESOURCES, configuration_in, section_for
 from crmsh.configuration.weaving import Tangled, Whose, weave
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.xml import (
     Element,
-    add,
     children,
     clone,
     descendants,
-    parent_of,
-    remove,
     tag_of,
     to_canonical,
     to_line,
@@ -51,19 +51,21 @@ class Clash(Struct, frozen=True):
         return self.theirs if winner == "theirs" else self.yours  # it contradicts another object
 
 
-def merged(copy: WorkingCopy, current: Element) -> tuple[Element, list[Clash]]:
+def merged(copy: WorkingCopy, current: Element) -> tuple[Document, list[Clash]]:
     """The document in force with this working copy's changes in it.
 
     Where others have changed the same part of the same object meanwhile it stays as theirs, and is named.
     """
-    document, yours = clone(current), clone(copy.root)
-    root = configuration_in(document)
-    before, after, now = top_objects(configuration_in(copy.base)), top_objects(yours), top_objects(root)
-    moved = _follow(before, (yours, after), (root, now))
+    document, yours = Document(clone(current)), Tree(clone(copy.root))
+    root = configuration_in(document.root)
+    before, after, now = top_objects(configuration_in(copy.base)), top_objects(yours.root), top_objects(root)
+    moved = _follow(before, (yours, after), (document, now))
+    touched = Touched(copy.document)
+    untouched = {key for key, element in top_objects(copy.root).items() if element not in touched}
     clashes, mine = list[Clash](), list[Clash]()
     for key in {**before, **after}:
         old, new, there = before.get(key), after.get(key), now.get(key)
-        if _is_alike(old, new):
+        if key in untouched or _is_alike(old, new):
             continue
         each = Clash(key, old, there, new)
         try:
@@ -71,55 +73,48 @@ def merged(copy: WorkingCopy, current: Element) -> tuple[Element, list[Clash]]:
         except Tangled:
             clashes.append(each)
             continue
-        put_object(root, key, there, made, new)
+        put_object(document, key, there, made, new)
         mine.append(each)
-    clashes += _twice(root, mine)
-    arrange(root, keys_of(copy.root), only_complete=True)
+    clashes += _twice(document, mine)
+    arrange(document, keys_of(copy.root), only_complete=True)
     if copy.cib.get("validate-with") != copy.base.get("validate-with"):
-        document.set("validate-with", copy.cib.get("validate-with", ""))
+        document.set_attribute(document.root, "validate-with", copy.cib.get("validate-with", ""))
     return document, clashes
 
 
-def _follow(before: Objects, yours: tuple[Element, Objects], theirs: tuple[Element, Objects]) -> set[Key]:
+def _follow(before: Objects, yours: tuple[Tree, Objects], theirs: tuple[Tree, Objects]) -> set[Key]:
     """A resource that one has put into a group, while the other has changed it, is changed there. Returns which."""
     found: set[Key] = set()
     for key, old in before.items():
         if key[1] not in RESOURCES:
             continue
-        for (root, there), (_, others) in ((yours, theirs), (theirs, yours)):
+        for (tree, there), (_, others) in ((yours, theirs), (theirs, yours)):
             if key in there or key not in others or says(others[key]) == says(old):
                 continue
-            for element in descendants(root):
+            for element in tree.root.iter(key[1]):
                 if element.get("id") == key[2] and says(element) == says(old):
-                    _replace(element, others[key])
+                    tree.replace(element, clone(others[key]))
                     found.add(key)
                     break
     return found
 
 
-def _twice(root: Element, mine: list[Clash]) -> list[Clash]:
+def _twice(document: Tree, mine: list[Clash]) -> list[Clash]:
     """Take back what would give a resource a second place: two have put it into different groups."""
-    count = Counter(element.get("id", "") for element in descendants(root) if element.tag in RESOURCES)
+    root = configuration_in(document.root)
+    count = Counter(element.get("id", "") for element in root.iter(*RESOURCES))
     twice = {name for name, number in count.items() if number > 1}
     if not twice:
         return []
     found = [each for each in mine if each.yours is not None and _has_any(each.yours, twice)]
     now = top_objects(root)
     for each in found:
-        put_object(root, each.key, now.get(each.key), each.theirs, each.theirs)
+        put_object(document, each.key, now.get(each.key), each.theirs, each.theirs)
     return found
 
 
 def _has_any(element: Element, names: set[str]) -> bool:
     return any(part.get("id") in names for part in descendants(element) if part.tag in RESOURCES)
-
-
-def configuration_in(document: Element) -> Element:
-    """The `configuration` element of a document, made where there is none."""
-    for child in children(document):
-        if child.tag == "configuration":
-            return child
-    return add(document, "configuration")
 
 
 def top_objects(root: Element) -> Objects:
@@ -146,26 +141,20 @@ def _is_alike(one: Element | None, other: Element | None) -> bool:
     return to_line(one) == to_line(other) or says(one) == says(other)
 
 
-def put_object(root: Element, key: Key, there: Element | None, wanted: Element | None, model: Element | None) -> None:
+def put_object(document: Tree, key: Key, there: Element | None, wanted: Element | None, model: Element | None) -> None:
     """Let an object be as wanted in the place of what is `there`; None: it is not to be there, or is not yet.
 
     What is remarked above it becomes what stands above `model`.
     """
     made = None if wanted is None else clone(wanted)
     if there is not None:
-        stand_above(there, model)
+        stand_above(document, there, model)
         if made is None:
-            remove(there)
+            document.remove(there)
         else:
-            _replace(there, made)
+            document.replace(there, made)
     elif made is not None and key[0]:
-        section_for(root, "", key[0]).append(made)
-        stand_above(made, model)
+        document.insert(section_for(document, "", key[0]), made)
+        stand_above(document, made, model)
     elif made is not None:
-        root.replace(section_for(root, "", key[1]), made)
-
-
-def _replace(old: Element, new: Element) -> None:
-    parent = parent_of(old)
-    assert parent is not None
-    parent.replace(old, clone(new))
+        document.replace(section_for(document, "", key[1]), made)

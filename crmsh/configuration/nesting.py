@@ -2,24 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from crmsh.configuration.sections import CONTAINERS, RESOURCES, kind_of
 from crmsh.language.xml import Element, children
 
 
 class Nesting:
-    """The resources of a `configuration` by id, as they stood in each other when this was made."""
+    """Resources by id, as they stood in each other when this was made."""
 
-    def __init__(self, root: Element) -> None:
+    def __init__(self, outermost: Iterable[Element]) -> None:
         self._elements: dict[str, Element] = {}
         self._containers: dict[str, tuple[str, ...]] = {}
         self._members: dict[str, list[str]] = {}
-        for section in root.iterchildren("resources"):
-            self._read(section, ())
+        self._read(outermost, ())
 
-    def _read(self, parent: Element, containers: tuple[str, ...]) -> None:
-        for element in children(parent):
+    @classmethod
+    def of(cls, root: Element) -> Nesting:
+        """All resources of a `configuration`."""
+        return cls(element for section in root.iterchildren("resources") for element in children(section))
+
+    def _read(self, elements: Iterable[Element], containers: tuple[str, ...]) -> None:
+        for element in elements:
             name = element.get("id", "")
             if element.tag not in RESOURCES or name in self._elements:
                 continue
@@ -27,7 +31,7 @@ class Nesting:
             if containers:
                 self._members.setdefault(containers[-1], []).append(name)
             if element.tag in CONTAINERS:
-                self._read(element, (*containers, name))
+                self._read(children(element), (*containers, name))
 
     def __contains__(self, name: str) -> bool:
         return name in self._elements

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from cib.tree.elements import Tree
 from crmsh.configuration.remarks import comments_above
-from crmsh.configuration.sections import RESOURCES, kind_of, object_id, show_rank
+from crmsh.configuration.sections import RESOURCES, configuration_in, kind_of, object_id, show_rank
 from crmsh.language.xml import Element, children, parent_of, tag_of
 
 Key = tuple[str, str, str]
@@ -48,13 +49,13 @@ def keys_of(root: Element) -> list[Key]:
     return [key_of(element) for section in children(root) for element in children(section)]
 
 
-def arrange(root: Element, wanted: Iterable[Key], only_complete: bool = False) -> None:
+def arrange(document: Tree, wanted: Iterable[Key], only_complete: bool = False) -> None:
     """Bring the objects of each section into this order, with what is remarked above them; others come last.
 
     `only_complete`: leave sections alone that have others.
     """
     places = {key: place for place, key in reversed(list(enumerate(wanted)))}
-    for section in children(root):
+    for section in children(configuration_in(document.root)):
         present = children(section)
         if tag_of(section) == "fencing-topology" or (
             only_complete and not all(key_of(element) in places for element in present)
@@ -63,8 +64,9 @@ def arrange(root: Element, wanted: Iterable[Key], only_complete: bool = False) -
         ordered = sorted(present, key=lambda each: places.get(key_of(each), len(places)))
         if ordered != present:
             blocks = [(*comments_above(element), element) for element in ordered]
-            for block in blocks:
-                section.extend(block)
+            for node in (node for block in blocks for node in block):
+                document.remove(node)
+                document.insert(section, node)
 
 
 def key_of(element: Element) -> Key:

@@ -21,7 +21,7 @@ from pengine.unpack import unpack
 _WILL = "will "
 
 
-def plan_of(data: bytes, notes: bool = True) -> list[str]:
+def plan_of(data: Document | bytes, notes: bool = True) -> list[str]:
     """A sentence for each thing that would be done (`will move db from n1 to n2`), then what the engine notes."""
     outcome = _outcome_of(data)
     actions = (action for synapse in outcome.graph.synapses for action in synapse.actions)
@@ -35,19 +35,19 @@ def without_will(sentence: str) -> str:
     return sentence.removeprefix(_WILL)
 
 
-def scores_of(data: bytes) -> list[str]:
+def scores_of(data: Document | bytes) -> list[str]:
     """Where each resource may run, in points, as crm_simulate -s prints it."""
     return _outcome_of(data).scores
 
 
-def capacities_of(data: bytes) -> list[str]:
+def capacities_of(data: Document | bytes) -> list[str]:
     """What nodes can hold and resources take, as crm_simulate -U prints it."""
     writer = TextWriter(quiet=True)
     writer.scores(_outcome_of(data).cluster, scores=False, utilization=True)
     return writer.text().splitlines()
 
 
-def actions_of(data: bytes) -> list[str]:
+def actions_of(data: Document | bytes) -> list[str]:
     """Every action of the transition, those included that people need not see, in the order of the graph."""
     actions = [action for synapse in _outcome_of(data).graph.synapses for action in synapse.actions]
     return [_action_text(action) for action in actions if action.kind != "pseudo_event"]
@@ -63,17 +63,17 @@ def interruptions(plan: list[str], before: list[str]) -> list[str]:
     return [sentence for sentence in plan if interrupts(without_will(sentence)) and sentence not in before]
 
 
-def explanation_of(data: bytes, resource: str, node: str = "") -> list[str]:
+def explanation_of(data: Document | bytes, resource: str, node: str = "") -> list[str]:
     """Why a resource is where it is, or why it is (not) on a node. Raises Failure for names that do not exist."""
     return explain(_outcome_of(data, complete=True).cluster, resource, node)
 
 
-def standstills_of(data: bytes, resources: list[str]) -> dict[str, Standstill]:
+def standstills_of(data: Document | bytes, resources: list[str]) -> dict[str, Standstill]:
     """Why each of these does not run."""
     return standstills(_outcome_of(data, complete=True).cluster, resources) if resources else {}
 
 
-def destinations_of(data: bytes, resource: str) -> list[str]:
+def destinations_of(data: Document | bytes, resource: str) -> list[str]:
     """The nodes where any part of a resource is to run."""
     found = engine.explain(_outcome_of(data, complete=True).cluster, resource)
     nodes = [part.current if part.verdict == "kept" else [part.target] for part in found.parts if _runs(part)]
@@ -84,7 +84,7 @@ def _runs(part: PartView) -> bool:
     return part.verdict not in ("stops", "stopped", "waits")
 
 
-def _outcome_of(data: bytes, *, complete: bool = False) -> Outcome:
-    document = Document.from_bytes(data, "the configuration")
+def _outcome_of(data: Document | bytes, *, complete: bool = False) -> Outcome:
+    document = Document.of(data, "the configuration")
     state = unpack(document, zone_here(), as_run=is_of_pacekeeper(document.root))
     return schedule(state, int(time.time()), complete=complete)

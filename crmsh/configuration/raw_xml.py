@@ -5,11 +5,12 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from cib.tree.xml import strip_text
 from crmsh.configuration.sections import RESOURCES, a_kind, section_for
 from crmsh.ground.errors import LanguageError, did_you_mean
 from crmsh.language.objects import RawXml
 from crmsh.language.read import NotExpressible, read
-from crmsh.language.xml import Element, children, descendants, find_by_id, parent_of, parse_xml, remove, tag_of
+from crmsh.language.xml import Element, children, clone, descendants, find_by_id, parse_xml, tag_of
 
 if TYPE_CHECKING:
     from crmsh.configuration.working_copy import WorkingCopy
@@ -22,6 +23,7 @@ _KINDS = ("primitive", "group", "clone", "master", "bundle", "template", "node",
 def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
     """Add an element; with `update` it may take the place of one with its id. Raises LanguageError."""
     element = parse_xml(thing.text)
+    strip_text(element)
     tag = tag_of(element)
     if tag == "acl_user" and not copy.has_former_access:
         with suppress(NotExpressible):
@@ -29,10 +31,7 @@ def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
     if tag not in _KINDS:
         raise LanguageError("xml", f"<{tag}> is not an object of the configuration{did_you_mean(tag, _KINDS)}")
     if tag in ("rsc_defaults", "op_defaults", "fencing-topology"):
-        made = _put_section(copy, element)
-        if copy.loading is not None:
-            copy.loading.index.read(copy.root)
-        return made
+        return _put_section(copy, element)
     identifier = element.get("id", "")
     if not identifier:
         raise LanguageError("xml", f"<{tag}> has no id")
@@ -45,35 +44,24 @@ def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
     for name in inner:
         known = next((e for e in copy.find_all(name) if e.tag in RESOURCES), None)
         if known is not None and not (previous is not None and previous in known.iterancestors()):
-            _forget(copy, known)
-            remove(known)
+            copy.document.remove(known)
     if previous is not None:
-        parent = parent_of(previous)
-        assert parent is not None
-        _forget(copy, previous)
-        parent.replace(previous, element)
+        copy.document.replace(previous, element)
     else:
-        section_for(copy.root, tag).append(element)
-    if copy.loading is not None:
-        copy.loading.index.add_whole(element)
+        copy.document.insert(section_for(copy.document, tag), element)
     return element
 
 
 def _put_section(copy: WorkingCopy, element: Element) -> Element:
-    section = section_for(copy.root, "", tag_of(element))
+    section = section_for(copy.document, "", tag_of(element))
     if section.tag == "fencing-topology":
-        copy.root.replace(section, element)
+        copy.document.replace(section, element)
         return element
-    sets = children(element)
+    sets = [clone(child) for child in children(element)]
     for child in sets:
         known = find_by_id(section, child.get("id", ""))
         if known is None:
-            section.append(child)
+            copy.document.insert(section, child)
         else:
-            section.replace(known, child)
+            copy.document.replace(known, child)
     return sets[-1] if sets else section
-
-
-def _forget(copy: WorkingCopy, element: Element) -> None:
-    if copy.loading is not None:
-        copy.loading.index.drop_whole(element)

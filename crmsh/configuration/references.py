@@ -7,9 +7,11 @@ import re
 from msgspec import Struct
 
 from cib.grammar.integrity import REFERENCE_ATTRIBUTES
+from cib.tree.elements import Tree
 from cib.values.posix_pattern import posix_pattern
 from cib.values.posix_syntax import PatternError
-from crmsh.language.xml import REFERENCES, Element, children, descendants, make, parent_of, remove, tag_of
+from crmsh.configuration.sections import configuration_in
+from crmsh.language.xml import REFERENCES, Element, children, descendants, make, parent_of, tag_of
 
 PERMISSIONS = ("acl_permission", "read", "write", "deny")
 _REFERENCE_ELEMENTS = ("resource_ref", "obj_ref")
@@ -46,18 +48,18 @@ class Reference(Struct, frozen=True):
         assert holder is not None
         return next((value for each in _MARKS.get(self.attribute, ()) if (value := holder.get(each))), "")
 
-    def become(self, names: list[str]) -> None:
+    def become(self, document: Tree, names: list[str]) -> None:
         """Name these instead: one, unless it is listed. A set goes with its last member."""
         if len(names) == 1:
-            self.element.set(self.attribute, names[0])
+            document.set_attribute(self.element, self.attribute, names[0])
             return
         holder = parent_of(self.element)
         assert holder is not None
         for name in names:
-            self.element.addprevious(make(tag_of(self.element), {"id": name}))
-        remove(self.element)
+            document.insert_before(self.element, make(tag_of(self.element), {"id": name}))
+        document.remove(self.element)
         if holder.tag == "resource_set" and not children(holder):
-            remove(holder)
+            document.remove(holder)
 
 
 def references_of(element: Element) -> list[Reference]:
@@ -103,53 +105,56 @@ def refers_to(element: Element, identifier: str) -> bool:
     return any(reference.name == identifier for reference in references_of(element))
 
 
-def rename_references(root: Element, old: str, new: str) -> None:
+def rename_references(document: Tree, old: str, new: str) -> None:
     """Let everything that names `old` name `new`."""
+    root = configuration_in(document.root)
     in_xpath = re.compile(rf"""(@(?:id|rsc|with-rsc|first|then|template)\s*=\s*(['"])){re.escape(old)}(?=\2)""")
     for element in descendants(root):
         for name in REFERENCE_ATTRIBUTES.get(tag_of(element), ()):
             if element.get(name) == old:
-                element.set(name, new)
+                document.set_attribute(element, name, new)
         if element.tag in REFERENCES and element.get("id") == old:
-            element.set("id", new)
+            document.set_attribute(element, "id", new)
         elif element.tag == "fencing-level":
             devices = element.get("devices", "").split(",")
             if old in devices:
-                element.set("devices", ",".join(new if device == old else device for device in devices))
+                document.set_attribute(
+                    element, "devices", ",".join(new if device == old else device for device in devices)
+                )
         elif element.tag in PERMISSIONS and (xpath := element.get("xpath")):
-            element.set("xpath", in_xpath.sub(lambda found: found[1] + new, xpath))
+            document.set_attribute(element, "xpath", in_xpath.sub(lambda found: found[1] + new, xpath))
     for pair in root.iterfind("resources//meta_attributes/nvpair[@name='container']"):
         if pair.get("value") == old:
-            pair.set("value", new)
+            document.set_attribute(pair, "value", new)
 
 
-def drop_references(root: Element, identifier: str) -> list[str]:
+def drop_references(document: Tree, identifier: str) -> list[str]:
     """Take a removed object out of constraints, tags and access lists; returns a sentence for each that changed."""
-    said: list[str] = []
+    root, said = configuration_in(document.root), list[str]()
     for element in [*constraints_of(root), *tags_of(root), *permissions_of(root)]:
         if parent_of(element) is None or not refers_to(element, identifier):
             continue
         name = f"{tag_of(element)} {element.get('id')}"
-        if _drop_from(element, identifier):
-            remove(element)
+        if _drop_from(document, element, identifier):
+            document.remove(element)
             said.append(f"{name} removed: it was about {identifier}")
-            said += drop_references(root, element.get("id", ""))
+            said += drop_references(document, element.get("id", ""))
         else:
             said.append(f"{name} adjusted: {identifier} taken out")
     return said
 
 
-def _drop_from(element: Element, identifier: str) -> bool:
+def _drop_from(document: Tree, element: Element, identifier: str) -> bool:
     """Take the reference out; True where nothing sensible is left of the element."""
     for reference in references_of(element):
         if reference.name == identifier:
             if not reference.is_listed:
                 return True
-            reference.become([])
-    return not children(element) if element.tag == "tag" else simplify(element)
+            reference.become(document, [])
+    return not children(element) if element.tag == "tag" else simplify(document, element)
 
 
-def simplify(element: Element) -> bool:
+def simplify(document: Tree, element: Element) -> bool:
     """Two members that are left of sets become a plain constraint; True where fewer are left than it needs."""
     sets = [child for child in children(element) if child.tag == "resource_set"]
     members = [child for content in sets for child in children(content)]
@@ -170,10 +175,10 @@ def simplify(element: Element) -> bool:
     for name, member in zip(names[:2], (first, second), strict=True):
         content = parent_of(member)
         assert content is not None
-        element.set(name, member.get("id", ""))
+        document.set_attribute(element, name, member.get("id", ""))
         mark = content.get("role" if element.tag == "rsc_colocation" else "action")
         if mark:
-            element.set(name + names[2], mark)
+            document.set_attribute(element, name + names[2], mark)
     for content in sets:
-        element.remove(content)
+        document.remove(content)
     return False

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from cib.tree.elements import Tree
 from crmsh.configuration.sections import CONTAINERS, RESOURCES
-from crmsh.language.xml import Element, is_comment, make_comment, parent_of, remove, text_of_comment
+from crmsh.language.xml import Element, clone, is_comment, make_comment, parent_of, text_of_comment
 
 
 def remarks_of(element: Element) -> tuple[str, ...]:
@@ -22,38 +23,38 @@ def remarks_above(element: Element) -> tuple[str, ...]:
     return _lines(comments_above(element))
 
 
-def set_remarks(element: Element, remarks: Sequence[str]) -> None:
+def set_remarks(document: Tree, element: Element, remarks: Sequence[str]) -> None:
     """Let these be the remarks about an object."""
     if remarks_of(element) == tuple(remarks):
         return
     for comment in (*comments_above(element), *_inside(element)):
-        remove(comment)
+        document.remove(comment)
     for remark in reversed(remarks):
-        element.insert(0, make_comment(remark))
+        document.insert(element, make_comment(remark), 0)
 
 
-def add_remarks(element: Element, remarks: Sequence[str]) -> None:
+def add_remarks(document: Tree, element: Element, remarks: Sequence[str]) -> None:
     """Add what is not remarked about an object already."""
-    known = remarks_of(element)
+    known = remarks_of(element) if remarks else ()
     new = [remark for remark in remarks if remark not in known]
     if new:
-        set_remarks(element, (*known, *new))
+        set_remarks(document, element, (*known, *new))
 
 
-def hand_over(old: Element, new: Element) -> None:
+def hand_over(document: Tree, old: Element, new: Element) -> None:
     """Put the remarks inside an object into the element that takes its place."""
     for comment in reversed(_inside(old)):
-        new.insert(0, comment)
+        document.insert(new, clone(comment), 0)
 
 
-def stand_above(element: Element, model: Element | None) -> None:
+def stand_above(document: Tree, element: Element, model: Element | None) -> None:
     """Let what is remarked above an element be what is remarked above another one, of another document."""
     wanted = [] if model is None else [text_of_comment(comment) for comment in comments_above(model)]
     if [text_of_comment(comment) for comment in comments_above(element)] != wanted:
         for comment in comments_above(element):
-            remove(comment)
+            document.remove(comment)
         for text in wanted:
-            element.addprevious(make_comment(text))
+            document.insert_before(element, make_comment(text))
 
 
 def comments_above(element: Element) -> list[Element]:

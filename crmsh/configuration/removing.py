@@ -8,7 +8,7 @@ from crmsh.configuration.references import drop_references
 from crmsh.configuration.remarks import set_remarks
 from crmsh.configuration.sections import CONTAINERS, RESOURCES, kind_of, object_id
 from crmsh.ground.errors import LanguageError
-from crmsh.language.xml import Element, children, parent_of, remove, tag_of
+from crmsh.language.xml import Element, children, parent_of, tag_of
 
 if TYPE_CHECKING:
     from crmsh.configuration.working_copy import WorkingCopy
@@ -28,17 +28,17 @@ def remove_object(copy: WorkingCopy, element: Element, force: bool) -> None:
         # What it holds is meant for its containers: by itself it would be started on the nodes.
         for member in [object_id(child) for child in children(element) if child.tag == "primitive"]:
             copy.notices.append(f"primitive {member} removed: it ran in the containers of {name}")
-            copy.notices += drop_references(copy.root, member)
+            copy.notices += drop_references(copy.document, member)
     elif tag in CONTAINERS:
         _dissolve(copy, element)
         return
     parent = parent_of(element)
-    set_remarks(element, ())
-    remove(element)
+    set_remarks(copy.document, element, ())
+    copy.document.remove(element)
     if tag == "fencing-topology":
         return
     if tag in RESOURCES or tag in ("rsc_location", "rsc_colocation", "rsc_order", "rsc_ticket", "tag", "template"):
-        copy.notices += drop_references(copy.root, name)
+        copy.notices += drop_references(copy.document, name)
     if parent is not None and parent.tag in CONTAINERS:
         _drop_if_empty(copy, parent)
 
@@ -48,8 +48,8 @@ def _drop_if_empty(copy: WorkingCopy, container: Element) -> None:
         return
     name, parent = object_id(container), parent_of(container)
     copy.notices.append(f"{kind_of(container)} {name} removed: it has no member left")
-    remove(container)
-    copy.notices += drop_references(copy.root, name)
+    copy.document.remove(container)
+    copy.notices += drop_references(copy.document, name)
     if parent is not None and parent.tag in CONTAINERS:
         _drop_if_empty(copy, parent)
 
@@ -59,13 +59,12 @@ def _dissolve(copy: WorkingCopy, container: Element) -> None:
     name, parent = object_id(container), parent_of(container)
     assert parent is not None
     members = [child for child in children(container) if child.tag in RESOURCES]
-    place = list(parent).index(container)
-    for offset, member in enumerate(members):
-        container.remove(member)
-        parent.insert(place + offset, member)
-    remove(container)
+    for member in members:
+        copy.document.remove(member)
+        copy.document.insert_before(container, member)
+    copy.document.remove(container)
     if not members:
-        copy.notices += drop_references(copy.root, name)
+        copy.notices += drop_references(copy.document, name)
     if parent.tag in CONTAINERS and len(members) > 1 and parent.tag != "group":
         # A clone of a group that is gone cannot hold several primitives.
         _dissolve(copy, parent)

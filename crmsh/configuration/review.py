@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from cib.checking.without_effect import without_effect
+from cib.document import Document
 from cib.errors import CibError
 from cib.tree.xml import Element
 from cib.values.reports import Report
@@ -12,9 +13,8 @@ from crmsh.backend import Backend
 from crmsh.configuration.agents_check import as_warnings, check_agents
 from crmsh.configuration.letting_go import let_go
 from crmsh.configuration.plan import interruptions, plan_of
-from crmsh.configuration.verify import verify_cib
+from crmsh.configuration.verify import verify
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import to_line
 
 
 def problems(copy: WorkingCopy, since_base: bool = False, agents: list[Report] | None = None) -> list[Report]:
@@ -37,7 +37,7 @@ def problems(copy: WorkingCopy, since_base: bool = False, agents: list[Report] |
 
 
 def _reports(cib: Element) -> list[Report]:
-    return [*verify_cib(to_line(cib).encode()), *without_effect(cib)]
+    return [*verify(Document(cib)), *without_effect(cib)]
 
 
 def agents_reports(copy: WorkingCopy, backend: Backend, *, relaxed: bool = False) -> list[Report]:
@@ -65,8 +65,8 @@ class Consequences(Struct, frozen=True):
 def consequences(copy: WorkingCopy) -> Consequences:
     """Ask the policy engine. Where the cluster can't use the configuration nothing follows."""
     try:
-        plan = plan_of(copy.text.encode(), notes=False)
+        plan = plan_of(copy.document, notes=False)
     except CibError:
         return Consequences((), ())
-    before = plan_of(to_line(copy.base).encode(), notes=False) if plan else []
+    before = plan_of(Document(copy.base), notes=False) if plan else []
     return Consequences(tuple(plan), tuple(interruptions(plan, before)))

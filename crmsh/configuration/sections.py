@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from cib.tree.elements import Tree
 from crmsh.configuration.element_sections import SECTION_OF
-from crmsh.language.xml import Element, add, children, descendants, make, parent_of, tag_of
+from crmsh.language.xml import Element, children, descendants, make, parent_of, tag_of
 
 SECTION_ORDER = (
     "crm_config",
@@ -80,8 +81,17 @@ def show_rank(element: Element) -> int:
     return _RANK.get(kind_of(element), len(_SHOW_ORDER))
 
 
-def section_for(root: Element, element_tag: str, keyword: str = "") -> Element:
-    """The section element for an object, made in its place where it is missing. `root` is `configuration`."""
+def configuration_in(cib: Element) -> Element:
+    """The `configuration` element of a document; an empty one for reading where it has none."""
+    found = next(cib.iterchildren("configuration"), None)
+    return make("configuration") if found is None else found
+
+
+def section_for(document: Tree, element_tag: str, keyword: str = "") -> Element:
+    """The section element for an object, made in its place where it is missing."""
+    root = configuration_in(document.root)
+    if parent_of(root) is None:
+        document.insert(document.root, root)
     name = SECTION_OF.get(element_tag) or keyword
     assert name in SECTION_ORDER, f"no section for {element_tag}"
     for section in children(root):
@@ -91,9 +101,9 @@ def section_for(root: Element, element_tag: str, keyword: str = "") -> Element:
     for index, section in enumerate(root):
         if tag_of(section) in SECTION_ORDER[place + 1 :]:
             made = make(name)
-            root.insert(index, made)
+            document.insert(root, made, index)
             return made
-    return add(root, name)
+    return document.add(root, name)
 
 
 def objects_of(root: Element) -> list[Element]:
@@ -107,6 +117,24 @@ def objects_of(root: Element) -> list[Element]:
         for element in children(section):
             found += (element, *objects_in(element))
     return found
+
+
+def is_object(element: Element) -> bool:
+    """Whether an element of a configuration is one of `objects_of`."""
+    parent = parent_of(element)
+    above = None if parent is None else parent_of(parent)
+    if parent is None or above is None or parent.tag == "fencing-topology":
+        return False
+    if parent.tag == "configuration":
+        return element.tag == "fencing-topology" and bool(children(element))
+    return above.tag == "configuration" or (element.tag in RESOURCES and parent.tag in CONTAINERS and is_object(parent))
+
+
+def outermost(element: Element) -> Element:
+    """The group, clone or bundle that a resource is in at last; else the element itself."""
+    while (parent := parent_of(element)) is not None and parent.tag in CONTAINERS:
+        element = parent
+    return element
 
 
 def objects_in(element: Element) -> list[Element]:

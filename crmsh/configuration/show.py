@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from cib.tree.elements import Tree
+from cib.tree.xml import without_status
 from crmsh.configuration.order import as_shown
 from crmsh.configuration.references import refers_to
 from crmsh.configuration.remarks import remarks_above, remarks_of
-from crmsh.configuration.sections import CONTAINERS, RESOURCES, kind_of, object_id, section_for
+from crmsh.configuration.sections import configuration_in, kind_of, object_id, objects_of, outermost, section_for
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError, did_you_mean
 from crmsh.language.objects import RawXml
@@ -18,7 +20,6 @@ from crmsh.language.xml import (
     descendants,
     make,
     parent_of,
-    parse_xml,
     tag_of,
     to_line,
     to_text,
@@ -74,7 +75,7 @@ def _term(copy: WorkingCopy, term: str) -> list[Element]:
 
 def changed_objects(copy: WorkingCopy) -> list[Element]:
     """Objects that are new or differ from what was read."""
-    before = {(tag_of(e), e.get("id", "")): to_line(e) for e in WorkingCopy(copy.base).objects()}
+    before = {(tag_of(e), e.get("id", "")): to_line(e) for e in objects_of(configuration_in(copy.base))}
     return [e for e in copy.objects() if before.get((tag_of(e), e.get("id", ""))) != to_line(e)]
 
 
@@ -115,12 +116,9 @@ def xml_of(copy: WorkingCopy, elements: list[Element], obscure: tuple[str, ...] 
 
     `obscure`: patterns of names whose values are masked; what is to be loaded again needs none.
     """
-    cib = parse_xml(to_line(copy.cib))
-    for child in children(cib):
-        if child.tag != "configuration":
-            cib.remove(child)
-    root = next(child for child in children(cib) if child.tag == "configuration")
-    keep = {to_line(_outermost(element)) for element in elements}
+    cib = without_status(copy.cib)
+    root = configuration_in(cib)
+    keep = {to_line(outermost(element)) for element in elements}
     for section in children(root):
         if section.tag == "fencing-topology":
             if to_line(section) not in keep:
@@ -131,14 +129,8 @@ def xml_of(copy: WorkingCopy, elements: list[Element], obscure: tuple[str, ...] 
                 section.remove(element)
     required = ("crm_config", "nodes", "resources", "constraints")
     for name in required:
-        section_for(root, "", name)
+        section_for(Tree(cib), "", name)
     for section in children(root):
         if not children(section) and section.tag not in required:
             root.remove(section)
     return to_text(without_secrets(cib, obscure) if obscure else cib, declaration=True)
-
-
-def _outermost(element: Element) -> Element:
-    while (parent := parent_of(element)) is not None and parent.tag in (*CONTAINERS, *RESOURCES):
-        element = parent
-    return element

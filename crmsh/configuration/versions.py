@@ -43,8 +43,7 @@ def checkpoints(versions: tuple[ArchivedCib, ...]) -> list[Checkpoint]:
     """Each version but the one in force, with what was changed then."""
     found = []
     for number, (newer, older) in enumerate(pairwise(versions), 1):
-        between = WorkingCopy(parse_xml(Path(older.path).read_bytes()))
-        between.cib = parse_xml(Path(newer.path).read_bytes())
+        between = WorkingCopy.between(*(parse_xml(Path(each.path).read_bytes()) for each in (older, newer)))
         found.append(Checkpoint(number, older.version, older.written, tuple(touched_names(between))))
     return found
 

@@ -23,7 +23,7 @@ def check_void(document: Document) -> Iterator[Report]:
     root = document.section("configuration")
     if root is None:
         return
-    nesting, stands_for = Nesting(root), stand_ins(root)
+    nesting, stands_for = Nesting.of(root), stand_ins(root)
     for constraint in constraints_of(root):
         for name in dict.fromkeys(reference.name for reference in references_of(constraint)):
             if name in nesting:

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import cached_property, partial
 
 from msgspec import Struct, field
 
+from cib.document import Document
+from cib.patches.diff import compare_by_journal
+from cib.tree.elements import JournalEntry
 from cib.tree.schema_versions import version_of
 from crmsh.configuration.deciding import has_rule
-from crmsh.configuration.following import Following, pattern_changes
+from crmsh.configuration.following import Around, Following, pattern_changes
 from crmsh.configuration.former_options import bring_up_to_date
 from crmsh.configuration.masked_values import unmask
 from crmsh.configuration.members import set_members
@@ -22,13 +26,14 @@ from crmsh.configuration.removing import remove_object
 from crmsh.configuration.sections import (
     RESOURCES,
     a_kind,
+    configuration_in,
     kind_of,
     object_id,
     objects_of,
+    outermost,
     primitives,
     section_for,
 )
-from crmsh.configuration.steps import Steps
 from crmsh.configuration.values import find_value
 from crmsh.ground.errors import LanguageError, did_you_mean
 from crmsh.language.build import DEFAULT_SET_IDS, Context, OpenReference, build, in_former_access, operation_element
@@ -56,15 +61,11 @@ from crmsh.language.objects import (
 from crmsh.language.parse import parse_line
 from crmsh.language.xml import (
     Element,
-    add,
     children,
     clone,
-    find_by_id,
-    make,
     parent_of,
     parse_xml,
     tag_of,
-    to_bytes,
     to_line,
 )
 
@@ -72,9 +73,8 @@ _NAMING_RESOURCES = (Container, Bundle, Location, Colocation, Order, Ticket, Tag
 
 
 class Loading(Struct):
-    """What is known while a text is taken in, so that no object needs a search through all."""
+    """What is known while a text is taken in."""
 
-    index: NameIndex
     former: dict[str, Element] = field(default_factory=dict)
     """Objects that were taken away and may come again, by name: their ids are kept."""
     exactly: bool = False
@@ -86,13 +86,14 @@ class Loading(Struct):
 class WorkingCopy:
     """The `cib` element as it was read, and a copy of it that changes.
 
+    Invariant: whoever changes the copy does it by the methods of `document`, whose journal so has all that was done.
     Every public method that changes something either does it all or raises LanguageError and changes nothing.
     """
 
     def __init__(self, cib: Element, is_running: Callable[[str], bool] | None = None) -> None:
-        """`is_running` tells whether a resource is active, for refusing what would orphan it."""
+        """`cib` stays as it is. `is_running` tells whether a resource is active, for refusing what would orphan it."""
         self.base = cib
-        self.cib = clone(cib)
+        self.document = Document(clone(cib))
         self.is_running = is_running or (lambda resource: False)
         self.notices: list[str] = []
         """What was done besides what was asked; whoever shows them empties the list."""
@@ -101,22 +102,42 @@ class WorkingCopy:
         self._pending_comments: list[str] = []
         self.loading: Loading | None = None
         """While many objects are changed at once."""
-        self._steps = Steps()
-        self._noted = ""
-        """The text when the last step was noted; empty before the first one."""
+        self._done: list[tuple[str, int]] = []
+        """Command lines that have changed something, each with the mark of the journal before it."""
+        self._undone: list[tuple[str, list[JournalEntry]]] = []
+        """Those that were taken back, each with what that did."""
+        self._noted = 0
+        """The mark after the last of them."""
+        self._compared: tuple[JournalEntry | None, bool] = None, False
+        self._refused: JournalEntry | None = None
 
     @classmethod
     def from_bytes(cls, data: bytes, is_running: Callable[[str], bool] | None = None) -> WorkingCopy:
         """A copy of the document `data`. Raises MalformedXml."""
         return cls(parse_xml(data), is_running)
 
+    @classmethod
+    def between(cls, base: Element, cib: Element) -> WorkingCopy:
+        """A copy of `base` that has got the configuration of another document."""
+        copy = cls(base)
+        copy.document.set_attributes(copy.cib, cib.items())
+        copy.become(clone(configuration_in(cib)))
+        return copy
+
+    @property
+    def cib(self) -> Element:
+        """The `cib` element."""
+        return self.document.root
+
     @property
     def root(self) -> Element:
         """The `configuration` element."""
-        for child in children(self.cib):
-            if child.tag == "configuration":
-                return child
-        return add(self.cib, "configuration")
+        return configuration_in(self.cib)
+
+    @cached_property
+    def index(self) -> NameIndex:
+        """What the configuration has now."""
+        return NameIndex(self.document)
 
     @property
     def schema(self) -> str:
@@ -134,10 +155,7 @@ class WorkingCopy:
 
     def find_all(self, identifier: str) -> list[Element]:
         """All objects of that name or id, nodes last."""
-        if self.loading is not None:
-            return sorted(self.loading.index.find_all(identifier), key=lambda element: element.tag == "node")
-        named = [e for e in self.objects() if identifier in (object_id(e), e.get("id"))]
-        return sorted(named, key=lambda element: element.tag == "node")
+        return self.index.objects(identifier)
 
     def names(self, *tags: str) -> list[str]:
         """The names of all objects of these elements, or of all."""
@@ -150,59 +168,88 @@ class WorkingCopy:
     @property
     def changed(self) -> bool:
         """True where something differs from what was read."""
-        return to_line(self.base) != to_line(self.cib)
+        if self._compared[0] is not self._last_change:
+            self._compared = self._last_change, bool(compare_by_journal(self.base, self.document))
+        return self._compared[1]
+
+    @property
+    def _last_change(self) -> JournalEntry | None:
+        return self.document.entry_before(self.document.mark())
 
     @property
     def is_untouched(self) -> bool:
         """Whether there is nothing in it that reading again would lose, not even something to undo."""
-        return not self._steps.any and not self._pending_comments and not self.changed
+        return not self._done and not self._undone and not self._pending_comments and not self.changed
 
     @property
     def text(self) -> str:
         """The whole document in one line."""
         return to_line(self.cib)
 
+    def note_refusal(self) -> None:
+        """Remember that it could not be committed."""
+        self._refused = self._last_change
+
+    @property
+    def was_refused(self) -> bool:
+        """Whether it is as it could not be committed."""
+        return self._refused is not None and self._refused is self._last_change
+
     # --- taking back
 
     def note_step(self, line: str) -> None:
         """Remember what a command line has done, so that it can be taken back."""
-        text, before = self.text, self._noted or to_line(self.base)
-        if text != before:
-            self._steps.note(line.strip(), before, text)
-            self._noted = text
+        if self.document.mark() != self._noted:
+            self._done.append((line.strip(), self._noted))
+            self._undone.clear()
+            self._noted = self.document.mark()
 
     def undo(self) -> str:
-        """Take the last step back; returns its line, empty where there is none."""
-        step = self._steps.undo()
-        return self._become(step.before, step.line) if step is not None else ""
+        """Take the last step back that has made a difference; returns its line, empty where there is none."""
+        changes, taken_back = compare_by_journal(self.base, self.document), list[JournalEntry]()
+        while self._done:
+            line, self._noted = self._done.pop()
+            taken_back += self.document.take_back(self._noted)
+            if compare_by_journal(self.base, self.document) != changes:
+                self._undone.append((line, taken_back))
+                return line
+        return ""
 
     def redo(self) -> str:
         """Take a step again that was taken back; returns its line, empty where there is none."""
-        step = self._steps.redo()
-        return self._become(step.after, step.line) if step is not None else ""
-
-    def _become(self, text: str, line: str) -> str:
-        self.cib = parse_xml(text)
-        self._noted = text
+        if not self._undone:
+            return ""
+        line, taken_back = self._undone.pop()
+        self.document.undo_to(self._noted)  # what a line has left that failed since
+        self.document.reverse(taken_back)
+        self._done.append((line, self._noted))
+        self._noted = self.document.mark()
         return line
 
     @contextmanager
     def whole(self) -> Iterator[None]:
         """Undo everything when the change fails."""
-        before = to_bytes(self.cib)
-        said = list(self.notices)
+        mark, said = self.document.mark(), list(self.notices)
         try:
             yield
         except Exception:
-            self.cib, self.notices = parse_xml(before), said
+            self.document.undo_to(mark)
+            self.notices = said
             raise
 
     @contextmanager
-    def following(self, *, may_add: bool = True, equips: bool = False) -> Iterator[None]:
+    def following(self, *, may_add: bool = True, equips: bool = False, scope: Around | None = None) -> Iterator[None]:
         """Around a change that may put resources into containers or take them out: what refers to them follows."""
-        following = Following(self.root, may_add=may_add, equips=equips)
+        following = Following(self.document, scope, may_add=may_add, equips=equips)
         yield
         self.notices += following.catch_up()
+
+    def become(self, configuration: Element) -> None:
+        """Have this element, which stands in no document, in the place of its own."""
+        if parent_of(self.root) is None:
+            self.document.insert(self.cib, configuration)
+        else:
+            self.document.replace(self.root, configuration)
 
     # --- entering lines
 
@@ -220,9 +267,9 @@ class WorkingCopy:
                 if not error.line:
                     error.line, error.start, error.end = line, *_place_of(line, error)
                 raise
-            add_remarks(element, self._pending_comments)
+            add_remarks(self.document, element, self._pending_comments)
             self._pending_comments = []
-            self.notices += bring_up_to_date(self.cib, element)
+            self.notices += bring_up_to_date(self.document, element)
             self.notices += doubts(thing)
 
     def forget_comments(self) -> None:
@@ -235,7 +282,8 @@ class WorkingCopy:
         Options and nodes are merged, value by value, into what is there.
         """
         if self.loading is None and isinstance(thing, _NAMING_RESOURCES):
-            with self.following():
+            is_new = not isinstance(thing, RawXml) and self._previous(thing) is None
+            with self.following(scope=Around(self.index, thing.id, _members_of(thing)) if is_new else None):
                 return self._put(thing, update)
         return self._put(thing, update)
 
@@ -270,24 +318,22 @@ class WorkingCopy:
         if previous is None:
             self._insert(thing, element)
         elif merging and not has_rule(element):
-            merge(previous, element)
+            merge(self.document, previous, element)
             element = previous
         else:
-            _take_place(previous, element)
-        if self.loading is not None:
-            self.loading.index.add(element)
+            _take_place(self.document, previous, element)
         if isinstance(thing, (Container, Bundle)):
-            members = thing.members if isinstance(thing, Container) else (thing.primitive,) if thing.primitive else ()
-            set_members(self, element, members)
+            set_members(self, element, _members_of(thing))
         return element
 
     def _context_without(self, previous: Element | None) -> Context:
         """What building an object needs to know, where it takes the place of another one."""
-        if self.loading is None:
-            return Context.of(self.root, previous)
-        if previous is not None:
-            self.loading.index.drop(previous)
-        return Context(self.root, self.loading.index.used, self.loading.open_references)
+        open_references = None if self.loading is None else self.loading.open_references
+        return Context(self.root, partial(self.index.is_used, without=previous), open_references)
+
+    def free_id(self, wanted: str) -> str:
+        """That id, with a number behind it where it is in use."""
+        return self._context_without(None).free_id(wanted)
 
     @property
     def has_former_access(self) -> bool:
@@ -321,7 +367,7 @@ class WorkingCopy:
     def _previous(self, thing: ConfigurationObject) -> Element | None:
         if isinstance(thing, Properties):
             wanted = thing.id or ("" if thing.content.reference else DEFAULT_SET_IDS[thing.keyword])
-            found = find_by_id(self.root, wanted) if wanted else None
+            found = self.index.with_id(wanted) if wanted else None
             if found is not None and kind_of(found) != thing.keyword:
                 raise LanguageError(thing.keyword, f"the id '{wanted}' is in use by {a_kind(found)}")
             return found
@@ -334,12 +380,11 @@ class WorkingCopy:
 
     def _insert(self, thing: ConfigurationObject, element: Element) -> None:
         if element.tag == "fencing-topology":
-            old = section_for(self.root, "", "fencing-topology")
-            self.root.replace(old, element)
+            self.document.replace(section_for(self.document, "", "fencing-topology"), element)
             return
         keyword = thing.keyword if isinstance(thing, Properties) else ""
         name = "" if keyword in ("", "property") else keyword
-        section_for(self.root, "" if name else tag_of(element), name).append(element)
+        self.document.insert(section_for(self.document, "" if name else tag_of(element), name), element)
 
     def _add_monitor(self, thing: Monitor) -> Element:
         element = self.find(thing.id)
@@ -347,8 +392,7 @@ class WorkingCopy:
             raise LanguageError("monitor", f"there is no primitive '{thing.id}'{self.suggest(thing.id, 'primitive')}")
         operations = next((child for child in children(element) if child.tag == "operations"), None)
         if operations is None:
-            operations = make("operations")
-            element.append(operations)
+            operations = self.document.add(element, "operations")
         given = [("role", thing.role), ("interval", thing.interval), ("timeout", thing.timeout)]
         operation = Operation("monitor", tuple((name, value) for name, value in given if value))
         context = self._context_without(None)
@@ -359,13 +403,8 @@ class WorkingCopy:
                     "monitor",
                     f"'{thing.id}' has a monitor with interval {thing.interval} already: use another interval",
                 )
-        base, used = f"{thing.id}-monitor-{thing.interval}", context.used
-        made.set(
-            "id",
-            base if base not in used else next(f"{base}-{n}" for n in range(len(used)) if f"{base}-{n}" not in used),
-        )
-        used.add(made.get("id", ""))
-        operations.append(made)
+        made.set("id", context.free_id(f"{thing.id}-monitor-{thing.interval}"))
+        self.document.insert(operations, made)
         return element
 
     # --- members of containers
@@ -392,9 +431,7 @@ class WorkingCopy:
                 place = members.index(neighbour) + (where == "after")
             members.insert(place, member)
         with self.whole(), self.following(equips=True):
-            found = find_by_id(self.root, group)
-            assert found is not None
-            set_members(self, found, tuple(members))
+            set_members(self, element, tuple(members))
 
     # --- removing, renaming, values
 
@@ -418,16 +455,14 @@ class WorkingCopy:
             raise LanguageError("rename", f"there is no object '{old}'{self.suggest(old)}")
         if element.tag in ("node", "cluster_property_set", "fencing-topology", "meta_attributes"):
             raise LanguageError("rename", f"{a_kind(element)} cannot be renamed")
-        if find_by_id(self.root, new) is not None:
+        if self.index.with_id(new) is not None:
             raise LanguageError("rename", f"the id '{new}' is in use")
         if element.tag == "primitive" and not force and self.is_running(old):
             raise LanguageError("rename", f"resource '{old}' is running: stop it first, or use --force")
         with self.whole():
-            found = self.find(old)
-            assert found is not None
-            found.set("id", new)
-            rename_references(self.root, old, new)
-            if found.tag in RESOURCES and parent_of(found) is section_for(self.root, "primitive"):
+            self.document.set_attribute(element, "id", new)
+            rename_references(self.document, old, new)
+            if element.tag in RESOURCES and outermost(element) is element:
                 self.notices += [said for each in constraints_of(self.root) for said in pattern_changes(each, old, new)]
         self.let_go.add(old)
 
@@ -435,12 +470,11 @@ class WorkingCopy:
         """`set id.name value`, `set id.op[.interval].name value`: change one value that is there."""
         with self.whole():
             target, attribute = find_value(self, path)
-            target.set(attribute, value)
+            self.document.set_attribute(target, attribute, value)
             if target.tag == "op" and attribute == "interval":
-                context = Context.of(self.root)
                 made = f"{target.get('id', '').rpartition('-')[0]}-{value}"
-                if made not in context.used:
-                    target.set("id", made)
+                if not self.index.is_used(made):
+                    self.document.set_attribute(target, "id", made)
 
     def get_value(self, path: str) -> str:
         """The value that `set` would change."""
@@ -457,13 +491,13 @@ class WorkingCopy:
         for section in children(self.root):
             if (section.tag == "nodes") == nodes:
                 for child in list(section):
-                    section.remove(child)
+                    self.document.remove(child)
 
     def drop_empty_topology(self) -> None:
         """Take away a fencing topology without levels, which no schema allows."""
         for section in children(self.root):
             if section.tag == "fencing-topology" and not children(section):
-                self.root.remove(section)
+                self.document.remove(section)
 
     def suggest(self, name: str, *tags: str) -> str:
         """The end of a sentence that proposes the name which is nearest, where one is near."""
@@ -486,15 +520,20 @@ def _is_alike(previous: Element, element: Element) -> bool:
     return tag_of(previous) == tag_of(element) or {tag_of(previous), tag_of(element)} == {"master", "clone"}
 
 
-def _take_place(previous: Element, element: Element) -> None:
+def _members_of(thing: ConfigurationObject) -> tuple[str, ...]:
+    if isinstance(thing, Bundle):
+        return (thing.primitive,) if thing.primitive else ()
+    return thing.members if isinstance(thing, Container) else ()
+
+
+def _take_place(document: Document, previous: Element, element: Element) -> None:
     """Put an object into the place of its earlier version, with its members and remarks."""
-    parent = parent_of(previous)
-    assert parent is not None
-    hand_over(previous, element)
+    hand_over(document, previous, element)
     for child in children(previous):
         if child.tag in RESOURCES:
-            element.append(child)
-    parent.replace(previous, element)
+            document.remove(child)
+            document.insert(element, child)
+    document.replace(previous, element)
 
 
 def _check_rules(previous: Element | None, element: Element) -> None:

@@ -92,7 +92,7 @@ class ClusterSide:
 
     def bury(self, name: str) -> None:
         """Somebody has said that the old machine of this name is off for good: nothing waits for its fencing then."""
-        if any(node.name == name and node.unclean for node in read_status(self._backend.read()).nodes):
+        if any(node.name == name and node.unclean for node in read_status(self._backend.parsed()).nodes):
             try:
                 self._backend.client().confirm_fenced(name)
             except ClientError as error:

@@ -40,7 +40,7 @@ from crmsh.language.objects import (
     Ticket,
     User,
 )
-from crmsh.language.xml import Element, add, attributes_of, children, descendants, find_by_id, ids_in, make, parse_xml
+from crmsh.language.xml import Element, add, attributes_of, children, descendants, find_by_id, make, parse_xml
 
 SET_TAGS = {
     "params": "instance_attributes",
@@ -81,15 +81,21 @@ class Context(Struct):
     """What building needs to know of the configuration around the object."""
 
     root: Element
-    """The `configuration` element: where references lead, and which ids are in use."""
-    used: set[str] = field(default_factory=set)
+    """The `configuration` element, where references lead."""
+    has_id: Callable[[str], bool]
+    """Whether it has an id in use; those of an object that is about to be replaced don't count."""
     open_references: list[OpenReference] | None = None
     """Where a text is loaded: references to what may come later in it. None: all must be there."""
+    given: set[str] = field(default_factory=set)
+    """The ids of what is being built."""
 
-    @classmethod
-    def of(cls, root: Element, without: Element | None = None) -> Context:
-        """A context with the ids in use, those of an object that is about to be replaced left out."""
-        return cls(root, ids_in(root) - (set() if without is None else ids_in(without)))
+    def is_used(self, identifier: str) -> bool:
+        """Whether nothing else can get this id."""
+        return identifier in self.given or self.has_id(identifier)
+
+    def free_id(self, wanted: str) -> str:
+        """That id, with a number behind it where it is in use."""
+        return _first_free(lambda number: f"{wanted}-{number}", self) if self.is_used(wanted) else wanted
 
     @property
     def node_names(self) -> list[str]:
@@ -505,7 +511,7 @@ def _key(element: Element) -> tuple[str, ...]:
 def _assign_ids(element: Element, previous: Element | None, owner: str, context: Context) -> None:
     """Give ids to all that lack one below an element: those of the previous version first, for the same thing."""
     if element.get("id"):
-        context.used.add(element.get("id", ""))
+        context.given.add(element.get("id", ""))
     former = [] if previous is None else children(previous)
     pairs: list[tuple[Element, Element | None]] = []
     for child in children(element):
@@ -515,11 +521,11 @@ def _assign_ids(element: Element, previous: Element | None, owner: str, context:
         pairs.append((child, match_))
     for child, match_ in pairs:
         if "id" in child.attrib:
-            context.used.add(child.get("id", ""))
+            context.given.add(child.get("id", ""))
         elif "id-ref" not in child.attrib and str(child.tag) not in _WITHOUT_ID:
             kept = match_.get("id", "") if match_ is not None else ""
-            child.set("id", kept if kept and kept not in context.used else _made_id(child, owner, context))
-            context.used.add(child.get("id", ""))
+            child.set("id", kept if kept and not context.is_used(kept) else _made_id(child, owner, context))
+            context.given.add(child.get("id", ""))
         elif str(child.tag) == "operations" and match_ is not None and match_.get("id") and not child.attrib:
             child.set("id", match_.get("id", ""))
         if match_ is not None:
@@ -550,11 +556,11 @@ def _made_id(element: Element, owner: str, context: Context) -> str:
         base = f"num-{base}"
     if element.tag == "recipient":
         return _first_free(lambda number: f"{base}-{number + 1}", context)
-    return base if base not in context.used else _first_free(lambda number: f"{base}-{number}", context)
+    return context.free_id(base)
 
 
 def _first_free(name: Callable[[int], str], context: Context) -> str:
     number = 0
-    while name(number) in context.used:
+    while context.is_used(name(number)):
         number += 1
     return name(number)

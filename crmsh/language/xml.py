@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from copy import deepcopy
 
 from lxml import etree
 
@@ -56,7 +57,9 @@ def to_bytes(element: Element) -> bytes:
 
 def clone(element: Element) -> Element:
     """An independent copy."""
-    return parse_xml(to_bytes(element))
+    copy = deepcopy(element)
+    copy.tail = None
+    return copy
 
 
 def make(tag: str, attributes: dict[str, str] | None = None) -> Element:
@@ -96,12 +99,12 @@ def tag_of(element: Element) -> str:
 
 def children(element: Element) -> list[Element]:
     """Child elements, without comments and instructions."""
-    return [child for child in element if isinstance(child.tag, str)]
+    return list(element.iterchildren("*"))
 
 
 def descendants(element: Element) -> Iterator[Element]:
     """The element and everything below it, without comments."""
-    return (child for child in element.iter() if isinstance(child.tag, str))
+    return element.iter("*")
 
 
 def attributes_of(element: Element) -> dict[str, str]:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from datetime import datetime
 
-from cib.document import Document
 from crmd.alerts.configuration import Alert, alerts
 from crmd.alerts.events import KINDS, AlertEvent, Kind
 from crmd.alerts.running import Run, run, user
@@ -18,7 +17,7 @@ from lrmd.agent_environment import base_environment
 
 def test(session: Session, arguments: list[str]) -> None:
     """Run an alert here with an event that did not happen, once for each recipient."""
-    known = alerts(Document.from_bytes(session.backend.read()))
+    known = alerts(session.backend.parsed())
     chosen = [alert for alert in known if alert.id == arguments[0]]
     if not chosen:
         names = list(dict.fromkeys(alert.id for alert in known))

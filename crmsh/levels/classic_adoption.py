@@ -66,7 +66,7 @@ def give_back(session: Session) -> None:
     here = os.uname().nodename
     cib = session.read_cib()
     if session.dry_run:
-        members = [state.uname for state in node_states(Document.from_bytes(session.backend.read())) if state.in_ccm]
+        members = [state.uname for state in node_states(session.backend.parsed()) if state.in_ccm]
     else:
         members = list(session.backend.client().state().members)
     busy = [name for name in members if running_on(cib, name)]

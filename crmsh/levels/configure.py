@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from cib.document import Document
 from crmsh.backend import BackendError
 from crmsh.comparison import configuration_differences
 from crmsh.configuration.advice import apply_advised_timeouts, operation_lines
@@ -157,7 +158,7 @@ def commit(session: Session, arguments: list[str]) -> None:
     failed = session.failed
     errors = report_problems(session, since_base=True)
     if errors and not force and not session.confirm("Do you still want to commit?"):
-        session.refused = session.copy.text
+        session.copy.note_refusal()
         way = "'crm -F'" if session.by_line else "'commit force'"
         raise CommandError(f"not committed: put the errors right, or use {way}")
     if errors and force:
@@ -174,12 +175,12 @@ def write_copy(session: Session, force: bool) -> None:
     try:
         write(session.copy, session.backend, force)
     except Conflict as error:
-        session.refused = session.copy.text
+        session.copy.note_refusal()
         if session.by_line or not session.interactive:
             _texts("keep_refused")(session, [])
         raise CommandError(str(error)) from None
     except BackendError as error:
-        session.refused = session.copy.text
+        session.copy.note_refusal()
         raise CommandError(f"not committed: {error.text}", error.details, error.rc) from error
     session.drop_copy()
 
@@ -189,7 +190,7 @@ def _lets_go(session: Session, force: bool) -> bool:
     copy = session.copy
     names = stopped_by(copy, session.backend)
     if names and not force and not session.confirm(f"{sentence(names)}. Commit?"):
-        session.refused = copy.text
+        copy.note_refusal()
         way = "'crm -F'" if session.by_line else "'commit force'"
         raise CommandError(f"not committed: {sentence(names)}; stop first what is to go, or use {way}")
     return bool(names)
@@ -211,7 +212,7 @@ def show_changes(session: Session, arguments: list[str]) -> None:
 
 def explain(session: Session, arguments: list[str]) -> None:
     """Why a resource would be where the working copy puts it."""
-    session.out("\n".join(explanation_of(session.copy.text.encode(), *arguments)))
+    session.out("\n".join(explanation_of(session.copy.document, *arguments)))
 
 
 _PTEST_WORDS = ("scores", "utilization", "actions", "nograph")
@@ -223,8 +224,8 @@ def simulate(session: Session, arguments: list[str]) -> None:
     unknown = next((word for word in arguments if word not in _PTEST_WORDS and word.strip("v")), "")
     if unknown:
         raise CommandError(f"ptest: unknown word '{unknown}': expected {', '.join(_PTEST_WORDS)}")
-    cib = session.copy.cib
-    data = to_line(cib).encode() if session.status is None else session.status.under(cib)
+    copy = session.copy
+    data = copy.document if session.status is None else Document.of(session.status.under(copy.cib))
     lines = plan_of(data)
     session.out("\n".join(lines) if lines else "nothing would be done")
     for word, more in (("actions", actions_of), ("scores", scores_of), ("utilization", capacities_of)):
@@ -281,7 +282,7 @@ def graph(session: Session, arguments: list[str]) -> None:
 
 def leave(session: Session) -> None:
     """Write the changes when nobody is there to be asked, else ask."""
-    refused = session.has_copy and session.refused == session.copy.text and not session.interactive
+    refused = session.has_copy and session.copy.was_refused and not session.interactive
     if not session.has_copy or not session.copy.changed or refused:
         session.drop_copy()
         return

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, TextIO
 
 from msgspec import Struct, field
 
-from crmsh.backend import Backend
+from crmsh.backend import Backend, read_cib
 from crmsh.caller.messages import has_colours, write_message
 from crmsh.caller.opening import live_backend
 from crmsh.caller.preferences import PREFERENCES
@@ -20,7 +20,7 @@ from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.failure import Failure
 from crmsh.language.secret_values import PATTERNS
 from crmsh.language.write import PLAIN, UPPERCASE, Style, coloured
-from crmsh.language.xml import Element, MalformedXml, parse_xml
+from crmsh.language.xml import Element
 from crmsh.shell.programs import page
 from crmsh.status.activity import active_nodes
 from ipc import exit_codes
@@ -159,8 +159,6 @@ class Session(Struct, eq=False):
     line_number: int = 0
     """Of the line in a file or on standard input; 0 otherwise."""
     failed: bool = False
-    refused: str = ""
-    """The text of a working copy whose commit was refused: leaving does not try it again."""
     by_line: bool = False
     """While a line runs that names levels before its command: all that it wants is said, and done when it ends."""
     is_single: bool = False
@@ -322,8 +320,5 @@ class Session(Struct, eq=False):
         self._copy = copy
 
     def read_cib(self) -> Element:
-        """The document as it is now."""
-        try:
-            return parse_xml(self.backend.read())
-        except MalformedXml as error:
-            raise CommandError(f"the CIB of {self.backend.name} is not well-formed: {error}") from None
+        """The document as it is now, which nobody changes."""
+        return read_cib(self.backend)

@@ -155,7 +155,7 @@ def _change_kept(session: Session, node: str, name: str, value: str | None, tag:
         element = node_element(copy, node)
         if value is not None:
             set_attribute(copy, element, name, value, tag)
-        elif (place := delete_attribute(element, name, tag)) is not None:
+        elif (place := delete_attribute(copy, element, name, tag)) is not None:
             done.append(f"Deleted nodes attribute: id={place.pair_id} name={name}")
 
     edit(session.backend, change)

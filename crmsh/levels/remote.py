@@ -10,7 +10,6 @@ from pathlib import Path
 
 from cib.access.lists import Subject, are_in_force
 from cib.configuration import cluster_options
-from cib.document import Document
 from cib.requests import Request
 from crmd.remote_access.files import CA, CA_KEY, DEFAULT_PORT, OWN_CA, SERVER, SESSIONS, USERS
 from crmd.remote_access.users import SALT_BYTES, is_user_name, read_users, with_certificate, with_password, without_user
@@ -136,7 +135,7 @@ def users_text() -> str:
 def tell_rights(session: Session, user: str) -> None:
     """Who can log in can do everything, unless access lists say otherwise."""
     try:
-        document = Document.from_bytes(session.backend.read())
+        document = session.backend.parsed()
     except BackendError:
         return  # users can be entered while the cluster is stopped
     if not are_in_force(document, Subject(user)):
@@ -215,7 +214,7 @@ def role(session: Session, arguments: list[str]) -> None:
     else:
         edit(session.backend, lambda copy: give_role(copy, user, wanted), session.force)
     session.info(f"{user} {WORDS[NOTHING if wanted == _NO_ROLE else wanted]}")
-    if not cluster_options(Document.from_bytes(session.backend.read())).enable_acl:
+    if not cluster_options(session.backend.parsed()).enable_acl:
         session.info("access lists are off, and everybody may do everything: crm configure property enable-acl=true")
 
 

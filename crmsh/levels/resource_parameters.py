@@ -12,9 +12,8 @@ from crmsh.actions.parameters import (
     get_parameter,
     set_parameter,
 )
-from crmsh.configuration.verify import verify_cib
+from crmsh.configuration.verify import verify
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import to_line
 from crmsh.levels.editing import tell_edit
 from crmsh.levels.framework import CommandError, Session
 from ipc import exit_codes
@@ -36,11 +35,11 @@ def _value_command(tag: str) -> Callable[[Session, list[str]], None]:
         def change(copy: WorkingCopy) -> list[str]:
             element = find_resource(copy, resource)
             if verb == "delete":
-                written = delete_parameter(element, tag, name)
+                written = delete_parameter(copy, element, tag, name)
                 if written is not None:
                     done.append(f"Deleted '{resource}' option: id={written.pair_id} name={name}")
             else:
-                written = set_parameter(element, tag, name, arguments[3])
+                written = set_parameter(copy, element, tag, name, arguments[3])
                 _refuse_nonsense(session, copy, written)
                 done.append(set_sentence(written))
             return []
@@ -54,7 +53,7 @@ def _value_command(tag: str) -> Callable[[Session, list[str]], None]:
 
 def _refuse_nonsense(session: Session, copy: WorkingCopy, written: Written) -> None:
     """A value that the cluster would ignore is refused, or told where it is forced. Raises ActionError."""
-    for report in verify_cib(to_line(copy.cib).encode()):
+    for report in verify(copy.document):
         if report.id == written.pair_id and report.severity == "error" and not session.force:
             raise ActionError(exit_codes.CONFIG, f"'{written.resource}': {report.text}")
         if report.id == written.pair_id:

@@ -57,8 +57,8 @@ def restart(session: Session, arguments: list[str]) -> None:
         may_remove=partial(_may_remove, session),
     )
     locate(session, arguments)
-    data = session.backend.read()
-    cib = WorkingCopy.from_bytes(data).cib
+    data = session.backend.parsed()
+    cib = data.root
     for name in arguments:
         if not active_nodes(cib, name) and not active_nodes(cib, name.partition(":")[0]):  # numbers are not kept
             reason, *_ = explanation_of(data, name)

@@ -50,9 +50,9 @@ def _write(session: Session, of: Secret, value: str | None) -> None:
     def change(copy: WorkingCopy) -> None:
         element = find_resource(copy, of.resource)
         if value is None:
-            delete_parameter(element, _TAG, of.name)
+            delete_parameter(copy, element, _TAG, of.name)
         else:
-            set_parameter(element, _TAG, of.name, value, join=True)
+            set_parameter(copy, element, _TAG, of.name, value, join=True)
 
     edit(session.backend, change, session.force)
 

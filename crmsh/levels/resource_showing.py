@@ -17,9 +17,9 @@ from crmsh.tools.resource_history import operation_lines
 
 def operations(session: Session, arguments: list[str]) -> None:
     """What ran on behalf of a resource and still counts."""
-    data = session.backend.read()
+    data = session.backend.parsed()
     if arguments:
-        check_resource(WorkingCopy.from_bytes(data), arguments[0])
+        check_resource(WorkingCopy(data.root), arguments[0])
     session.out("\n".join(operation_lines(data, *arguments)))
 
 
@@ -43,8 +43,8 @@ def tell_leftovers(session: Session) -> None:
 
 def locate(session: Session, arguments: list[str]) -> None:
     """Where each resource runs."""
-    data = session.backend.read()
-    copy = WorkingCopy.from_bytes(data)
+    data = session.backend.parsed()
+    copy = WorkingCopy(data.root)
     for name in arguments:
         check_resource(copy, name)
         running, missing = location_lines(data, name)
@@ -62,4 +62,4 @@ def constraints(session: Session, arguments: list[str]) -> None:
 
 def scores(session: Session, arguments: list[str]) -> None:
     """Where each resource may run, in points."""
-    session.out("\n".join(scores_of(session.backend.read())))
+    session.out("\n".join(scores_of(session.backend.parsed())))

@@ -43,9 +43,9 @@ def _cleanup(session: Session, arguments: list[str], refresh: bool) -> None:
 
 def _tell_under_way(session: Session, resource: str, node: str) -> int:
     """Say which operations end before anything is forgotten. Returns how long that may take, in milliseconds."""
-    data = session.backend.read()
+    data = session.backend.parsed()
     status = read_status(data)
-    inside = _primitives(WorkingCopy.from_bytes(data), resource) if resource else None
+    inside = _primitives(WorkingCopy(data.root), resource) if resource else None
     status.under_way = [
         each
         for each in status.under_way
@@ -76,10 +76,10 @@ def refresh(session: Session, arguments: list[str]) -> None:
 
 def failures(session: Session, arguments: list[str]) -> None:
     """What has failed, how much that counts, and when it is forgotten."""
-    data = session.backend.read()
+    data = session.backend.parsed()
     wanted = None
     if arguments:
-        copy, name = WorkingCopy.from_bytes(data), arguments[0]
+        copy, name = WorkingCopy(data.root), arguments[0]
         check_resource(copy, name)
         wanted = _primitives(copy, name)
     lines = failure_lines(read_status(data), int(time.time()), wanted)
@@ -123,7 +123,7 @@ def failcount(session: Session, arguments: list[str]) -> None:
         check_resource(copy, resource)
         if node:
             node_element(copy, node)
-        found = failcounts_of(session.backend.read(), resource, node)
+        found = failcounts_of(session.backend.parsed(), resource, node)
         for where, name, value in found:
             session.out(f"scope=status name={name} value={value}" + (f" node={where}" if not node else ""))
         if not found:

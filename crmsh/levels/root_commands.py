@@ -50,4 +50,4 @@ def report(session: Session, arguments: list[str]) -> None:
 
 def explain(session: Session, arguments: list[str]) -> None:
     """Why a resource is where it is, or why not on a node."""
-    session.out("\n".join(explanation_of(session.backend.read(), *arguments)))
+    session.out("\n".join(explanation_of(session.backend.parsed(), *arguments)))

@@ -331,7 +331,7 @@ def _let_fencing_wait(session: Session, wait: int) -> None:
     def change(copy: WorkingCopy) -> None:
         for name in hasty:
             value = str(patience_for(wait))
-            set_parameter(find_resource(copy, name), "instance_attributes", "power_timeout", value, join=True)
+            set_parameter(copy, find_resource(copy, name), "instance_attributes", "power_timeout", value, join=True)
 
     if hasty:
         edit(session.backend, change, session.force)

@@ -18,7 +18,7 @@ def schema(session: Session, arguments: list[str]) -> None:
     names = list(schema_names())
     if arguments[0] not in names:
         raise CommandError(f"unknown schema '{arguments[0]}' ({', '.join(names)})")
-    session.copy.cib.set("validate-with", arguments[0])
+    session.copy.document.set_attribute(session.copy.cib, "validate-with", arguments[0])
 
 
 def upgrade(session: Session, arguments: list[str]) -> None:

@@ -6,7 +6,7 @@ import subprocess
 import sys
 from urllib.request import urlopen
 
-from crmsh.configuration.loading import become, configuration_of, load_xml, parse_text
+from crmsh.configuration.loading import configuration_of, load_xml, parse_text
 from crmsh.configuration.many_objects import load_objects, replace_objects, take_xml
 from crmsh.configuration.order import as_loaded
 from crmsh.configuration.show import changed_objects, in_document_order, select, xml_of
@@ -125,7 +125,7 @@ def _take_back(session: Session, arguments: list[str], text: str) -> None:
         if len(arguments) > 1:
             take_xml(session.copy, source, select(session.copy, arguments[1:]))
         else:
-            become(session.copy, source)
+            session.copy.become(source)
         session.tell_notices()
         return
     entries = parse_text(text, "the edited text")

@@ -44,7 +44,7 @@ def followed(session: Session, *, acts: bool) -> Iterator[None]:
 
 
 def _glance(session: Session, before: Before) -> None:
-    plans = plans_of(session.backend.read())
+    plans = plans_of(session.backend.parsed())
     for sentence in plans:
         session.info(f"the cluster will {sentence}")
     try:

@@ -2,7 +2,13 @@
 
 from __future__ import annotations
 
-from crmsh.language.xml import Element, children, descendants, to_line
+from collections.abc import Collection
+
+from cib.document import Document
+from cib.tree.xml import finder, shell_of, without_status
+from cib.values.attribute_names import base_name
+from crmsh.language.xml import Element, children, clone, descendants
+from crmsh.status.model import ClusterStatus
 from crmsh.status.reader import read_status
 
 
@@ -23,12 +29,43 @@ def node_is_online(cib: Element, name: str) -> bool:
     return False
 
 
+def status_about(document: Document, resources: Collection[str]) -> ClusterStatus:
+    """A status in which only these resources, and what is in one container with them, are known to have a history.
+
+    In a large cluster the histories of the others are nearly all that there is to read. Raises cib.errors.CibError.
+    """
+    status = _status(document.root)
+    if status is None or _HAVE_OTHERS_A_SAY(document.root):
+        return read_status(document)
+    names = {base_name(name) for name in resources}
+    for whole in document.root.iterfind("configuration/resources/*"):
+        inside = {each.get("id", "") for each in whole.iter("primitive", "group", "clone", "master")}
+        if not names.isdisjoint(inside):
+            names |= inside
+    cib = without_status(document.root)
+    cib.append(_with_histories_of(status, names))
+    return read_status(Document(cib))
+
+
+_HAVE_OTHERS_A_SAY = finder("status/node_state[@remote_node] | configuration/resources/bundle")
+"""Whether such a node is there is told by the history of a resource."""
+
+
+def _with_histories_of(element: Element, names: set[str]) -> Element:
+    if element.tag not in ("status", "node_state", "lrm", "lrm_resources"):
+        return clone(element)
+    copy = shell_of(element)
+    kept = (each for each in children(element) if each.tag != "lrm_resource" or base_name(each.get("id", "")) in names)
+    copy.extend([_with_histories_of(each, names) for each in kept])
+    return copy
+
+
 def active_among(cib: Element, resources: list[str]) -> list[str]:
     """Those of the resources that are active anywhere, in their order."""
     if not _has_history(cib):
         return []
     active: set[str] = set()
-    pending = list(read_status(to_line(cib).encode()).resources)
+    pending = list(status_about(Document(cib), resources).resources)
     while pending:
         view = pending.pop()
         pending += view.children
@@ -47,7 +84,7 @@ def active_nodes(cib: Element, resource: str) -> list[str]:
     if not _has_history(cib):
         return []
     found = []
-    pending = list(read_status(to_line(cib).encode()).resources)
+    pending = list(status_about(Document(cib), [resource]).resources)
     while pending:
         view = pending.pop(0)
         if resource in (view.id, view.full_id):
@@ -59,5 +96,5 @@ def active_nodes(cib: Element, resource: str) -> list[str]:
 
 def running_on(cib: Element, node: str) -> list[str]:
     """The primitives that run on a node."""
-    primitives = [inner for view in read_status(to_line(cib).encode()).resources for inner in view.primitives()]
+    primitives = [inner for view in read_status(Document(cib)).resources for inner in view.primitives()]
     return list(dict.fromkeys(view.id for view in primitives if any(each.name == node for each in view.nodes)))

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from cib.document import Document
+from crmsh.status.activity import status_about
 from crmsh.status.model import ResourceView
-from crmsh.status.reader import read_status
 
 
 def find_views(views: list[ResourceView], name: str) -> list[ResourceView]:
@@ -17,10 +18,10 @@ def find_views(views: list[ResourceView], name: str) -> list[ResourceView]:
     return found
 
 
-def places_of(data: bytes, name: str) -> list[tuple[str, bool]]:
+def places_of(data: Document | bytes, name: str) -> list[tuple[str, bool]]:
     """Node and whether it is promoted there, for every active instance."""
     places = []
-    for view in find_views(read_status(data).resources, name):
+    for view in find_views(status_about(Document.of(data), [name]).resources, name):
         for primitive in view.primitives():
             for node in primitive.nodes:
                 place = (node.name, primitive.role == "Promoted")
@@ -29,7 +30,7 @@ def places_of(data: bytes, name: str) -> list[tuple[str, bool]]:
     return places
 
 
-def location_lines(data: bytes, name: str) -> tuple[list[str], list[str]]:
+def location_lines(data: Document | bytes, name: str) -> tuple[list[str], list[str]]:
     """Lines for standard output (where it runs) and for standard error (that it does not run)."""
     places = places_of(data, name)
     if not places:

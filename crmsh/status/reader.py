@@ -510,13 +510,13 @@ def _took(text: str) -> int | None:
     return int(text) if text.isdecimal() else None
 
 
-def read_status(data: bytes, now: int | None = None, source: str = "the CIB") -> ClusterStatus:
+def read_status(data: Document | bytes, now: int | None = None, source: str = "the CIB") -> ClusterStatus:
     """The status that a document describes. Raises cib.errors.CibError.
 
     That of a Pacekeeper cluster, or a copy of it, is read as that cluster does: what nothing runs there is left alone.
     """
     at = int(time.time()) if now is None else now
-    document = Document.from_bytes(data, source)
+    document = Document.of(data, source)
     return status_of(document, at, as_run=is_of_pacekeeper(document.root))
 
 

@@ -18,10 +18,10 @@ from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
 
 
-def read_served(data: bytes, now: int | None = None) -> ClusterStatus:
+def read_served(data: Document | bytes, now: int | None = None) -> ClusterStatus:
     """As `reader.read_status`, with the services. Raises cib.errors.CibError."""
     at = int(time.time()) if now is None else now
-    document = Document.from_bytes(data, "the CIB")
+    document = Document.of(data, "the CIB")
     state = unpack(document, zone_here(), as_run=is_of_pacekeeper(document.root))
     cluster = read_cluster(state, at)
     found = services(cluster, lambda: decided(state, at))

@@ -22,8 +22,8 @@ from crmsh.configuration.sections import section_for
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import UsageError
-from crmsh.language.build import DEFAULT_SET_IDS, Context
-from crmsh.language.xml import Element, add, children, descendants
+from crmsh.language.build import DEFAULT_SET_IDS
+from crmsh.language.xml import Element, children, descendants
 from crmsh.tools.attribute_request import MISSING, Wanted, tell_value
 from ipc import exit_codes
 
@@ -91,25 +91,20 @@ def _write_option(copy: WorkingCopy, wanted: Wanted) -> None:
     found = _pairs(copy, wanted)
     if wanted.delete:
         for pair in found:
-            parent = pair.getparent()
-            assert parent is not None
-            parent.remove(pair)
+            copy.document.remove(pair)
         return
     assert wanted.value is not None
     if found:
-        found[0].set("value", new_value(found[0].get("value"), wanted.value))
+        copy.document.set_attribute(found[0], "value", new_value(found[0].get("value"), wanted.value))
         return
-    section = section_for(copy.root, "", wanted.section)
+    section = section_for(copy.document, "", wanted.section)
     set_id = wanted.set_id or DEFAULT_SET_IDS[_KEYWORDS[wanted.section]]
     content = next((e for e in children(section) if e.get("id") == set_id), None)
     if content is None:
-        content = add(section, _SET_TAGS[wanted.section], {"id": set_id})
-    identifier = wanted.identifier or f"{set_id}-{wanted.name}"
-    used = Context.of(copy.root).used
-    if identifier in used:
-        identifier = next(f"{identifier}-{n}" for n in range(len(used) + 1) if f"{identifier}-{n}" not in used)
+        content = copy.document.add(section, _SET_TAGS[wanted.section], {"id": set_id})
+    identifier = copy.free_id(wanted.identifier or f"{set_id}-{wanted.name}")
     value = new_value(None, wanted.value)
-    add(content, "nvpair", {"id": identifier, "name": wanted.name, "value": value})
+    copy.document.add(content, "nvpair", {"id": identifier, "name": wanted.name, "value": value})
 
 
 # --- attributes of nodes
@@ -167,7 +162,7 @@ def _change(call: Call, wanted: Wanted, backend: Backend, copy: WorkingCopy, nod
         if lifetime == "reboot" or (backend.live and wanted.tag == "instance_attributes"):
             change_attribute(backend, uname, name, None, lifetime)
         else:
-            edit(backend, lambda copy: delete_attribute(node_element(copy, uname), name, wanted.tag))
+            edit(backend, lambda copy: delete_attribute(copy, node_element(copy, uname), name, wanted.tag))
         if old is not None and not wanted.quiet:
             call.say(f"Deleted {wanted.section} attribute: id={old.pair_id} name={name}\n")
         return
@@ -194,7 +189,7 @@ def failcount(call: Call, wanted: Wanted, operation: str, interval: str) -> int:
         delete_failcount(backend, wanted.name, node, operation, interval_ms)
         return exit_codes.OK
     total = 0
-    for _, name, value in failcounts_of(backend.read(), wanted.name, node):
+    for _, name, value in failcounts_of(backend.parsed(), wanted.name, node):
         suffix = name.partition("#")[2]
         if operation and suffix != f"{operation}_{max(interval_ms, 0)}":
             continue

@@ -9,6 +9,7 @@ from contextlib import redirect_stderr, redirect_stdout
 from io import StringIO
 from typing import TextIO
 
+from cib.document import Document
 from crmsh.backend import Backend
 from crmsh.caller.frame import INTERRUPTED, Call, Tool, need_own_process
 from crmsh.caller.frame import run as run_tool
@@ -122,7 +123,7 @@ def run(arguments: list[str], backend: Backend, out: TextIO, err: TextIO, *, col
 
 def add_resources(root: Tag, backend: Backend, node: str = "") -> None:
     """Put the resources of a CIB into an envelope: all, or those on a node. Raises BackendError or CibError."""
-    status, options = read_status(backend.read()), ShowOptions(sections={"resources"}, inactive=not node)
+    status, options = read_status(backend.parsed()), ShowOptions(sections={"resources"}, inactive=not node)
     if node:
         options.only_nodes = nodes_named(status, node)
     add_status(root, status, options)
@@ -147,7 +148,7 @@ def _answer(call: Call, backend: Backend, colours: bool) -> int:
     if backend.live and not given.has("once") and call.form in ("text", "console") and not simple:
         need_own_process()
         return watch(backend, lambda data, parts: _rendered(call, data, show_options, parts, colours), sys.stdout)
-    text = _rendered(call, backend.read(), show_options, live_parts(backend), colours)
+    text = _rendered(call, backend.parsed(), show_options, live_parts(backend), colours)
     target = given.get("as-html", "-")
     if target == "-":
         sys.stdout.write(text)
@@ -224,7 +225,7 @@ def _change_sections(sections: set[str], value: str, include: bool, options: Sho
             raise UsageError(f"Unknown section {name}{did_you_mean(name, (*ALWAYS_KNOWN, *GROUPS))}")
 
 
-def _rendered(call: Call, data: bytes, options: ShowOptions, live: LiveParts | None, colours: bool) -> str:
+def _rendered(call: Call, data: Document | bytes, options: ShowOptions, live: LiveParts | None, colours: bool) -> str:
     """The status in the form that is wanted; empty for XML in its envelope, which the frame writes."""
     given = call.given
     with_services = call.form == "json" or (call.form != "xml" and {"services", "unserved"} & options.sections)

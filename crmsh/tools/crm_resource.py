@@ -187,7 +187,7 @@ def _check_node(call: Call, backend: Backend, action: str) -> None:
         raise UsageError(f"--{action} is the same for all nodes: it can't be limited to {node} with --node")
     if action in _ON_THIS_NODE and node.lower() != os.uname().nodename.lower():
         raise UsageError(f"--{action} works on this machine alone: enter it on {node}")
-    if action in _ABOUT_THE_STATUS and node not in (each.name for each in read_status(backend.read()).nodes):
+    if action in _ABOUT_THE_STATUS and node not in (each.name for each in read_status(backend.parsed()).nodes):
         raise ActionError(exit_codes.NO_SUCH, f"Node '{node}' not found")
 
 
@@ -216,15 +216,15 @@ def _list(call: Call, backend: Backend) -> int:
 
 def _list_raw(call: Call, backend: Backend) -> int:
     node = call.given.get("node")
-    found = [primitive for resource in read_status(backend.read()).resources for primitive in resource.primitives()]
+    found = [primitive for resource in read_status(backend.parsed()).resources for primitive in resource.primitives()]
     names = [each.full_id for each in found if not node or node in (place.name for place in each.nodes)]
     call.write("".join(f"{name}\n" for name in names) if found else "No resources are configured\n")
     return exit_codes.OK
 
 
 def _query_xml(call: Call, backend: Backend) -> int:
-    data = backend.read()
-    element = found_resource(WorkingCopy.from_bytes(data), call.given.get("resource"))
+    data = backend.parsed()
+    element = found_resource(WorkingCopy(data.root), call.given.get("resource"))
     for view in find_views(read_status(data).resources, element.get("id", ""))[:1]:
         item = resource_item(view, ShowOptions(inactive=True))
         if item is not None:
@@ -234,8 +234,8 @@ def _query_xml(call: Call, backend: Backend) -> int:
 
 
 def _locate(call: Call, backend: Backend) -> int:
-    data, name = backend.read(), call.given.get("resource")
-    check_known(WorkingCopy.from_bytes(data), name)
+    data, name = backend.parsed(), call.given.get("resource")
+    check_known(WorkingCopy(data.root), name)
     only = call.given.get("node")
     places = [place for place in places_of(data, name) if only in ("", place[0])]
     if call.as_xml:
@@ -257,8 +257,8 @@ def _get_value(call: Call, backend: Backend) -> int:
     is_of_agent = not any(given.has(key) for key in ("meta", "utilization", "element", "set-name", "nvpair"))
     if not given.get("node") or not is_of_agent:
         return get_value(call, backend)
-    data, name = backend.read(), given.get("get-parameter")
-    element = found_resource(WorkingCopy.from_bytes(data), given.get("resource"))
+    data, name = backend.parsed(), given.get("get-parameter")
+    element = found_resource(WorkingCopy(data.root), given.get("resource"))
     if element.tag != "primitive":
         raise UsageError(f"--node: only a primitive has parameters on a node, and '{element.get('id')}' is none")
     value = operation_of(data, given.get("resource"), "start", given.get("node")).parameters.get(name)
@@ -285,8 +285,8 @@ def _why(call: Call, backend: Backend) -> int:
 
 
 def _reasons(call: Call, backend: Backend) -> tuple[str, list[str], list[Reason]]:
-    data = backend.read()
-    name = found_resource(WorkingCopy.from_bytes(data), call.given.get("resource")).get("id", "")
+    data = backend.parsed()
+    name = found_resource(WorkingCopy(data.root), call.given.get("resource")).get("id", "")
     status = read_status(data)
     found = [
         reason
@@ -372,7 +372,7 @@ def _restart(call: Call, backend: Backend) -> int:
         restart_on(backend, given, node, _tell, force=force, limit_ms=_limit_ms(call))
     else:
         restart(backend, [name], _tell, force=force, limit_ms=_limit_ms(call))
-    data = backend.read()
+    data = backend.parsed()
     call.say("".join(f"{line}\n" for line in location_lines(data, name)[0]))
     after = {place for place, _ in places_of(data, name)}
     if not after or (node and node not in after and len(after) < len(active_nodes(copy.cib, name))):

@@ -86,7 +86,7 @@ def _nodes(call: Call, types: str) -> int:
     unknown = [word for word in wanted if word not in ("cluster", "guest", "remote")]
     if unknown:
         raise UsageError(f"unknown type of node '{unknown[0]}': expected all, cluster, guest or remote")
-    status = read_status(open_backend().read())
+    status = read_status(open_backend().parsed())
     bundled = {p.id for r in status.resources if r.kind == "bundle" for p in r.primitives()}
     nodes = [node for node in status.nodes if node.container not in bundled or node.kind != "guest"]
     shown = [(kind, n) for kind in ("cluster", "guest", "remote") for n in nodes if n.kind == kind and kind in wanted]

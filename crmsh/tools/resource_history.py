@@ -22,14 +22,14 @@ _PENDING = 193
 
 
 def _recorded(
-    data: bytes, resource: str, node: str, everything: bool
+    data: Document | bytes, resource: str, node: str, everything: bool
 ) -> Iterator[tuple[str, str, str, ResourceView | None, HistoryEntry]]:
     """What ran, oldest first: node, resource, operation key, the resource's view, the result. Empty names mean all.
 
     Without `everything` only what counts now: nothing of a resource that was stopped last, nothing before its last
     start.
     """
-    document = Document.from_bytes(data)
+    document = Document.of(data)
     views = {p.id: p for r in read_status(data).resources for p in r.primitives()}
     for state in unpack(document, zone_here()).node_status:
         name = state.name or state.id or ""
@@ -45,10 +45,10 @@ def _recorded(
                     yield name, history.id, entry.key, views.get(history.id), entry
 
 
-def _times(data: bytes) -> dict[tuple[str, str], str]:
+def _times(data: Document | bytes) -> dict[tuple[str, str], str]:
     """Execution times in milliseconds by node name and entry id of the history."""
     found: dict[tuple[str, str], str] = {}
-    for entry in Document.from_bytes(data).root.iter("lrm_rsc_op"):
+    for entry in Document.of(data).root.iter("lrm_rsc_op"):
         state = next(entry.iterancestors("node_state"), None)
         if state is not None:
             found[state.get("uname", ""), entry.get("id", "")] = entry.get("exec-time", "")
@@ -60,7 +60,9 @@ def _word(entry: HistoryEntry) -> str:
     return {"complete": "Done", "pending": "Pending"}.get(status, status)
 
 
-def operation_lines(data: bytes, resource: str = "", node: str = "", *, everything: bool = False) -> list[str]:
+def operation_lines(
+    data: Document | bytes, resource: str = "", node: str = "", *, everything: bool = False
+) -> list[str]:
     """The operations, one a line, as crm_resource prints them."""
     times = _times(data)
     lines = []

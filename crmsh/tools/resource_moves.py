@@ -30,7 +30,7 @@ def _role(call: Call, copy: WorkingCopy, name: str) -> str:
     """Raises ActionError where a constraint for the role would have no effect."""
     if not call.given.has("promoted"):
         return "Started"
-    nesting = Nesting(copy.root)
+    nesting = Nesting.of(copy.root)
     whole = nesting[nesting.outermost(name)] if name in nesting else None
     if whole is not None and whole.tag in ("primitive", "group"):
         raise ActionError(exit_codes.INVALID_PARAMETER, f"--promoted: '{name}' is in no clone, and is never promoted")
@@ -38,7 +38,7 @@ def _role(call: Call, copy: WorkingCopy, name: str) -> str:
 
 
 def _where(backend: Backend, name: str) -> list[str]:
-    return [node for node, _ in places_of(backend.read(), name)]
+    return [node for node, _ in places_of(backend.parsed(), name)]
 
 
 def _checked_node(copy: WorkingCopy, node: str) -> str:
@@ -128,13 +128,13 @@ def _clear_expired(copy: WorkingCopy, resource: str, node: str) -> list[str]:
         for element in children(section) if section.tag == "constraints" else []:
             if not element.get("id", "").startswith(("cli-prefer-", "cli-ban-")):
                 continue
-            if resource and element.get("rsc") not in (resource, Nesting(copy.root).nameable(resource)):
+            if resource and element.get("rsc") not in (resource, Nesting.of(copy.root).nameable(resource)):
                 continue
             if node and node_of(element) != node:
                 continue
             ends = [e.get("end", "") for e in descendants(element) if e.tag == "date_expression" and e.get("end")]
             if ends and _passed(ends[0], now):
-                section.remove(element)
+                copy.document.remove(element)
                 gone.append(element.get("id", ""))
     return gone
 

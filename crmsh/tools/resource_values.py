@@ -6,6 +6,7 @@ import sys
 import time
 
 from cib.document import Document
+from cib.tree.xml import without_status
 from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.parameters import (
     SET_TAGS,
@@ -75,9 +76,7 @@ def _value(call: Call, copy: WorkingCopy, element: Element, name: str) -> str | 
 
 def _as_decided(copy: WorkingCopy, names: tuple[str, ...], tag: str) -> dict[str, str] | None:
     """What the policy engine makes of the first resource that it has by one of the names; a template is none."""
-    document = Document(copy.cib)
-    if (status := document.section("status")) is not None:
-        status.clear()  # agents ask in each monitor, and it is most of the document
+    document = Document(without_status(copy.cib))  # agents ask in each monitor, and that is most of the document
     try:
         cluster = read_cluster(unpack(document, zone_here()), int(time.time()))
     except BeyondBoundsError:
@@ -105,11 +104,13 @@ def set_value(call: Call, backend: Backend) -> int:
     def change(copy: WorkingCopy) -> None:
         element = found_resource(copy, call.given.get("resource"))
         if call.given.has("element"):
-            element.set(name, value)
+            copy.document.set_attribute(element, name, value)
             call.say(f"Set attribute: name={name} value={value}\n")
             return
         for one in _targets(call, copy, element, name, "update"):
-            done = set_parameter(one, _tag(call), name, value, call.given.get("set-name"), call.given.get("nvpair"))
+            done = set_parameter(
+                copy, one, _tag(call), name, value, call.given.get("set-name"), call.given.get("nvpair")
+            )
             written.append(done)
             inside = f" set={done.set_id}" if done.made else ""
             call.say(f"Set '{done.resource}' option: id={done.pair_id}{inside} name={name} value={value}\n")
@@ -135,11 +136,11 @@ def delete_value(call: Call, backend: Backend) -> int:
     def change(copy: WorkingCopy) -> None:
         element = found_resource(copy, call.given.get("resource"))
         if call.given.has("element"):
-            element.attrib.pop(name, None)
+            copy.document.remove_attribute(element, name)
             call.say(f"Deleted attribute: {name}\n")
             return
         for one in _targets(call, copy, element, name, "delete"):
-            done = delete_parameter(one, _tag(call), name, call.given.get("set-name"), call.given.get("nvpair"))
+            done = delete_parameter(copy, one, _tag(call), name, call.given.get("set-name"), call.given.get("nvpair"))
             if done is not None:
                 call.say(f"Deleted '{done.resource}' option: id={done.pair_id} name={name}\n")
 

@@ -7,7 +7,6 @@ import time
 from typing import Literal
 
 from cib.configuration import fencing_devices
-from cib.document import Document
 from crmsh.actions.editing import read_copy
 from crmsh.agents.agent_process import ask_agent
 from crmsh.agents.metadata import METADATA_TIMEOUT_MS, agent_types, ask_fence_agent
@@ -128,7 +127,7 @@ def _node(call: Call, key: str) -> str:
 
 def _check_known(target: str) -> None:
     """Whoever mistypes a name believes that services are recovered now. Raises Failure."""
-    document = Document.from_bytes(open_backend().read())
+    document = open_backend().parsed()
     # One that was taken out of the configuration may still be waited for.
     known = [element.get("uname", "") for element in document.root.iter("node", "node_state")]
     if target.lower() not in (name.lower() for name in known):
@@ -169,7 +168,7 @@ def _list_names(call: Call, names: list[str], what: str = "fence device") -> int
 
 def _configured() -> dict[str, Device]:
     """The configured fencing devices by their ids."""
-    found = fencing_devices(Document.from_bytes(open_backend().read()))
+    found = fencing_devices(open_backend().parsed())
     return {each.id: Device(each.id, each.type, each.parameters) for each in found}
 
 

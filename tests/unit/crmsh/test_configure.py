@@ -180,7 +180,7 @@ def test_changes_of_others_survive_a_commit_and_a_conflict_is_named() -> None:
     copy = WorkingCopy.from_bytes(TWO_NODES.encode())
     copy.enter("primitive mine Dummy")
     others = parse_xml(TWO_NODES.replace('value="192.0.2.10"', 'value="192.0.2.11"'))
-    merged = rebased(copy, others)
+    merged = rebased(copy, others).root
     text = "".join(merged.xpath("//nvpair[@name='ip']/@value | //primitive[@id='mine']/@id"))
     assert "192.0.2.11" in text
     assert "mine" in text

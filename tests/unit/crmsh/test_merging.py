@@ -50,7 +50,8 @@ def changed(*lines: str) -> WorkingCopy:
 
 
 def both(yours: WorkingCopy, theirs: WorkingCopy) -> tuple[str, list[str]]:
-    document, clashes = merged(yours, theirs.cib)
+    both, clashes = merged(yours, theirs.cib)
+    document = both.root
     copy = WorkingCopy(document)
     assert [report.text for report in validate(Document.from_bytes(to_line(document).encode()))] == []
     return text_of(copy, select(copy, [])), [clash.name for clash in clashes]
