@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from types import TracebackType
-from typing import BinaryIO, Literal, TypeVar
+from typing import TYPE_CHECKING, BinaryIO, Literal, TypeVar
 
 from cib.requests import Request
 from crmd.client_errors import ClientError, NotConnected
@@ -52,13 +52,18 @@ from crmd.messages import (
     UpdateAttribute,
     WaitIdle,
 )
-from crmd.remote_access.client import RemoteConnection, names_server
 from crmd.wire import MalformedClientMessage, decode_reply, encode
 from heartbeat.file_changes import FileChange
 from heartbeat.messages import Status
 from ipc import exit_codes
 from ipc.blocking import BlockingConnection, DaemonUnreachable, FramedSocket, Unreachable
 from ipc.directories import NodeDirectories
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmd.remote_access import client as remote
+else:
+    remote = on_demand("crmd.remote_access.client")
 
 __all__ = ["Client", "ClientError", "NotConnected", "WatchEvent"]
 
@@ -130,7 +135,7 @@ class Client:
         `user`: for whom the CIB is read and changed, where root or hacluster connects; see `QueryCib`.
         """
         if directories is None and names_server():
-            return cls(RemoteConnection, timeout_s, user)
+            return cls(remote.RemoteConnection, timeout_s, user)
         where = directories or NodeDirectories.from_environment()
         return cls(lambda: _open(where), timeout_s, user)
 
@@ -356,3 +361,8 @@ def _receive(connection: FramedSocket, timeout_s: float | None) -> ClientReply:
         raise NotConnected(str(error)) from error
     except MalformedClientMessage as error:
         raise ClientError(exit_codes.PROTOCOL, f"the cluster's answer can't be read: {error}") from error
+
+
+def names_server() -> bool:
+    """Whether the environment names a cluster that this machine is no node of."""
+    return bool(os.environ.get("CIB_server") or os.environ.get("CIB_port"))  # noqa: SIM112

@@ -5,24 +5,30 @@ from __future__ import annotations
 import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
-from cib.access.lists import EXEMPT, Subject, access_for
 from cib.document import Document
-from cib.editing.query import query
 from cib.errors import CibError, ParseError
-from cib.operations import perform, seal
 from cib.requests import Request
-from cib.schema import validate
 from cib.tree.xml import Element
-from crmd.client import DEFAULT_TIMEOUT_S, Client, ClientError
-from crmd.remote_access.client import names_server
+from crmd.client import DEFAULT_TIMEOUT_S, Client, ClientError, names_server
 from crmsh.ground.failure import BackendError as BackendError  # a part of this module for who loads it
 from crmsh.ground.failure import Failure
 from crmsh.ground.packing import packed, unpacked
 from crmsh.ground.whole_files import rewrite
 from ipc import exit_codes
 from ipc.accounts import groups_of
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from cib import operations, schema
+    from cib.access import lists
+    from cib.editing import query as queries
+else:
+    lists = on_demand("cib.access.lists")
+    queries = on_demand("cib.editing.query")
+    operations = on_demand("cib.operations")
+    schema = on_demand("cib.schema")
 
 Result = TypeVar("Result")
 
@@ -78,7 +84,7 @@ class FileBackend(Backend):
         if subject is None:
             return data
         document = _document(data, self._path)
-        access = access_for(document, subject)
+        access = lists.access_for(document, subject)
         return data if access is None else _told(lambda: access.readable(document)).to_bytes()
 
     def content(self) -> bytes:
@@ -98,8 +104,8 @@ class FileBackend(Backend):
         document = known[1].copy() if known is not None and known[0] == data else _document(data, self._path)
         subject, version = _subject(self._user), document.version
         # Without a record of who changed it when: that is for what the cluster itself wrote.
-        results = _told(lambda: perform(document, requests, validator=validate, subject=subject))
-        if seal(document, 0, version, with_digest=False) is not None:
+        results = _told(lambda: operations.perform(document, requests, validator=schema.validate, subject=subject))
+        if operations.seal(document, 0, version, with_digest=False) is not None:
             data = document.to_bytes()
             self.write(data)
             self._known = data, Document(document.root)
@@ -108,7 +114,7 @@ class FileBackend(Backend):
     def _query(self, requests: Sequence[Request]) -> tuple[bytes, ...]:
         """Without what only changes need: agents and scripts ask often."""
         document = _document(self.read(), self._path)
-        return _told(lambda: tuple(query(document, request) for request in requests))
+        return _told(lambda: tuple(queries.query(document, request) for request in requests))
 
     def write(self, data: bytes) -> None:
         """Put a document in the file's place. Raises BackendError."""
@@ -224,7 +230,5 @@ def _told(work: Callable[[], Result]) -> Result:
         raise BackendError(error.rc, error.text, error.details) from error
 
 
-def _subject(user: str) -> Subject | None:
-    if user in EXEMPT:
-        return None
-    return Subject(user, groups_of(user))
+def _subject(user: str) -> lists.Subject | None:
+    return lists.Subject(user, groups_of(user)) if user else None

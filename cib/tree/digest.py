@@ -6,9 +6,15 @@ Source: Pacemaker's digests version 2 (MD5 over the compact serialisation, some 
 from __future__ import annotations
 
 import re
-from hashlib import md5, sha256
+from typing import TYPE_CHECKING
 
 from cib.tree.xml import Element, is_comment, name_of, serialise
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    import hashlib
+else:
+    hashlib = on_demand("hashlib")  # with OpenSSL, which who only reads a document does not need
 
 FILTERED = ("crm-debug-origin", "cib-last-written", "update-origin", "update-client", "update-user")
 """Attributes that tell who wrote and when; two documents that differ only in them count as equal."""
@@ -22,12 +28,12 @@ VOLATILE = frozenset({*FILTERED, "num_updates", "have-quorum", "dc-uuid", "no-qu
 
 def filtered_digest(root: Element) -> str:
     """Return Pacemaker's digest of a whole document, as patches and pings carry it (32 hex digits)."""
-    return md5(canonical(root), usedforsecurity=False).hexdigest()
+    return hashlib.md5(canonical(root), usedforsecurity=False).hexdigest()
 
 
 def on_disk_digest(root: Element) -> str:
     """Return the digest of a whole document that Pacemaker keeps beside its file, with all attributes in it."""
-    return md5(b" " + _with_controls(serialise(root)) + b"\n", usedforsecurity=False).hexdigest()
+    return hashlib.md5(b" " + _with_controls(serialise(root)) + b"\n", usedforsecurity=False).hexdigest()
 
 
 def configuration_digest(root: Element, content: bytes | None = None) -> str:
@@ -37,7 +43,7 @@ def configuration_digest(root: Element, content: bytes | None = None) -> str:
     `configuration` element. Status, and what only says who wrote when, is left out. `content` is what `canonical`
     returns of that element, if it is at hand.
     """
-    digest = sha256()
+    digest = hashlib.sha256()
     for name in sorted(root.attrib):
         if str(name) not in VOLATILE:
             digest.update(f"{name}={root.get(name)}\n".encode())

@@ -28,11 +28,6 @@ LOGIN_S = 20.0
 _NO = ("false", "off", "no", "n", "0")
 
 
-def names_server() -> bool:
-    """Whether the environment names a cluster that this machine is no node of."""
-    return bool(os.environ.get("CIB_server") or os.environ.get("CIB_port"))  # noqa: SIM112
-
-
 class RemoteConnection(FramedSocket):
     """Frames between this machine and a node, after the login."""
 

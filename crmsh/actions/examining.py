@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from crmd.remote_access.client import names_server
+from crmd.client import names_server
 from crmsh.actions.editing import read_copy
 from crmsh.actions.fencing_test import last_test
 from crmsh.actions.machines import MACHINES_WELL, about_machines

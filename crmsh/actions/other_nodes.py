@@ -16,9 +16,8 @@ from typing import BinaryIO
 from msgspec import Struct
 from msgspec.structs import replace
 
-from crmd.client import Client, ClientError
+from crmd.client import Client, ClientError, names_server
 from crmd.client_errors import NotConnected
-from crmd.remote_access.client import names_server
 from crmsh.backend import Backend, BackendError, FileBackend
 from crmsh.configuration.working_copy import WorkingCopy
 from heartbeat.messages import why_no_commands

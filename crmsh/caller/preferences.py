@@ -176,3 +176,12 @@ def keep(changes: dict[str, str | None]) -> None:
     make_directory(directory(), 0o700)
     confine(directory(), 0o755)
     write_whole(path, "".join(f"{line}\n" for line in lines).encode(), 0o600)
+
+
+EDIT_PREFIX = "edit-"
+"""How the directory of a text that is being edited begins."""
+
+
+def place_of_edits() -> str:
+    """Where texts are while they are edited, unless they can't be there."""
+    return os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "crm")

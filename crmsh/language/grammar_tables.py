@@ -12,13 +12,25 @@ import stat
 import sys
 import zlib
 from contextlib import suppress
-from importlib import import_module
+from typing import TYPE_CHECKING
 
 from crmsh.language.parser import Tables
 from ipc.modes import make_directory
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmsh.language import table_maker
+else:
+    table_maker = on_demand("crmsh.language.table_maker")
 
 _FORM = 1
 """Counts the forms that the kept tables have had."""
+kept_in: list[str] = []
+
+
+def keep_tables_in(directory: str) -> None:
+    """Let the grammar's tables be kept in a directory of the user's: making them takes longer than most commands."""
+    kept_in[:] = [directory]
 
 
 def load_tables(grammar: str, starts: tuple[str, ...], cache: str = "") -> Tables:
@@ -32,7 +44,7 @@ def load_tables(grammar: str, starts: tuple[str, ...], cache: str = "") -> Table
                 return kept[1]
         except (OSError, EOFError, TypeError, ValueError, IndexError):
             pass
-    tables: Tables = import_module("crmsh.language.table_maker").make_tables(grammar, starts)
+    tables = table_maker.make_tables(grammar, starts)
     if path:
         _keep(marshal.dumps((grammar, tables)), path)
     return tables

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from crmsh.ground.errors import LanguageError, did_you_mean
 from crmsh.language import terminals
-from crmsh.language.grammar_tables import load_tables
+from crmsh.language.grammar_tables import kept_in, load_tables
 from crmsh.language.keywords import KEYWORDS, OBJECT_WORDS, OTHER_WORDS
 from crmsh.language.objects import ConfigurationObject, RawXml
 from crmsh.language.parser import END, Parser, Tables, UnexpectedWord
@@ -18,18 +18,11 @@ from crmsh.language.transform import TransformError, to_object
 from crmsh.language.words import UnbalancedQuote, Word, split_words
 from crmsh.language.xml import MalformedXml, parse_xml
 
-_kept_in: list[str] = []
-
-
-def keep_tables_in(directory: str) -> None:
-    """Let the grammar's tables be kept in a directory of the user's: making them takes longer than most commands."""
-    _kept_in[:] = [directory]
-
 
 @cache
 def _tables() -> Tables:
     with open(os.path.join(os.path.dirname(__file__), "grammar.lark"), encoding="utf-8") as file:
-        return load_tables(file.read(), KEYWORDS, *_kept_in)
+        return load_tables(file.read(), KEYWORDS, *kept_in)
 
 
 class Expectation(Struct, frozen=True):

@@ -8,13 +8,44 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from crmsh.actions.editing import set_property
 from crmsh.actions.other_nodes import is_here, known_nodes, put_file, run_on
 from crmsh.backend import BackendError
 from crmsh.comparison import differences
-from crmsh.levels.framework import Command, CommandError, Level, Run, Session, commands, completed_by, later
+from crmsh.levels.framework import Command, CommandError, Level, Run, Session, commands
 from crmsh.levels.waiting import wait_until_idle
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmsh.levels import (
+        adoption,
+        cluster_backup,
+        cluster_check,
+        cluster_health,
+        cluster_init,
+        cluster_join,
+        cluster_leave,
+        fence_test,
+        fencing_wizard,
+        key_rotation,
+        node_removal,
+    )
+    from crmsh.shell import value_completion
+else:
+    adoption = on_demand("crmsh.levels.adoption")
+    cluster_backup = on_demand("crmsh.levels.cluster_backup")
+    cluster_check = on_demand("crmsh.levels.cluster_check")
+    cluster_health = on_demand("crmsh.levels.cluster_health")
+    cluster_init = on_demand("crmsh.levels.cluster_init")
+    cluster_join = on_demand("crmsh.levels.cluster_join")
+    cluster_leave = on_demand("crmsh.levels.cluster_leave")
+    fence_test = on_demand("crmsh.levels.fence_test")
+    fencing_wizard = on_demand("crmsh.levels.fencing_wizard")
+    key_rotation = on_demand("crmsh.levels.key_rotation")
+    node_removal = on_demand("crmsh.levels.node_removal")
+    value_completion = on_demand("crmsh.shell.value_completion")
 
 COMMAND_TIMEOUT_S = 300
 _ABSENT = 66
@@ -330,13 +361,13 @@ LEVEL = Level(
     name="cluster",
     summary="the service of this node",
     commands=commands(
-        Command("init", later("crmsh.levels.cluster_init", "init"), "init [-y] [-n NAME] [-i NETWORK]…",
-                "begin a cluster on this machine, and invite the next one", complete=completed_by("new_cluster"),
+        Command("init", cluster_init.init, "init [-y] [-n NAME] [-i NETWORK]…",
+                "begin a cluster on this machine, and invite the next one", complete=value_completion.new_cluster,
                 example="init -y -n shop -i eth0", more=_about_init),
-        Command("add", later("crmsh.levels.cluster_join", "add"), "add [NODE] [--valid MINUTES] [--withdraw]",
+        Command("add", cluster_join.add, "add [NODE] [--valid MINUTES] [--withdraw]",
                 "invite a machine to join: prints what to type there", arguments=("--valid|--withdraw",), repeat=True,
                 example="add n3", more=_about_add),
-        Command("join", later("crmsh.levels.cluster_join", "join"), "join [-y] ADDRESS TOKEN",
+        Command("join", cluster_join.join, "join [-y] ADDRESS TOKEN",
                 "make this machine a node of the cluster that printed the token",
                 example="join 10.0.0.1 n4ysjrxg-…", more=_about_join),
         Command("start", _service("start"), "start [--all|NODE…]", "start the cluster on this node, or on others",
@@ -349,40 +380,40 @@ LEVEL = Level(
                 arguments=("node",), repeat=True, example="enable --all"),
         Command("disable", _boot("disable"), "disable [--all|NODE…]", "do not start the cluster with the machine",
                 arguments=("node",), repeat=True, example="disable n2"),
-        Command("remove", later("crmsh.levels.node_removal", "remove"), "remove [-F] [-y] NODE…",
+        Command("remove", node_removal.remove, "remove [-F] [-y] NODE…",
                 "stop nodes and take them out of the cluster for good", minimum=1, arguments=("node",), repeat=True,
                 changes=True, example="remove n3", more=_about_removal),
-        Command("leave", later("crmsh.levels.cluster_leave", "leave"), "leave [-y] [-F]",
+        Command("leave", cluster_leave.leave, "leave [-y] [-F]",
                 "take this machine out of the cluster for good", arguments=("-y|-F",), example="leave",
                 more=_about_leave),
-        Command("address", later("crmsh.levels.cluster_leave", "address"), "address OLD NEW",
+        Command("address", cluster_leave.address, "address OLD NEW",
                 "have all nodes know another address of one of them", minimum=2, maximum=2,
                 example="address 10.0.0.2 10.0.0.12", more=_about_address),
-        Command("adopt", later("crmsh.levels.adoption", "adopt"), "adopt [--back] [-y]",
+        Command("adopt", adoption.adopt, "adopt [--back] [-y]",
                 "take a running cluster over from Pacemaker or Heartbeat", maximum=1, arguments=("--back",),
                 changes=True, example="adopt", more=_about_adoption),
-        Command("backup", later("crmsh.levels.cluster_backup", "backup"), "backup FILE",
+        Command("backup", cluster_backup.backup, "backup FILE",
                 "save all that the cluster needs to come back on fresh machines", arguments=("file",),
                 example="backup /root/cluster.tar.gz", more=_about_backup),
-        Command("restore", later("crmsh.levels.cluster_backup", "restore"), "restore [-y] FILE [OLD=NEW…]",
+        Command("restore", cluster_backup.restore, "restore [-y] FILE [OLD=NEW…]",
                 "make this machine a node of the cluster in a backup", arguments=("file", ""),
                 example="restore /root/cluster.tar.gz", more=_about_restore),
         Command("rename", rename, "rename NAME", "give the cluster another name", minimum=1, maximum=1, changes=True,
                 example="rename shop"),
-        Command("rotate-key", later("crmsh.levels.key_rotation", "rotate"), "rotate-key",
+        Command("rotate-key", key_rotation.rotate, "rotate-key",
                 "give the nodes a new key for their messages, while everything goes on", maximum=0, changes=True,
                 example="rotate-key", more=_about_rotation),
-        Command("check", later("crmsh.levels.cluster_check", "check"), "check",
+        Command("check", cluster_check.check, "check",
                 "whether machines, files and network are fit for the cluster", maximum=0, example="check",
                 more=_about_check),
-        Command("health", later("crmsh.levels.cluster_health", "health"), "health [--quiet] [--json]",
+        Command("health", cluster_health.health, "health [--quiet] [--json]",
                 "what is wrong, what may go wrong, and what to do",
                 arguments=("--quiet|--json",), repeat=True, example="health --quiet", more=_about_health),
-        Command("fence-setup", later("crmsh.levels.fencing_wizard", "set_up"),
+        Command("fence-setup", fencing_wizard.set_up,
                 "fence-setup [AGENT [[NODE:]NAME=VALUE…]]",
                 "find a fencing device, try it out, configure it and switch fencing on", changes=True,
-                complete=completed_by("fencing_parameter"), example="fence-setup", more=_about_fencing),
-        Command("fence-test", later("crmsh.levels.fence_test", "fence_test"), "fence-test [--reset NODE]",
+                complete=value_completion.fencing_parameter, example="fence-setup", more=_about_fencing),
+        Command("fence-test", fence_test.fence_test, "fence-test [--reset NODE]",
                 "ask every fencing device from every node whether it would work", maximum=2,
                 arguments=("--reset", "node"), changes=True, example="fence-test", more=_about_fence_test),
         Command("run", run_command, "run [--ssh] COMMAND [NODE…]", "run a command line on all nodes", minimum=1,

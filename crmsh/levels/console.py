@@ -4,9 +4,16 @@ from __future__ import annotations
 
 from importlib import import_module
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from crmsh.caller.shadow_copies import shadow_path
 from crmsh.levels.framework import CommandError, Session
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmsh.levels import console_service
+else:
+    console_service = on_demand("crmsh.levels.console_service")
 
 SHADOW = "shadow:"
 ON_NODE = {
@@ -21,8 +28,6 @@ ON_NODE = {
 _TAKES_MORE = ("enable", "token", "certificate")
 _DOOR = "console.loopback"
 """It is above the shell, and what it needs is not installed everywhere."""
-_SERVICE = "crmsh.levels.console_service"
-"""Loaded when it is needed."""
 
 
 def console(session: Session, arguments: list[str]) -> None:
@@ -31,7 +36,7 @@ def console(session: Session, arguments: list[str]) -> None:
     if rest and name not in _TAKES_MORE:
         raise CommandError(f"'{rest[0]}' is too much: expected one name, or one of {', '.join(_TAKES_MORE)}")
     if name in ON_NODE:
-        import_module(_SERVICE).COMMANDS[name](session, rest)
+        console_service.carry_out(session, name, rest)
         return
     path = shadow_path(name.removeprefix(SHADOW)) if name.startswith(SHADOW) else Path(name).expanduser()
     if not path.exists():

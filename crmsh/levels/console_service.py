@@ -142,3 +142,8 @@ def _ask(word: str) -> Running:
         except (OSError, msgspec.DecodeError):
             text = "no console runs on this node: 'crm console enable' starts it, and prints its address"
             raise CommandError(text, rc=exit_codes.NOT_RUNNING) from None
+
+
+def carry_out(session: Session, name: str, arguments: list[str]) -> None:
+    """One of `COMMANDS`."""
+    COMMANDS[name](session, arguments)

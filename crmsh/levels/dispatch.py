@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import nullcontext
+from typing import TYPE_CHECKING
 
 from cib.errors import CibError
 from crmsh.ground.errors import LanguageError, did_you_mean
@@ -12,13 +13,19 @@ from crmsh.language.keywords import OBJECT_WORDS
 from crmsh.language.words import UnbalancedQuote, Word, split_words
 from crmsh.levels.finding import EVERYWHERE, begun_keyword, meant_name
 from crmsh.levels.framework import ANSWERS, TRY_OUT, Command, CommandError, Leave, Level, Session, level_below
-from crmsh.levels.help import command_help, help_for
 from crmsh.levels.other_ways import other_way
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.levels.skills import refuse_unskilled
 from crmsh.levels.trying import acts_at_once, is_tried, refuse_in_trial, try_out
-from crmsh.levels.unexpected import tell_unexpected
-from crmsh.levels.waiting import followed
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmsh.levels import help as help_pages
+    from crmsh.levels import unexpected, waiting
+else:
+    help_pages = on_demand("crmsh.levels.help")
+    waiting = on_demand("crmsh.levels.waiting")
+    unexpected = on_demand("crmsh.levels.unexpected")
 
 _ACTING = ("resource", "node", "maintenance")
 """Levels whose commands change what runs; `configure` tells it before it commits."""
@@ -47,7 +54,7 @@ def _guarded(session: Session, line: str, run: Callable[[], None]) -> bool:
         if is_about_characters(error):
             session.error(f"the line can't be used: {NO_TEXT}")
         else:
-            tell_unexpected(session, line, error)
+            unexpected.tell_unexpected(session, line, error)
     else:
         return True
     finally:
@@ -135,7 +142,7 @@ def _return_to(session: Session, path: list[Level], entered: list[Level]) -> Non
 
 def _command(session: Session, command: Command, level: Level, arguments: list[str]) -> None:
     if arguments and arguments[-1] in ("-h", "--help"):
-        session.out_page(command_help(level, command))
+        session.out_page(help_pages.command_help(level, command))
         return
     answers: list[str] = []
     taken = ANSWERS if command.changes else TRY_OUT if acts_at_once(level.name, command) else ()
@@ -153,7 +160,7 @@ def _command(session: Session, command: Command, level: Level, arguments: list[s
         if session.dry_run and is_tried(level.name, command, arguments):
             try_out(session, lambda: command.run(session, arguments))
             return
-        with followed(session, acts=level.name in _ACTING) if command.changes else nullcontext():
+        with waiting.followed(session, acts=level.name in _ACTING) if command.changes else nullcontext():
             command.run(session, arguments)
     finally:
         if answers:
@@ -205,7 +212,7 @@ def _everywhere(session: Session, name: str, arguments: list[str]) -> None:
             level = session.path[-1]
             session.out_page("  ".join([*sorted(level.below), *sorted(level.commands)]))
         case _:
-            session.out_page(help_for(session.path[-1], arguments))
+            session.out_page(help_pages.help_for(session.path[-1], arguments))
 
 
 def change_level(session: Session, path: str) -> None:

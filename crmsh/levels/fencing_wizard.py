@@ -21,7 +21,7 @@ from crmsh.configuration.show import changed_objects, text_of
 from crmsh.ground.errors import did_you_mean
 from crmsh.language.parse import parse_line
 from crmsh.language.secret_values import is_secret
-from crmsh.levels.configure import report_problems, write_copy
+from crmsh.levels.committing import report_problems, write_copy
 from crmsh.levels.framework import CommandError, Session
 from crmsh.levels.person import has_person
 from stonith.messages import DeviceAnswer

@@ -16,18 +16,24 @@ from crmsh.caller.messages import has_colours, write_message
 from crmsh.caller.opening import live_backend
 from crmsh.caller.preferences import PREFERENCES
 from crmsh.caller.wrapping import fitted
-from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.failure import Failure
 from crmsh.language.secret_values import PATTERNS
 from crmsh.language.write import PLAIN, UPPERCASE, Style, coloured
 from crmsh.language.xml import Element
-from crmsh.shell.programs import page
-from crmsh.status.activity import active_nodes
 from ipc import exit_codes
+from ipc.on_demand import on_demand
 
 if TYPE_CHECKING:
+    from crmsh.configuration import working_copy
+    from crmsh.configuration.working_copy import WorkingCopy
     from crmsh.history.view import History
+    from crmsh.shell import programs
     from crmsh.simulation.status_copy import StatusCopy
+    from crmsh.status import activity
+else:
+    programs = on_demand("crmsh.shell.programs")
+    activity = on_demand("crmsh.status.activity")
+    working_copy = on_demand("crmsh.configuration.working_copy")
 
 _LONG_LINES = 10
 """No screen has fewer lines: shorter answers need no look at it."""
@@ -106,25 +112,6 @@ def level_below(level: Level, name: str) -> Level | None:
     found = import_module(module).LEVEL
     assert isinstance(found, Level)
     return found
-
-
-def later(module: str, name: str) -> Run:
-    """A command's function in a module that is loaded when it runs: a level's table is read at every start."""
-
-    def run(session: Session, arguments: list[str]) -> None:
-        getattr(import_module(module), name)(session, arguments)
-
-    return run
-
-
-def completed_by(name: str) -> Callable[[Session, list[str], str], list[Candidate]]:
-    """A function of `crmsh.shell.value_completion`, which is loaded when somebody presses Tab."""
-
-    def complete(session: Session, before: list[str], text: str) -> list[Candidate]:
-        found: list[Candidate] = getattr(import_module("crmsh.shell.value_completion"), name)(session, before, text)
-        return found
-
-    return complete
 
 
 def commands(*items: Command) -> dict[str, Command]:
@@ -218,7 +205,7 @@ class Session(Struct, eq=False):
         text = text if text.endswith("\n") or not text else text + "\n"
         if text.count("\n") >= _LONG_LINES and self.out_stream.isatty():
             self.out_stream.flush()
-            if page(text, self.preference("pager")):
+            if programs.page(text, self.preference("pager")):
                 return
         self.out_stream.write(text)
 
@@ -288,12 +275,12 @@ class Session(Struct, eq=False):
         """The working copy of the configuration, read at the first use."""
         if self._copy is None:
             cib = self.read_cib()
-            self._copy = WorkingCopy(cib, lambda resource: self._is_running(resource))
+            self._copy = working_copy.WorkingCopy(cib, lambda resource: self._is_running(resource))
             self._read_at = monotonic()
         return self._copy
 
     def _is_running(self, resource: str) -> bool:
-        return bool(active_nodes(self.copy.base, resource))
+        return bool(activity.active_nodes(self.copy.base, resource))
 
     @property
     def has_copy(self) -> bool:

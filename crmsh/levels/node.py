@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from crmd.client import ClientError
 from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.leftovers import remove_node_everywhere
@@ -18,9 +20,15 @@ from crmsh.actions.nodes import (
 from crmsh.backend import own_name
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.xml import Element, children, to_text
-from crmsh.levels.framework import Command, CommandError, Level, Run, Session, commands, completed_by
+from crmsh.levels.framework import Command, CommandError, Level, Run, Session, commands
 from crmsh.levels.person import has_person
 from crmsh.status.activity import node_is_online
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmsh.shell import value_completion
+else:
+    value_completion = on_demand("crmsh.shell.value_completion")
 
 LIFETIMES = ("reboot", "forever")
 
@@ -250,10 +258,10 @@ LEVEL = Level(
                 arguments=("node",), changes=True, example="ready n2"),
         Command("attribute", _acting(_attribute_command("instance_attributes", "forever")),
                 "attribute NODE {set NAME VALUE|delete NAME|show NAME}", "an attribute of a node", minimum=3,
-                maximum=4, complete=completed_by("node_attribute"), changes=True, example="attribute n1 set rack 4"),
+                maximum=4, complete=value_completion.node_attribute, changes=True, example="attribute n1 set rack 4"),
         Command("utilization", _acting(_attribute_command("utilization", "forever")),
                 "utilization NODE {set NAME VALUE|delete NAME|show NAME}", "the capacity of a node", minimum=3,
-                maximum=4, complete=completed_by("node_utilization"), changes=True,
+                maximum=4, complete=value_completion.node_utilization, changes=True,
                 example="utilization n1 set memory 4096"),
         Command("status-attr", _acting(_attribute_command("instance_attributes", "reboot")),
                 "status-attr NODE {set NAME VALUE|delete NAME|show NAME}", "an attribute until the next boot",

@@ -2,18 +2,32 @@
 
 from __future__ import annotations
 
-from functools import partial
+from typing import TYPE_CHECKING
 
-from crmsh.levels.framework import Command, Level, commands, completed_by, later
+from crmsh.levels.framework import Command, Level, commands
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmsh.levels import (
+        resource_moves,
+        resource_parameters,
+        resource_roles,
+        resource_secrets,
+        resource_showing,
+        resource_trouble,
+    )
+    from crmsh.shell import value_completion
+else:
+    resource_moves = on_demand("crmsh.levels.resource_moves")
+    resource_parameters = on_demand("crmsh.levels.resource_parameters")
+    resource_roles = on_demand("crmsh.levels.resource_roles")
+    resource_secrets = on_demand("crmsh.levels.resource_secrets")
+    resource_showing = on_demand("crmsh.levels.resource_showing")
+    resource_trouble = on_demand("crmsh.levels.resource_trouble")
+    value_completion = on_demand("crmsh.shell.value_completion")
 
 SECRET_USAGE = "secret RSC {set PARAM|stash PARAM|unstash PARAM|delete PARAM|show PARAM|check PARAM}"
 _OPERATIONS = "start|stop|monitor|promote|demote|notify|migrate_to|migrate_from"
-_roles = partial(later, "crmsh.levels.resource_roles")
-_showing = partial(later, "crmsh.levels.resource_showing")
-_values = partial(later, "crmsh.levels.resource_parameters")
-_moves = partial(later, "crmsh.levels.resource_moves")
-_trouble = partial(later, "crmsh.levels.resource_trouble")
-_secrets = partial(later, "crmsh.levels.resource_secrets")
 
 
 def _about_secrets() -> str:
@@ -32,73 +46,77 @@ LEVEL = Level(
     name="resource",
     summary="start, stop, move, clean up, show resources",
     commands=commands(
-        Command("status", _showing("status"), "status [RSC…]", "where resources are", aliases=("show", "list"),
+        Command("status", resource_showing.status, "status [RSC…]", "where resources are", aliases=("show", "list"),
                 arguments=("resource",), repeat=True, example="status vip"),
-        Command("start", _roles("start"), "start RSC…", "let resources run", minimum=1, arguments=("resource",),
+        Command("start", resource_roles.start, "start RSC…", "let resources run", minimum=1, arguments=("resource",),
                 repeat=True,
                 changes=True, example="start vip"),
-        Command("stop", _roles("stop"), "stop RSC…", "stop resources", minimum=1, arguments=("resource",), repeat=True,
+        Command("stop", resource_roles.stop, "stop RSC…", "stop resources", minimum=1, arguments=("resource",),
+                repeat=True,
                 changes=True, example="stop vip"),
-        Command("restart", _roles("restart"), "restart RSC…", "stop resources and start them again", minimum=1,
+        Command("restart", resource_roles.restart, "restart RSC…", "stop resources and start them again", minimum=1,
                 arguments=("resource",), repeat=True, example="restart web"),
-        Command("promote", _roles("promote"), "promote CLONE", "let a clone be promoted", minimum=1, maximum=1,
+        Command("promote", resource_roles.promote, "promote CLONE", "let a clone be promoted", minimum=1, maximum=1,
                 arguments=("clone",), changes=True, example="promote db-clone"),
-        Command("demote", _roles("demote"), "demote CLONE", "let a clone be demoted", minimum=1, maximum=1,
+        Command("demote", resource_roles.demote, "demote CLONE", "let a clone be demoted", minimum=1, maximum=1,
                 arguments=("clone",), changes=True, example="demote db-clone"),
-        Command("manage", _roles("manage"), "manage RSC…", "let the cluster act on resources again", minimum=1,
+        Command("manage", resource_roles.manage, "manage RSC…", "let the cluster act on resources again", minimum=1,
                 arguments=("resource",), repeat=True, changes=True, example="manage vip"),
-        Command("unmanage", _roles("unmanage"), "unmanage RSC…", "keep the cluster from acting on resources", minimum=1,
+        Command("unmanage", resource_roles.unmanage, "unmanage RSC…", "keep the cluster from acting on resources",
+                minimum=1,
                 arguments=("resource",), repeat=True, changes=True, example="unmanage vip"),
-        Command("maintenance", _roles("maintenance"), "maintenance RSC [on|off]", "maintenance of a resource",
+        Command("maintenance", resource_roles.maintenance, "maintenance RSC [on|off]", "maintenance of a resource",
                 minimum=1,
                 maximum=2, arguments=("resource", "on|off"), changes=True, example="maintenance db on"),
-        Command("move", _moves("move"), "move RSC [NODE] [LIFETIME] [force] [--keep]", "let a resource run elsewhere",
+        Command("move", resource_moves.move, "move RSC [NODE] [LIFETIME] [force] [--keep]",
+                "let a resource run elsewhere",
                 aliases=("migrate",), minimum=1, maximum=5, arguments=("resource", "node"), changes=True,
                 example="move vip n2"),
-        Command("ban", _moves("ban_resource"), "ban RSC [NODE] [LIFETIME] [force]", "keep a resource from a node",
+        Command("ban", resource_moves.ban_resource, "ban RSC [NODE] [LIFETIME] [force]", "keep a resource from a node",
                 minimum=1,
                 maximum=4, arguments=("resource", "node"), changes=True, example="ban vip n1 PT1H"),
-        Command("clear", _moves("clear_resource"), "clear RSC [NODE]", "remove what move and ban left",
+        Command("clear", resource_moves.clear_resource, "clear RSC [NODE]", "remove what move and ban left",
                 aliases=("unmove", "unban", "unmigrate"), minimum=1, maximum=2, arguments=("resource", "node"),
                 changes=True, example="clear vip"),
-        Command("cleanup", _trouble("cleanup"), "cleanup [RSC] [NODE]", "forget failures", maximum=3,
+        Command("cleanup", resource_trouble.cleanup, "cleanup [RSC] [NODE]", "forget failures", maximum=3,
                 arguments=("resource", "node", "force"), changes=True, example="cleanup vip"),
-        Command("refresh", _trouble("refresh"), "refresh [RSC] [NODE]", "forget the history and probe",
+        Command("refresh", resource_trouble.refresh, "refresh [RSC] [NODE]", "forget the history and probe",
                 aliases=("reprobe",),
                 maximum=3, arguments=("resource", "node", "force"), changes=True, example="refresh vip n1"),
-        Command("locate", _showing("locate"), "locate RSC…", "where resources run", minimum=1, arguments=("resource",),
+        Command("locate", resource_showing.locate, "locate RSC…", "where resources run", minimum=1,
+                arguments=("resource",),
                 repeat=True, example="locate vip"),
-        Command("constraints", _showing("constraints"), "constraints RSC", "constraints of a resource", minimum=1,
+        Command("constraints", resource_showing.constraints, "constraints RSC", "constraints of a resource", minimum=1,
                 maximum=1,
                 arguments=("resource",), example="constraints vip"),
-        Command("operations", _showing("operations"), "operations [RSC [NODE]]", "operations that ran and count",
+        Command("operations", resource_showing.operations, "operations [RSC [NODE]]", "operations that ran and count",
                 maximum=2,
                 arguments=("resource", "node"), example="operations vip n1"),
-        Command("scores", _showing("scores"), "scores", "where resources may run, in points", maximum=0),
-        Command("param", _values("param"), "param RSC {set NAME VALUE|delete NAME|show NAME}",
-                "a parameter", minimum=3, maximum=4, complete=completed_by("parameter"), changes=True,
+        Command("scores", resource_showing.scores, "scores", "where resources may run, in points", maximum=0),
+        Command("param", resource_parameters.param, "param RSC {set NAME VALUE|delete NAME|show NAME}",
+                "a parameter", minimum=3, maximum=4, complete=value_completion.parameter, changes=True,
                 example="param vip set ip 192.0.2.11", more=_about_passwords),
-        Command("meta", _values("meta"), "meta RSC {set NAME VALUE|delete NAME|show NAME}",
-                "a meta attribute", minimum=3, maximum=4, complete=completed_by("meta"), changes=True,
+        Command("meta", resource_parameters.meta, "meta RSC {set NAME VALUE|delete NAME|show NAME}",
+                "a meta attribute", minimum=3, maximum=4, complete=value_completion.meta, changes=True,
                 example="meta vip set resource-stickiness 100"),
-        Command("utilization", _values("utilization"),
+        Command("utilization", resource_parameters.utilization,
                 "utilization RSC {set NAME VALUE|delete NAME|show NAME}", "a utilization attribute", minimum=3,
-                maximum=4, complete=completed_by("utilization"), changes=True,
+                maximum=4, complete=value_completion.utilization, changes=True,
                 example="utilization db set memory 2048"),
-        Command("secret", _secrets("secret"), SECRET_USAGE,
+        Command("secret", resource_secrets.secret, SECRET_USAGE,
                 "keep a parameter's value in files of the nodes, out of the CIB",
-                minimum=3, maximum=4, complete=completed_by("secret"), changes=True,
+                minimum=3, maximum=4, complete=value_completion.secret, changes=True,
                 example="secret fence-n1 set password", more=_about_secrets),
-        Command("trace", _trouble("trace"), "trace RSC [OPERATION [INTERVAL]] [DIRECTORY]",
+        Command("trace", resource_trouble.trace, "trace RSC [OPERATION [INTERVAL]] [DIRECTORY]",
                 "let the agent write down every step of its operations", minimum=1, maximum=4,
                 arguments=("resource", _OPERATIONS), changes=True, example="trace vip monitor"),
-        Command("untrace", _trouble("untrace"), "untrace RSC [OPERATION [INTERVAL]]", "end what trace began",
+        Command("untrace", resource_trouble.untrace, "untrace RSC [OPERATION [INTERVAL]]", "end what trace began",
                 minimum=1, maximum=3,
                 arguments=("resource", _OPERATIONS), changes=True, example="untrace vip"),
-        Command("failures", _trouble("failures"), "failures [RSC]",
+        Command("failures", resource_trouble.failures, "failures [RSC]",
                 "what has failed, how much it counts, when it is forgotten",
                 maximum=1, arguments=("resource",), example="failures vip"),
-        Command("failcount", _trouble("failcount"), "failcount RSC {show [NODE]|set NODE VALUE|delete NODE}",
+        Command("failcount", resource_trouble.failcount, "failcount RSC {show [NODE]|set NODE VALUE|delete NODE}",
                 "fail counts",
                 minimum=2, arguments=("resource", "show|set|delete", "node"), example="failcount vip show n1"),
     ),

@@ -3,17 +3,25 @@
 from __future__ import annotations
 
 from functools import partial
+from typing import TYPE_CHECKING
 
 from crmsh.actions.parameters import set_meta_of
-from crmsh.actions.restarting import restart as restart_all
 from crmsh.actions.roles import left_alone, set_promotion
-from crmsh.configuration.plan import explanation_of
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.editing import tell_edit
 from crmsh.levels.framework import CommandError, Session
-from crmsh.levels.resource_showing import locate
 from crmsh.levels.waiting import tell
 from crmsh.status.activity import active_nodes
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmsh.actions import restarting
+    from crmsh.configuration import plan
+    from crmsh.levels import resource_showing
+else:
+    plan = on_demand("crmsh.configuration.plan")
+    restarting = on_demand("crmsh.actions.restarting")
+    resource_showing = on_demand("crmsh.levels.resource_showing")
 
 
 def _may_remove(session: Session, what: str) -> bool:
@@ -49,19 +57,19 @@ def stop(session: Session, arguments: list[str]) -> None:
 
 def restart(session: Session, arguments: list[str]) -> None:
     """Stop resources, wait, start them again as they were."""
-    restart_all(
+    restarting.restart(
         session.backend,
         arguments,
         partial(tell, session),
         force=session.force,
         may_remove=partial(_may_remove, session),
     )
-    locate(session, arguments)
+    resource_showing.locate(session, arguments)
     data = session.backend.parsed()
     cib = data.root
     for name in arguments:
         if not active_nodes(cib, name) and not active_nodes(cib, name.partition(":")[0]):  # numbers are not kept
-            reason, *_ = explanation_of(data, name)
+            reason, *_ = plan.explanation_of(data, name)
             raise CommandError(f"'{name}' does not run after its restart: {reason}")
 
 

@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from crmsh.actions.editing import read_copy
 from crmsh.actions.leftovers import check_resource
-from crmsh.actions.moving import leftovers
-from crmsh.configuration.plan import scores_of
 from crmsh.configuration.references import constraints_of, refers_to
 from crmsh.configuration.show import text_of
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.framework import Session
+from crmsh.levels.root_commands import tell_leftovers
 from crmsh.status.locating import location_lines
 from crmsh.tools import crm_mon
 from crmsh.tools.resource_history import operation_lines
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmsh.configuration import plan
+else:
+    plan = on_demand("crmsh.configuration.plan")
 
 
 def operations(session: Session, arguments: list[str]) -> None:
@@ -31,14 +38,6 @@ def status(session: Session, arguments: list[str]) -> None:
     options = ["-1", "--exclude=all", "--include=resources", "-r"]
     crm_mon.run(options, session.backend, session.out_stream, session.err_stream, colours=session.colours)
     tell_leftovers(session)
-
-
-def tell_leftovers(session: Session) -> None:
-    """Say which constraints of earlier moves and bans still keep resources from running where they could."""
-    if b'"cli-' not in session.backend.read():
-        return
-    for left in leftovers(read_copy(session.backend)):
-        session.info(f"{left.text}: {left.remedy}")
 
 
 def locate(session: Session, arguments: list[str]) -> None:
@@ -62,4 +61,4 @@ def constraints(session: Session, arguments: list[str]) -> None:
 
 def scores(session: Session, arguments: list[str]) -> None:
     """Where each resource may run, in points."""
-    session.out("\n".join(scores_of(session.backend.parsed())))
+    session.out("\n".join(plan.scores_of(session.backend.parsed())))

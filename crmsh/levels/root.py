@@ -2,11 +2,19 @@
 
 from __future__ import annotations
 
-from crmsh.levels.console import about, console
-from crmsh.levels.framework import Command, Level, commands, later
-from crmsh.shell.report_arguments import usage
+from typing import TYPE_CHECKING
 
-COMMANDS = "crmsh.levels.root_commands"
+from crmsh.levels.framework import Command, Level, commands
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmsh.levels import console, root_commands
+    from crmsh.shell import report_arguments
+else:
+    console = on_demand("crmsh.levels.console")
+    root_commands = on_demand("crmsh.levels.root_commands")
+    report_arguments = on_demand("crmsh.shell.report_arguments")
+
 STATUS_OPTIONS = {
     "bynode": "-n",
     "inactive": "-r",
@@ -34,23 +42,23 @@ LEVEL = Level(
     summary="the top of the shell",
     commands=commands(
         Command(
-            "status", later(COMMANDS, "status"),
+            "status", root_commands.status,
             "status [bynode|inactive|ops|timing|failcounts|full|services|xml|html|json …]",
             "what the cluster is doing", aliases=("st",), arguments=("|".join(STATUS_OPTIONS),), repeat=True,
             example="status full",
         ),
-        Command("verify", later(COMMANDS, "verify"), "verify", "check the configuration that is in force",
+        Command("verify", root_commands.verify, "verify", "check the configuration that is in force",
                 arguments=("scores",)),
-        Command("report", later(COMMANDS, "report"), "report [OPTIONS] [DEST]",
+        Command("report", root_commands.report, "report [OPTIONS] [DEST]",
                 "logs, configuration and decisions, packed for others",
-                example="report -f 'Mar 1 10:00' -t 11:30 /tmp/outage", more=usage),
-        Command("explain", later(COMMANDS, "explain"), "explain RSC [NODE]",
+                example="report -f 'Mar 1 10:00' -t 11:30 /tmp/outage", more=report_arguments.usage),
+        Command("explain", root_commands.explain, "explain RSC [NODE]",
                 "why a resource is where it is, or why not on a node",
                 minimum=1, maximum=2, arguments=("resource", "node"), example="explain vip n2"),
-        Command("console", console,
+        Command("console", console.console,
                 "console enable [PORT] [--all]|disable|open|status|token|certificate|FILE|REPORT|shadow:NAME",
                 "pages in a browser: what is wrong, why, and what helps", minimum=1,
-                arguments=("document",), example="console enable", more=about),
+                arguments=("document",), example="console enable", more=console.about),
     ),
     below={
         "alert": "crmsh.levels.alert",

@@ -2,14 +2,25 @@
 
 from __future__ import annotations
 
-from crmsh.configuration.plan import explanation_of
-from crmsh.configuration.verify import verify_cib
+from typing import TYPE_CHECKING
+
 from crmsh.ground.errors import did_you_mean
 from crmsh.levels.framework import CommandError, Session
-from crmsh.levels.resource_showing import tell_leftovers
 from crmsh.levels.root import STATUS_OPTIONS
-from crmsh.shell.report_command import report as run
 from crmsh.tools import crm_mon
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmsh.actions import editing, moving
+    from crmsh.configuration import plan
+    from crmsh.configuration import verify as verifying
+    from crmsh.shell import report_command
+else:
+    editing = on_demand("crmsh.actions.editing")
+    moving = on_demand("crmsh.actions.moving")
+    plan = on_demand("crmsh.configuration.plan")
+    verifying = on_demand("crmsh.configuration.verify")
+    report_command = on_demand("crmsh.shell.report_command")
 
 
 def status(session: Session, arguments: list[str]) -> None:
@@ -34,9 +45,17 @@ def status(session: Session, arguments: list[str]) -> None:
         tell_leftovers(session)
 
 
+def tell_leftovers(session: Session) -> None:
+    """Say which constraints of earlier moves and bans still keep resources from running where they could."""
+    if b'"cli-' not in session.backend.read():
+        return
+    for left in moving.leftovers(editing.read_copy(session.backend)):
+        session.info(f"{left.text}: {left.remedy}")
+
+
 def verify(session: Session, arguments: list[str]) -> None:
     """Check the configuration that is in force."""
-    problems = verify_cib(session.backend.read())
+    problems = verifying.verify_cib(session.backend.read())
     for report in problems:
         (session.warning if report.severity == "warning" else session.error)(report.sentence())
     if any(report.severity == "error" for report in problems):
@@ -45,9 +64,9 @@ def verify(session: Session, arguments: list[str]) -> None:
 
 def report(session: Session, arguments: list[str]) -> None:
     """Collect what tells others what happened."""
-    run(session, arguments)
+    report_command.report(session, arguments)
 
 
 def explain(session: Session, arguments: list[str]) -> None:
     """Why a resource is where it is, or why not on a node."""
-    session.out("\n".join(explanation_of(session.backend.parsed(), *arguments)))
+    session.out("\n".join(plan.explanation_of(session.backend.parsed(), *arguments)))

@@ -7,11 +7,17 @@ backend is safe by that; this names the commands that go past it.
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from crmsh.caller.opening import refuse_beside_the_node
 from crmsh.levels.framework import Command, CommandError, Session
-from crmsh.shell.trial import Trial
 from ipc import exit_codes
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmsh.shell import trial as trials
+else:
+    trials = on_demand("crmsh.shell.trial")
 
 _ON_MACHINES = {
     "": "console",
@@ -61,7 +67,7 @@ def _only_looks(level: str, name: str, arguments: list[str]) -> bool:
 def try_out(session: Session, run: Callable[[], None]) -> None:
     """Let something run that changes nothing, and tell what it would have changed. Raises what it raises."""
     backend, copy = session.backend, session.copy if session.has_copy else None
-    trial = Trial(backend)
+    trial = trials.Trial(backend)
     session.backend = trial
     try:
         run()

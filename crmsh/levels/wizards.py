@@ -11,7 +11,7 @@ from crmsh.configuration.sections import kind_of, object_id
 from crmsh.configuration.show import changed_objects, text_of
 from crmsh.ground.options import named_values
 from crmsh.language.xml import to_line
-from crmsh.levels.configure import report_problems, write_copy
+from crmsh.levels.committing import report_problems, write_copy
 from crmsh.levels.framework import Candidate, Command, CommandError, Level, Session, commands
 from crmsh.levels.person import has_person
 from crmsh.shell.candidates import REQUIRED, source

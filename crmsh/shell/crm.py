@@ -2,29 +2,35 @@
 
 from __future__ import annotations
 
-import gc
 import os
 import sys
 from contextlib import suppress
-from importlib import import_module
+from typing import TYPE_CHECKING
 
 from crmsh.caller.frame import INTERRUPTED
 from crmsh.caller.opening import open_backend
-from crmsh.caller.preferences import checked, directory, distrusted, name_of
+from crmsh.caller.preferences import EDIT_PREFIX, checked, directory, distrusted, name_of, place_of_edits
 from crmsh.caller.preferences import load as load_preferences
 from crmsh.caller.shadow_copies import shadow_path
 from crmsh.ground.failure import Failure, in_words
 from crmsh.ground.options import REQUIRED, Option, Parsed, UsageError, help_text, parse
 from crmsh.ground.text_files import piped_text, text_of
-from crmsh.language.parse import keep_tables_in
+from crmsh.language.grammar_tables import keep_tables_in
 from crmsh.language.script import logical_lines
 from crmsh.language.words import quote
 from crmsh.levels.dispatch import leave_all, run_line
 from crmsh.levels.framework import ANSWERS, Leave, Session
 from crmsh.levels.root import LEVEL as ROOT
-from crmsh.shell.edited_texts import interrupted
 from crmsh.shell.tidy_end import tidy_end
+from ipc.on_demand import on_demand
 from ipc.version import VERSION
+
+if TYPE_CHECKING:
+    from crmsh.shell import completion, edited_texts, interactive
+else:
+    completion = on_demand("crmsh.shell.completion")
+    interactive = on_demand("crmsh.shell.interactive")
+    edited_texts = on_demand("crmsh.shell.edited_texts")
 
 OPTIONS = (
     Option("file", ("-f", "--file"), "read commands from FILE (- is standard input)", REQUIRED, "FILE"),
@@ -52,8 +58,6 @@ OPTIONS = (
 )
 CRMSH_VERSION = "5.0.0"
 """The release whose commands these are: scripts look for `crm X.Y.Z`."""
-GARBAGE = 50_000
-"""So many objects more than before are made before cycles are looked for: a single command ends sooner than that."""
 _LEAVING_THE_CIB = ("archives", "cibstatus", "commit", "delete", "diff", "divergences", "help", "list")
 """Commands of the level cib after which the same CIB is in use, whether they fail or not."""
 DISPLAYS = ("plain", "color", "color-always", "uppercase")
@@ -61,7 +65,6 @@ DISPLAYS = ("plain", "color", "color-always", "uppercase")
 
 def main(argv: list[str] | None = None) -> int:
     """Run the shell; returns 0 when all went well, 1 when a command failed, 2 for a wrong command line."""
-    gc.set_threshold(GARBAGE)
     arguments = sys.argv[1:] if argv is None else argv
     own, words = _split(arguments)
     try:
@@ -81,7 +84,6 @@ def main(argv: list[str] | None = None) -> int:
         sys.stderr.write(f"crm: {error}\n")
         return 2
     if given.has("compgen"):
-        completion = import_module("crmsh.shell.completion")
         found = completion.complete_line(session, _line_to_complete(given.get("compgen"), words))
         sys.stdout.write("".join(f"{candidate.text}\n" for candidate in found))
         return 0
@@ -106,8 +108,9 @@ def main(argv: list[str] | None = None) -> int:
 
 def _run(session: Session, given: Parsed, words: list[str]) -> int:
     """What the command line asks for."""
-    for sentence in interrupted(lambda: session.obscured):
-        session.info(sentence)
+    if _has_edits():
+        for sentence in edited_texts.interrupted(session.obscured):
+            session.info(sentence)
     if not _run_start_file(session) and (given.has("file") or words or not sys.stdin.isatty()):
         return 1
     if given.has("file"):
@@ -117,6 +120,14 @@ def _run(session: Session, given: Parsed, words: list[str]) -> int:
     if not sys.stdin.isatty():
         return _run_file(session, "-", [])
     return _run_prompt(session)
+
+
+def _has_edits() -> bool:
+    """Whether texts are being edited, or were left by a shell that was killed; at most starts there are none."""
+    try:
+        return any(name.startswith(EDIT_PREFIX) for name in os.listdir(place_of_edits()))
+    except OSError:
+        return False
 
 
 def _cache() -> str:
@@ -288,8 +299,7 @@ class _Echo:
 def _run_prompt(session: Session) -> int:
     """The prompt, whose module takes longer to load than most commands take."""
     session.interactive = True
-    code: int = import_module("crmsh.shell.interactive").run_prompt(session)
-    return code
+    return interactive.run_prompt(session)
 
 
 def _broken_pipe() -> int:

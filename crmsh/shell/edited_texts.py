@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from hashlib import sha256
 from pathlib import Path
 
+from crmsh.caller.preferences import EDIT_PREFIX, place_of_edits
 from crmsh.ground.failure import Failure
 from crmsh.ground.text_files import is_xml
 from crmsh.ground.whole_files import write_whole
@@ -21,18 +22,12 @@ from crmsh.levels.unexpected import cache_directory
 from crmsh.report.masking import Masking
 from ipc.modes import make_directory, private
 
-_PREFIX = "edit-"
 _TEXT, _DIGEST = "crm-edit.crm", "before"
-
-
-def _place() -> str:
-    """Where texts are, unless they can't be there."""
-    return os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "crm")
 
 
 def _usable_place() -> str | None:
     """None, for the system's place: this user has no home, or it is another's, as with sudo, who could look in."""
-    place = _place()
+    place = place_of_edits()
     try:
         make_directory(place, 0o700)
         owners = {os.stat(each).st_uid for each in (place, os.path.dirname(place))}
@@ -47,7 +42,7 @@ def text_to_edit(text: str, secrets: tuple[str, ...]) -> Iterator[str]:
 
     Raises OSError.
     """
-    with WorkingDirectory(_usable_place(), _PREFIX) as directory:
+    with WorkingDirectory(_usable_place(), EDIT_PREFIX) as directory:
         path = directory / _TEXT
         with open(path, "w", encoding="utf-8", errors="surrogateescape", opener=private) as file:
             file.write(text)
@@ -60,15 +55,9 @@ def text_to_edit(text: str, secrets: tuple[str, ...]) -> Iterator[str]:
             raise
 
 
-def interrupted(secrets: Callable[[], tuple[str, ...]]) -> Iterator[str]:
+def interrupted(secrets: tuple[str, ...]) -> Iterator[str]:
     """Clear up after shells that were killed while somebody edited; a sentence for each text that was worth keeping."""
-    place = _place()
-    try:
-        is_needed = any(name.startswith(_PREFIX) for name in os.listdir(place))
-    except OSError:
-        return
-    if is_needed:  # at most starts there is nothing, and nothing more is loaded
-        yield from filter(None, (_rescued(directory, secrets()) for directory in abandoned(place, _PREFIX)))
+    return filter(None, (_rescued(directory, secrets) for directory in abandoned(place_of_edits(), EDIT_PREFIX)))
 
 
 def _rescued(directory: Path, secrets: tuple[str, ...]) -> str:

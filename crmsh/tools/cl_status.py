@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Sequence
-from importlib import import_module
+from typing import TYPE_CHECKING
 
 from crmsh.caller.frame import Call, Tool, run
 from crmsh.ground.failure import Failure
@@ -18,8 +18,14 @@ from crmsh.tools.messaging import ask_heartbeat
 from heartbeat.ha_cf import HaConfig, read_ha_cf
 from heartbeat.messages import Status
 from ipc.directories import NodeDirectories
+from ipc.on_demand import on_demand
 from ipc.problems import lines_of
 from ipc.version import VERSION
+
+if TYPE_CHECKING:
+    from crmsh.tools import hb_moves
+else:
+    hb_moves = on_demand("crmsh.tools.hb_moves")
 
 OK, NO, WRONG, UNKNOWN = 0, 1, 11, 13
 """Exit codes: the answer is no, dead or offline; a wrong name or sub-command; a link that is not there."""
@@ -137,7 +143,7 @@ def _is_running(call: Call) -> int:
 
 
 def _resources(call: Call) -> int:
-    share = import_module("crmsh.tools.hb_moves").share_held()  # which needs all that reads a CIB
+    share = hb_moves.share_held()  # which needs all that reads a CIB
     call.say(f"resources on this node: {share}\n" if call.given.has("readable") else f"{share}\n")
     return OK
 

@@ -7,7 +7,7 @@ import re
 import sys
 from contextlib import redirect_stderr, redirect_stdout
 from io import StringIO
-from typing import TextIO
+from typing import TYPE_CHECKING, TextIO
 
 from cib.document import Document
 from crmsh.backend import Backend
@@ -21,14 +21,20 @@ from crmsh.ground.options import OPTIONAL, REQUIRED, Option, Parsed, UsageError
 from crmsh.status.live_parts import LiveParts, live_parts
 from crmsh.status.model import ClusterStatus
 from crmsh.status.options import ALWAYS_KNOWN, GROUPS, ShowOptions, nodes_named, parts_of, resources_named
-from crmsh.status.other_output import Page, render_html, render_json
 from crmsh.status.reader import read_status
-from crmsh.status.served import read_served
 from crmsh.status.text import render_text
 from crmsh.status.xml_output import add_status
-from crmsh.tools.background_view import keep_written
-from crmsh.tools.live_view import watch
 from ipc import exit_codes
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmsh.status import other_output, served
+    from crmsh.tools import background_view, live_view
+else:
+    other_output = on_demand("crmsh.status.other_output")
+    served = on_demand("crmsh.status.served")
+    background_view = on_demand("crmsh.tools.background_view")
+    live_view = on_demand("crmsh.tools.live_view")
 
 _D, _S = "Display", "Sections"
 TOOL = Tool(
@@ -132,7 +138,7 @@ def add_resources(root: Tag, backend: Backend, node: str = "") -> None:
 def _answer(call: Call, backend: Backend, colours: bool) -> int:
     given = call.given
     if given.has("daemonize"):
-        return keep_written(given, TOOL.options, main)
+        return background_view.keep_written(given, TOOL.options, main)
     if given.has("as-xml"):
         call.form = "xml"
     elif given.has("as-html") or given.has("html-cgi"):
@@ -147,7 +153,9 @@ def _answer(call: Call, backend: Backend, colours: bool) -> int:
     # A pipe or a file gets one picture after the other only where that was asked for: not with an answer in a form.
     if backend.live and not given.has("once") and call.form in ("text", "console") and not simple:
         need_own_process()
-        return watch(backend, lambda data, parts: _rendered(call, data, show_options, parts, colours), sys.stdout)
+        return live_view.watch(
+            backend, lambda data, parts: _rendered(call, data, show_options, parts, colours), sys.stdout
+        )
     text = _rendered(call, backend.parsed(), show_options, live_parts(backend), colours)
     target = given.get("as-html", "-")
     if target == "-":
@@ -229,7 +237,7 @@ def _rendered(call: Call, data: Document | bytes, options: ShowOptions, live: Li
     """The status in the form that is wanted; empty for XML in its envelope, which the frame writes."""
     given = call.given
     with_services = call.form == "json" or (call.form != "xml" and {"services", "unserved"} & options.sections)
-    status = read_served(data) if with_services else read_status(data)
+    status = served.read_served(data) if with_services else read_status(data)
     if live is None:
         # A file shows what its text says, as the classic tool does.
         status.advice = []
@@ -248,14 +256,14 @@ def _rendered(call: Call, data: Document | bytes, options: ShowOptions, live: Li
         case "xml":
             return _xml(call, status, options)
         case "json":
-            return render_json(status, options)
+            return other_output.render_json(status, options)
         case "html":
-            page = Page(
+            page = other_output.Page(
                 given.get("html-title", "Cluster Status"), given.get("html-stylesheet"),
                 given.get("html-charset", "utf-8"),
             )  # fmt: skip
             header = "Content-Type: text/html\n\n" if given.has("html-cgi") else ""
-            return header + render_html(status, options, page)
+            return header + other_output.render_html(status, options, page)
         case "none":
             return ""
         case _:

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import gc
 import sys
 from importlib import import_module
 from typing import NoReturn
 
 from crmsh.caller.frame import leave
-from crmsh.commands import COMMANDS, ON_THIS_MACHINE
+from crmsh.commands import COMMANDS, ON_THIS_MACHINE, TOOLS
 from ipc import exit_codes
+
+GARBAGE = 50_000
+"""So many objects more than before are made before cycles are looked for: most commands end sooner than that."""
 
 
 def main() -> NoReturn:
@@ -20,6 +24,8 @@ def main() -> NoReturn:
         sys.stderr.write(f"pacekeeper: {wrong}: expected one of {', '.join(sorted(known))}\n")
         leave(exit_codes.USAGE)
     be_known_as(sys.argv[0])
+    if sys.argv[0] in TOOLS or sys.argv[0] == "crm":
+        gc.set_threshold(GARBAGE)
     module, _, function = known[sys.argv[0]].partition(":")
     leave(getattr(import_module(module), function)())
 

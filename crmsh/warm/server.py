@@ -17,6 +17,7 @@ from crmsh.warm import pool
 from crmsh.warm.call import Main, carry_out
 from crmsh.warm.likeness import Likeness
 from ipc.directories import NodeDirectories
+from ipc.on_demand import load_what_was_put_off
 from ipc.ordinary import become_ordinary
 from ipc.output import follow_rotation
 
@@ -54,6 +55,7 @@ def main() -> None:
     tools = load(CARRIED_OUT)
     for module in MODULES:
         importlib.import_module(module)
+    load_what_was_put_off()
     frame.is_shared = True
     likeness = Likeness()
     gc.collect()

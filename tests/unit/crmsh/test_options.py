@@ -15,7 +15,8 @@ from crmd.client import Client
 from crmsh.backend import FileBackend, LiveBackend
 from crmsh.caller.preferences import PREFERENCES, checked, load
 from crmsh.ground.options import UsageError, named_values
-from crmsh.levels.configure import enter_line, report_problems
+from crmsh.levels.committing import report_problems
+from crmsh.levels.configure import enter_line
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import Session
 from crmsh.levels.root import LEVEL

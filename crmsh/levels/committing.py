@@ -1,0 +1,127 @@
+"""The configure level's checks of the working copy, and writing it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from crmsh.backend import BackendError
+from crmsh.configuration.agents_check import check_agent
+from crmsh.configuration.commit import Conflict
+from crmsh.configuration.commit import commit as write
+from crmsh.configuration.letting_go import sentence
+from crmsh.configuration.review import agents_reports, consequences, problems, stopped_by
+from crmsh.language.words import split_words
+from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.trying import try_out
+from crmsh.levels.waiting import followed
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmsh.levels import texts
+else:
+    texts = on_demand("crmsh.levels.texts")
+
+
+def tell_agents_doubts(session: Session, line: str) -> None:
+    """At the prompt: say at once what an agent will not like, while it is easily put right."""
+    # About this one alone: hundreds of lines may be pasted.
+    element = session.copy.find(next((word.text for word in split_words(line)[1:2]), ""))
+    if element is not None and element.tag == "primitive":
+        for report in check_agent(session.copy, element, session.backend.client() if session.backend.live else None):
+            session.warning(report.sentence())
+
+
+def verify(session: Session, arguments: list[str]) -> None:
+    """Check the working copy."""
+    if report_problems(session):
+        raise CommandError("the configuration has errors")
+
+
+def report_problems(session: Session, since_base: bool = False) -> bool:
+    """Tell what is wrong with the working copy. Returns whether anything is an error. `since_base`: see `problems`."""
+    asks = (session.backend.live or session.interactive) and session.preference("check-frequency") != "never"
+    relaxed = session.preference("check-mode") == "relaxed"
+    agents = agents_reports(session.copy, session.backend, relaxed=relaxed) if asks else []
+    found = problems(session.copy, since_base, agents)
+    for report in found:
+        if report.severity == "error":
+            session.error(report.sentence())
+        else:
+            session.warning(report.sentence())
+    return any(report.severity == "error" for report in found)
+
+
+_PENDING = ": the changes are still pending ('refresh' drops them)"
+
+
+def commit(session: Session, arguments: list[str]) -> None:
+    """Write the working copy as one change."""
+    force = session.force or "force" in arguments
+    if not session.copy.changed:
+        session.info("nothing changed, nothing to commit")
+        return
+    failed = session.failed
+    errors = report_problems(session, since_base=True)
+    if errors and not force and not session.confirm("Do you still want to commit?"):
+        session.copy.note_refusal()
+        way = "'crm -F'" if session.by_line else "'commit force'"
+        raise CommandError(f"not committed: put the errors right, or use {way}")
+    if errors and force:
+        session.info("commit forced")
+        session.failed = failed
+    agreed = _lets_go(session, force)
+    if session.interactive and not _accepts_plan(session, agreed):
+        raise CommandError(f"not committed{'' if session.by_line else _PENDING}")
+    write_copy(session, force)
+
+
+def write_copy(session: Session, force: bool) -> None:
+    """Write the working copy, which was checked, as one change. Raises CommandError; then nothing was written."""
+    try:
+        write(session.copy, session.backend, force)
+    except Conflict as error:
+        session.copy.note_refusal()
+        if session.by_line or not session.interactive:
+            texts.keep_refused(session, [])
+        raise CommandError(str(error)) from None
+    except BackendError as error:
+        session.copy.note_refusal()
+        raise CommandError(f"not committed: {error.text}", error.details, error.rc) from error
+    session.drop_copy()
+
+
+def _lets_go(session: Session, force: bool) -> bool:
+    """Name what runs and would be left out, and ask. Returns whether somebody agreed; raises CommandError."""
+    copy = session.copy
+    names = stopped_by(copy, session.backend)
+    if names and not force and not session.confirm(f"{sentence(names)}. Commit?"):
+        copy.note_refusal()
+        way = "'crm -F'" if session.by_line else "'commit force'"
+        raise CommandError(f"not committed: {sentence(names)}; stop first what is to go, or use {way}")
+    return bool(names)
+
+
+def _accepts_plan(session: Session, agreed: bool) -> bool:
+    """Say what the cluster will do, and ask where the change interrupts what runs, unless somebody agreed already."""
+    found = consequences(session.copy)
+    for line in found.plan:
+        session.info(line)
+    return agreed or not found.interruptions or session.confirm("This interrupts what runs. Commit?")
+
+
+def on_leaving(session: Session) -> None:
+    """Write pending changes when nobody is there to be asked, else ask."""
+    asked = session.interactive and not session.by_line
+    if asked and not session.confirm("There are changes pending. Do you want to commit them?"):
+        session.drop_copy()
+        return
+    if session.dry_run:
+        try_out(session, lambda: commit(session, []))
+        session.drop_copy()
+        return
+    with followed(session, acts=False):
+        try:
+            commit(session, [])
+        finally:
+            if session.by_line:
+                session.drop_copy()  # a refused line leaves nothing behind

@@ -1,0 +1,83 @@
+"""The configure level's questions: what differs, what the cluster would do, what holds and what agents advise."""
+
+from __future__ import annotations
+
+from cib.document import Document
+from crmsh.comparison import configuration_differences
+from crmsh.configuration.advice import apply_advised_timeouts, operation_lines
+from crmsh.configuration.dot import dot_of
+from crmsh.configuration.plan import actions_of, capacities_of, explanation_of, plan_of, scores_of
+from crmsh.configuration.properties import PROPERTY_DEFAULTS, property_value
+from crmsh.ground.errors import did_you_mean
+from crmsh.language.xml import to_line
+from crmsh.levels.framework import CommandError, Session
+from crmsh.shell.programs import draw
+
+
+def show_changes(session: Session, arguments: list[str]) -> None:
+    """The changes that are pending, line by line."""
+    before, after = to_line(session.copy.base).encode(), session.copy.text.encode()
+    session.out("\n".join(configuration_differences(before, after, ("in force", "working copy"), context=1)))
+
+
+def explain(session: Session, arguments: list[str]) -> None:
+    """Why a resource would be where the working copy puts it."""
+    session.out("\n".join(explanation_of(session.copy.document, *arguments)))
+
+
+_PTEST_WORDS = ("scores", "utilization", "actions", "nograph")
+"""Words of `ptest`; nograph is for those who are used to it: nothing is drawn here."""
+
+
+def simulate(session: Session, arguments: list[str]) -> None:
+    """Say what the cluster would do with the working copy."""
+    unknown = next((word for word in arguments if word not in _PTEST_WORDS and word.strip("v")), "")
+    if unknown:
+        raise CommandError(f"ptest: unknown word '{unknown}': expected {', '.join(_PTEST_WORDS)}")
+    copy = session.copy
+    data = copy.document if session.status is None else Document.of(session.status.under(copy.cib))
+    lines = plan_of(data)
+    session.out("\n".join(lines) if lines else "nothing would be done")
+    for word, more in (("actions", actions_of), ("scores", scores_of), ("utilization", capacities_of)):
+        if word in arguments:
+            session.out("\n".join(more(data)))
+
+
+def get_property(session: Session, arguments: list[str]) -> None:
+    """Values of cluster properties."""
+    as_boolean = arguments[:1] in (["-t"], ["--true"])
+    names = arguments[1:] if as_boolean else arguments
+    if not names:
+        session.out("\n".join(sorted(PROPERTY_DEFAULTS)))
+        return
+    for name in names:
+        value = property_value(session.copy, name)
+        if value is None:
+            raise CommandError(f"there is no property '{name}'{did_you_mean(name, list(PROPERTY_DEFAULTS))}")
+        truth = value.lower() in ("true", "yes", "on", "1", "y")
+        session.out(("true" if truth else "false") if as_boolean else value)
+
+
+def default_timeouts(session: Session, arguments: list[str]) -> None:
+    """Set timeouts to what the agents advise."""
+    for name in arguments:
+        apply_advised_timeouts(session.copy, name)
+
+
+def operations(session: Session, arguments: list[str]) -> None:
+    """What holds for each operation, and where it is from."""
+    for name in arguments or session.copy.names("primitive"):
+        session.out("\n".join(operation_lines(session.copy, name)))
+
+
+def graph(session: Session, arguments: list[str]) -> None:
+    """Draw the dependencies, or print them for Graphviz."""
+    if not arguments:
+        raise CommandError("usage: graph dot [FILE [svg|png|…]]")
+    if arguments[0] != "dot":
+        raise CommandError(f"unknown kind of graph '{arguments[0]}': expected dot")
+    text = dot_of(session.copy)
+    if len(arguments) > 1:
+        draw(text, arguments[1], *arguments[2:])
+    else:
+        session.out(text)
