@@ -5,11 +5,11 @@ from __future__ import annotations
 import difflib
 import re
 
+from cib.tree.xml import MalformedXml
 from crmsh.configuration.show import select, text_of
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.failure import Failure
 from crmsh.language.secret_values import PATTERNS
-from crmsh.language.xml import MalformedXml
 from ipc import exit_codes
 
 CONTEXT = 3

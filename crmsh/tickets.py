@@ -8,8 +8,8 @@ from __future__ import annotations
 import time
 
 from cib.requests import Request
+from cib.tree.xml import Element, add_element, children, new_element, to_line
 from cib.values.scalars import is_true, leading_integer
-from crmsh.language.xml import Element, add, children, make, to_line
 
 LAST_GRANTED = "last-granted"
 SWITCHES = {
@@ -83,14 +83,14 @@ def change(root: Element, name: str, wanted: dict[str, str], removed: list[str])
         wanted[LAST_GRANTED] = str(int(time.time()))
     if present is None or not any(present.get(attribute) is not None for attribute in removed):
         # Merged into what is there: nobody else's change of another attribute is lost.
-        status = make("status")
-        add(add(status, "tickets"), "ticket_state", {"id": name, **wanted})
+        status = new_element("status")
+        add_element(add_element(status, "tickets"), "ticket_state", {"id": name, **wanted})
         return Request(op="modify", section="status", xml=to_line(status).encode())
     kept = {str(key): str(value) for key, value in present.attrib.items() if key not in removed}
-    state = make("ticket_state", {**kept, **wanted})
+    state = new_element("ticket_state", {**kept, **wanted})
     return Request(op="replace", section="status", xml=to_line(state).encode())
 
 
 def removal(name: str) -> Request:
     """Return the request that deletes all state of a ticket."""
-    return Request(op="delete", section="status", xml=to_line(make("ticket_state", {"id": name})).encode())
+    return Request(op="delete", section="status", xml=to_line(new_element("ticket_state", {"id": name})).encode())

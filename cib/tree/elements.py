@@ -169,7 +169,7 @@ class Tree:
 
     def add(self, parent: Element, name: str, attributes: Mapping[str, str] | None = None) -> Element:
         """Return a new last child of `parent`."""
-        element = new_element(name, **(attributes or {}))
+        element = new_element(name, attributes)
         self.insert(parent, element)
         return element
 

@@ -6,7 +6,7 @@ What comes in is untrusted: no document type declaration, no entities, no networ
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from copy import deepcopy
 from typing import TypeAlias, cast
 
@@ -94,6 +94,26 @@ def parse_own(data: bytes) -> Element:
     return root
 
 
+class MalformedXml(ValueError):
+    """Text that is not well-formed XML; the message has line and column."""
+
+
+_TEXT_PARSER = etree.XMLParser(resolve_entities=False, no_network=True, remove_blank_text=True, huge_tree=True)
+
+
+def parse_xml(data: bytes | str, source: str = "") -> Element:
+    """Return the root of any document or fragment, with its texts but for blanks between elements.
+
+    Raises MalformedXml.
+    """
+    try:
+        return etree.fromstring(data.encode() if isinstance(data, str) else data, _TEXT_PARSER)
+    except etree.XMLSyntaxError as error:
+        where = f"{source}:" if source else ""
+        line, column = error.position
+        raise MalformedXml(f"{where}{line}:{column}: {(error.msg or 'not XML').split(', line')[0]}") from None
+
+
 def parse_input(data: bytes, what: str) -> Element:
     """Return the root of a request's input; raises `InvalidRequestError` where it is no XML."""
     if not data.strip():
@@ -143,6 +163,31 @@ def serialise_pretty(element: Element) -> bytes:
     return etree.tostring(element, encoding="utf-8", pretty_print=True, with_tail=False)
 
 
+def to_text(element: Element, declaration: bool = False) -> str:
+    """An element with two-space indentation, ending in a newline."""
+    copy = clone(element)
+    etree.indent(copy)
+    text = etree.tostring(copy, encoding="unicode")
+    return ('<?xml version="1.0" ?>\n' if declaration else "") + text + "\n"
+
+
+def to_line(element: Element) -> str:
+    """An element on one line."""
+    return etree.tostring(element, encoding="unicode", with_tail=False)
+
+
+def to_canonical(element: Element) -> str:
+    """A text that two elements share if they say the same; the order of attributes says nothing."""
+    return etree.tostring(element, method="c14n", with_comments=True).decode()
+
+
+def clone(element: Element) -> Element:
+    """An independent copy."""
+    copy = deepcopy(element)
+    copy.tail = None
+    return copy
+
+
 def shell_of(element: Element) -> Element:
     """Return a new element with the name and the attributes of `element` and no children."""
     shell = etree.Element(element.tag)
@@ -174,14 +219,29 @@ _NOT_PLAIN = re.compile(r'[&<>"\t\n\r{]')
 """What stands in another way in the text of an attribute, and what the name of one with a namespace begins with."""
 
 
-def new_element(name: str, /, **attributes: str) -> Element:
+def new_element(name: str, attributes: Mapping[str, str] | None = None, /, **more: str) -> Element:
     """Return a new element; underscores in keywords are kept."""
-    return etree.Element(name, attributes)
+    return etree.Element(name, {**attributes, **more} if attributes else more)
 
 
-def add_element(parent: Element, name: str, /, **attributes: str) -> Element:
+def add_element(parent: Element, name: str, attributes: Mapping[str, str] | None = None, /, **more: str) -> Element:
     """Append a new element to `parent` and return it."""
-    return etree.SubElement(parent, name, attributes)
+    return etree.SubElement(parent, name, {**attributes, **more} if attributes else more)
+
+
+def make_comment(text: str) -> Element:
+    """A comment with any text: what XML forbids in one is written in another way, which `text_of_comment` reads."""
+    allowed = _FORBIDDEN.sub("\ufffd", text).replace("--", f"-{_DASH}")
+    return etree.Comment(f"{allowed[:-1]}{_DASH}" if allowed.endswith("-") else allowed)
+
+
+def text_of_comment(comment: Element) -> str:
+    """What a comment says."""
+    return (comment.text or "").replace(_DASH, "-")
+
+
+_DASH = "&#45;"
+_FORBIDDEN = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 
 
 def replace_element(old: Element, new: Element) -> None:
@@ -219,6 +279,48 @@ def is_comment(node: Element) -> bool:
 def elements(parent: Element) -> Iterator[Element]:
     """Iterate over the child elements, without comments."""
     return parent.iterchildren("*")
+
+
+def tag_of(element: Element) -> str:
+    """The element's name, `#comment` for a comment."""
+    return element.tag if isinstance(element.tag, str) else "#comment"
+
+
+def children(element: Element) -> list[Element]:
+    """Child elements, without comments and instructions."""
+    return list(element.iterchildren("*"))
+
+
+def descendants(element: Element) -> Iterator[Element]:
+    """The element and everything below it, without comments."""
+    return element.iter("*")
+
+
+def parent_of(element: Element) -> Element | None:
+    """The parent, None for a root."""
+    return element.getparent()
+
+
+_IDS = etree.XPath("descendant-or-self::*/@id", smart_strings=False)
+
+
+def ids_in(element: Element) -> set[str]:
+    """The ids of an element and of everything below it, whatever they are for."""
+    found = _IDS(element)
+    assert isinstance(found, list)
+    return {str(identifier) for identifier in found}
+
+
+def find_by_id(root: Element, identifier: str) -> Element | None:
+    """The first element with that `id` that is an object, not a reference to one."""
+    for element in descendants(root):
+        if element.get("id") == identifier and element.tag not in REFERENCES:
+            return element
+    return None
+
+
+REFERENCES = frozenset({"resource_ref", "obj_ref", "role", "role_ref"})
+"""Elements whose `id` names something else."""
 
 
 _ANYWHERE = re.compile(r"""//(?=[A-Za-z_][\w.-]*(?:\[@[\w.-]+=(?:'[^']*'|"[^"]*")\])+(?:/|$))""")

@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from cib.document import Document
 from cib.errors import CibError
 from cib.requests import Request
+from cib.tree.xml import parse_xml
 from console.actions.jobs import DONE, FAILED, Change, Job
 from console.actions.kinds import Kind, Order, rehearse
 from console.actions.outcome import missed
@@ -20,7 +21,6 @@ from crmsh.configuration.commit import touched_names
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError
 from crmsh.ground.failure import Failure
-from crmsh.language.xml import parse_xml
 from crmsh.status.activity import active_nodes
 from crmsh.status.readable_part import completed
 from ipc import exit_codes

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from cib.tree.xml import Element
 from console.picture import Picture
 from crmsh.actions.moving import leftovers
 from crmsh.configuration.references import constraints_of
 from crmsh.configuration.sections import kind_of
 from crmsh.configuration.show import text_of
-from crmsh.language.xml import Element
 
 ROWS_MAX = 500
 _NAMING = ("first", "then", "rsc", "with-rsc")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from cib.tree.xml import Element, parent_of
 from cib.values.scalars import format_score
 from console.answers.choices import Choice, choices, for_resource
 from console.answers.events import Event, events
@@ -16,7 +17,6 @@ from crmsh.configuration.sections import RESOURCES
 from crmsh.configuration.show import text_of
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import Failure
-from crmsh.language.xml import Element, parent_of
 from crmsh.simulation.explanation import text_lines, ways_out
 from crmsh.simulation.explanation_words import cause, contribution
 from crmsh.status.locating import find_views

@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable
 
 from cib.catalogue.device_parameters import DEVICE_PARAMETERS
 from cib.catalogue.setting import Setting
+from cib.tree.xml import MalformedXml
 from crmd.client_errors import ClientError
 from crmsh.agents.metadata import (
     AgentMetadata,
@@ -22,7 +23,6 @@ from crmsh.backend import Backend
 from crmsh.ground.failure import Failure
 from crmsh.language.agents import agent_text, find_agent
 from crmsh.language.objects import Agent
-from crmsh.language.xml import MalformedXml
 from ipc import exit_codes
 
 FRESH_S = 600.0

@@ -18,13 +18,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.tree.elements import Tree
+from cib.tree.xml import Element, clone, parse_xml, serialise
 from crmsh.configuration.commit import touched_names
 from crmsh.configuration.merging import Clash, Key, merged, put_object, says, top_objects
 from crmsh.configuration.sections import configuration_in
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError
 from crmsh.ground.failure import NO_TEXT, is_about_characters
-from crmsh.language.xml import Element, clone, parse_xml, to_bytes
 
 STEPS_MAX = 100
 SAID_MAX = 100
@@ -184,7 +184,7 @@ def only_text() -> Iterator[None]:
 
 def _is_same(one: Element, other: Element) -> bool:
     """Whether the configuration is: the document around it changes with each change of the status."""
-    return one is other or to_bytes(configuration_in(one)) == to_bytes(configuration_in(other))
+    return one is other or serialise(configuration_in(one)) == serialise(configuration_in(other))
 
 
 def copy_of(stage: Stage) -> WorkingCopy:
@@ -206,4 +206,4 @@ def _put(document: Element, key: Key, wanted: Element | None) -> None:
 
 
 def _packed(document: Element) -> bytes:
-    return zlib.compress(to_bytes(document), 1)
+    return zlib.compress(serialise(document), 1)

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from msgspec import Struct
 from msgspec.structs import replace
 
+from cib.tree.xml import Element
 from cib.values.scalars import is_name
 from console.drafts.agents import agent_named
 from console.drafts.constraints import constraint_parts
@@ -32,7 +33,6 @@ from crmsh.language.objects import (
     RawXml,
 )
 from crmsh.language.write import Writer
-from crmsh.language.xml import Element
 from ipc import exit_codes
 
 SETS = ("property", "rsc_defaults", "op_defaults")

@@ -9,6 +9,7 @@ from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
 from cib.catalogue.resource_meta import RESOURCE_META
 from cib.catalogue.setting import Setting
+from cib.tree.xml import Element
 from console.drafts.constraints import constraint_parts, filled_constraint, is_simple
 from console.drafts.fields import Field, Part, given_values, set_part, setting_problem, with_values
 from console.drafts.resources import container_parts, filled_container, filled_primitive, primitive_parts
@@ -27,7 +28,6 @@ from crmsh.language.objects import (
     Properties,
 )
 from crmsh.language.read import NotExpressible, read
-from crmsh.language.xml import Element
 
 Known = Callable[[Agent], AgentMetadata | None]
 """What an agent says about itself."""

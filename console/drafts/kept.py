@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
+from cib.tree.xml import Element, children, descendants
 from console.drafts.draft import Draft, copy_of, only_text
 from console.drafts.store import Drafts
 from console.drafts.texts import lines_of, take_lines
@@ -15,7 +16,6 @@ from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError
 from crmsh.ground.failure import Failure
 from crmsh.language.secret_values import MASK, is_secret
-from crmsh.language.xml import Element, children, descendants
 
 
 class Kept(Struct, frozen=True):

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from cib.tree.xml import Element, clone, new_element, parent_of, tag_of, to_line
 from crmsh.configuration.many_objects import replace_objects
 from crmsh.configuration.remarks import remarks_of
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.objects import ConfigurationObject, RawXml
 from crmsh.language.read import NotExpressible, read
-from crmsh.language.xml import Element, clone, make, parent_of, tag_of, to_line
 
 
 def remove(copy: WorkingCopy, name: str) -> None:
@@ -37,6 +37,6 @@ def in_its_section(made: Element, model: Element) -> Element:
     section = parent_of(model)
     if model.tag != "meta_attributes" or section is None:
         return made
-    around = make(tag_of(section))
+    around = new_element(tag_of(section))
     around.append(made)
     return around

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from cib.tree.xml import children, descendants
 from cib.values.reports import Report
 from console.drafts.agents import Agents
 from console.drafts.draft import View
@@ -14,7 +15,6 @@ from crmsh.configuration.review import problems
 from crmsh.configuration.sections import RESOURCES, object_id
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.objects import Agent
-from crmsh.language.xml import children, descendants
 
 
 class Problem(Struct, frozen=True):

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from msgspec import Struct
 
+from cib.tree.xml import Element
 from console.drafts.draft import Draft, View
 from console.drafts.review import Problem
 from console.drafts.texts import with_members
@@ -15,7 +16,6 @@ from crmsh.configuration.sections import kind_of, object_id
 from crmsh.configuration.show import text_of
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.secret_values import PATTERNS
-from crmsh.language.xml import Element
 
 _CONTEXT = 20
 """So many equal lines around what differs: nearly every object is shown whole."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from cib.tree.xml import Element, MalformedXml, parse_xml, to_line, to_text
 from console.drafts.masks import unmasked
 from console.drafts.removing import in_its_section
 from crmsh.configuration.loading import parse_text
@@ -16,7 +17,6 @@ from crmsh.ground.errors import LanguageError, did_you_mean
 from crmsh.ground.failure import Failure
 from crmsh.language.objects import ConfigurationObject, RawXml
 from crmsh.language.secret_values import without_secrets
-from crmsh.language.xml import Element, MalformedXml, parse_xml, to_line, to_text
 from ipc import exit_codes
 
 SOURCE = "text"

@@ -8,6 +8,7 @@ from itertools import groupby
 from msgspec import Struct
 
 from cib.catalogue.setting import Setting
+from cib.tree.xml import descendants
 from console.drafts.fields import Field, Part, field_of
 from crmsh.actions.fencing_devices import Given, devices, lines, questions
 from crmsh.agents.metadata import AgentMetadata
@@ -17,7 +18,6 @@ from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError
 from crmsh.ground.failure import Failure
 from crmsh.language.parse import parse_line
-from crmsh.language.xml import descendants
 from crmsh.wizards.definition import Slot, UnknownWizard, Wizard, load, names, slots
 from crmsh.wizards.describing import default_in_words
 from crmsh.wizards.filling import Refused, fill, is_wanted, problem_of

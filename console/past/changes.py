@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from cib.tree.xml import parse_xml, to_line
 from console.actions.orders import Order
 from console.past.memory import Memory
 from console.past.shelf import Missing, Shelf
@@ -15,7 +16,6 @@ from console.past.versions import Version, configuration, find, kept, told
 from crmsh.actions.taking_back import changed_secrets
 from crmsh.comparison import configuration_differences
 from crmsh.language.secret_values import without_secrets
-from crmsh.language.xml import parse_xml, to_line
 
 _WHOLE = 1_000_000
 """Lines around a difference: all."""

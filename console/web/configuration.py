@@ -7,6 +7,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
+from cib.tree.xml import Element
 from console.drafts.agents import agent_named, all_agents
 from console.drafts.texts import lines_of, object_of
 from console.drafts.wizardry import wizard_named
@@ -19,7 +20,6 @@ from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.failure import Failure
 from crmsh.language.agents import full_name
 from crmsh.language.secret_values import PATTERNS
-from crmsh.language.xml import Element
 from crmsh.wizards.definition import load, names
 from crmsh.wizards.describing import as_entry, as_value
 from ipc import exit_codes

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from msgspec import Struct, field
 
+from cib.tree.xml import Element
 from crmsh.configuration.references import constraints_of
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.envelope import Tag
-from crmsh.language.xml import Element
 
 
 class _Entry(Struct, frozen=True):

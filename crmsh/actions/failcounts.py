@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from cib.document import Document
+from cib.tree.xml import children, descendants
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, failures_of
 from cib.values.scalars import ValueFormatError, parse_interval_ms
 from crmd.client import ClientError
 from crmsh.actions.editing import ActionError, read_copy
 from crmsh.actions.nodes import change_attribute, node_element
 from crmsh.backend import Backend, BackendError
-from crmsh.language.xml import children, descendants
 from ipc import exit_codes
 
 

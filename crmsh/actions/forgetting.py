@@ -5,12 +5,12 @@ from __future__ import annotations
 from cib.patches.diff import compare
 from cib.patches.patch import Patch
 from cib.requests import Request
+from cib.tree.xml import Element, clone, descendants, parent_of
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, base_name
 from crmd.client import ClientError
 from crmsh.actions.editing import read_copy
 from crmsh.actions.leftovers import check_resource
 from crmsh.backend import Backend, BackendError
-from crmsh.language.xml import Element, clone, descendants, parent_of
 from crmsh.status.reader import read_status
 
 _FAILURE = "_last_failure_0"

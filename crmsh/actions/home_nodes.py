@@ -12,10 +12,10 @@ from typing import Literal
 
 from msgspec import Struct
 
+from cib.tree.xml import Element, children
 from crmsh.actions.editing import ActionError
 from crmsh.actions.moving import prefer
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import Element, children
 from crmsh.status.model import ClusterStatus
 from crmsh.status.reader import read_status
 from ipc import exit_codes

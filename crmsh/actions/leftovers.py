@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from cib.tree.xml import Element, children, descendants
 from cib.values.attribute_names import PROMOTION_SCORE, FailureName, base_name
 from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.nodes import forget_node_status, node_element, remove_node
@@ -11,7 +12,6 @@ from crmsh.actions.parameters import find_resource
 from crmsh.backend import Backend
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import did_you_mean
-from crmsh.language.xml import Element, children, descendants
 
 
 def check_resource(copy: WorkingCopy, name: str) -> None:

@@ -10,13 +10,13 @@ import re
 
 from msgspec import Struct
 
+from cib.tree.xml import Element, children, descendants
 from crmsh.actions.editing import ActionError
 from crmsh.configuration.nesting import Nesting
 from crmsh.configuration.sections import section_for
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.remedy import Remedy, remedy
-from crmsh.language.xml import Element, children, descendants
 from ipc import exit_codes
 
 _PREFER, _BAN = "cli-prefer-", "cli-ban-"

@@ -9,13 +9,13 @@ from msgspec import Struct
 from cib.configuration import LAST_NODE_ID, node_number
 from cib.requests import Request
 from cib.status import delete_foreign_attribute, set_transient_attribute
+from cib.tree.xml import Element, children, descendants, new_element, to_line
 from crmd.client import ClientError
 from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.backend import Backend, BackendError
 from crmsh.configuration.sections import section_for
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import did_you_mean
-from crmsh.language.xml import Element, children, descendants, make, to_line
 from ipc import exit_codes
 
 Lifetime = Literal["forever", "reboot"]
@@ -126,12 +126,12 @@ def _change_status_attribute(backend: Backend, node: str, name: str, value: str 
     identifier, uname = element.get("id", ""), element.get("uname", "")
     there = find_attribute(copy, element, name, "reboot")
     if value is not None and there is not None and there.pair_id:
-        pair = to_line(make("nvpair", {"id": there.pair_id, "value": value})).encode()
+        pair = to_line(new_element("nvpair", {"id": there.pair_id, "value": value})).encode()
         backend.apply([Request(op="modify", xpath=f"/cib/status/node_state[@id='{identifier}']", xml=pair)])
         return
     requests = [delete_foreign_attribute(identifier, name)]
     if value is not None:
-        state = to_line(make("node_state", {"id": identifier, "uname": uname})).encode()
+        state = to_line(new_element("node_state", {"id": identifier, "uname": uname})).encode()
         requests.append(Request(op="modify", section="status", xml=state, allow_create=True))
         requests.append(set_transient_attribute(identifier, name, value))
     backend.apply(requests)

@@ -6,12 +6,12 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
+from cib.tree.xml import Element, children, descendants
 from crmsh.actions.editing import ActionError
 from crmsh.configuration.deciding import going_before, has_rule, in_order
 from crmsh.configuration.sections import RESOURCES
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import did_you_mean
-from crmsh.language.xml import Element, children, descendants
 from ipc import exit_codes
 
 SET_TAGS = ("instance_attributes", "meta_attributes", "utilization")

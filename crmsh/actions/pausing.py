@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Callable, Sequence
 
+from cib.tree.xml import children
 from crmsh.actions.editing import ActionError, edit
 from crmsh.actions.parameters import find_resource
 from crmsh.actions.roles import left_alone
@@ -12,7 +13,6 @@ from crmsh.actions.waiting import Failed, StillToDo, wait_until_idle
 from crmsh.backend import Backend
 from crmsh.configuration.sections import section_for
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import children
 
 PAUSE = datetime.timedelta(minutes=2)
 """A stop that takes longer is ended all the same, and followed by the start."""

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from cib.tree.xml import Element, descendants, parent_of, parse_xml, to_canonical, to_line
 from crmsh.actions.editing import ActionError
 from crmsh.backend import Backend
 from crmsh.configuration.commit import Conflict, commit
 from crmsh.configuration.merging import Clash, merged
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.secret_values import MASK, is_secret
-from crmsh.language.xml import Element, descendants, parent_of, parse_xml, to_canonical, to_line
 from ipc import exit_codes
 
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from cib.requests import Request
+from cib.tree.xml import Element
 from crmsh.actions.editing import ActionError
 from crmsh.backend import Backend, BackendError
-from crmsh.language.xml import Element
 from crmsh.tickets import Ticket, change, removal, states, tickets
 from ipc import exit_codes
 

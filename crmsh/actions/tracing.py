@@ -6,10 +6,10 @@ crm_shell.md, "resource", and the head of the library (ocf-shellfuncs).
 
 from __future__ import annotations
 
+from cib.tree.xml import Element, children, descendants
 from crmsh.actions.editing import ActionError
 from crmsh.actions.parameters import delete_parameter, find_resource, set_parameter
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import Element, children, descendants
 from ipc import exit_codes
 
 _ALWAYS = ("start", "stop")

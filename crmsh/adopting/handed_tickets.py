@@ -12,7 +12,7 @@ from hashlib import sha256
 
 from cib.document import Document
 from cib.requests import Request
-from crmsh.language.xml import add, make, to_line
+from cib.tree.xml import add_element, new_element, to_line
 from crmsh.tickets import Ticket, tickets
 
 HANDED = "handed-over"
@@ -75,8 +75,8 @@ def _digest(ticket: Ticket) -> str:
 def _status(attributes: Mapping[str, Mapping[str, str]]) -> bytes:
     if not attributes:
         return b""
-    status = make("status")
-    holder = add(status, "tickets")
+    status = new_element("status")
+    holder = add_element(status, "tickets")
     for name, values in attributes.items():
-        add(holder, "ticket_state", {"id": name, **values})
+        add_element(holder, "ticket_state", {"id": name, **values})
     return to_line(status).encode()

@@ -10,10 +10,10 @@ from importlib import import_module
 
 from msgspec import Struct
 
+from cib.tree.xml import Element, MalformedXml, children, descendants, parse_xml
 from crmsh.agents.agent_process import INHERITED, Answered, ask_agent, finder
 from crmsh.ground.durations import seconds
 from crmsh.ground.failure import Failure
-from crmsh.language.xml import Element, MalformedXml, children, descendants, parse_xml
 from ipc.agent_classes import RUN
 from lrmd.classes.agent_class import AgentNotFound, Launch
 from lrmd.classes.systemd import Systemd

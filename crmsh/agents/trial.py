@@ -10,11 +10,11 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
+from cib.tree.xml import MalformedXml
 from cib.values.scalars import interval_ms_or
 from crmsh.agents.agent_process import Answered, ask_agent
 from crmsh.agents.by_hand import UNNAMED
 from crmsh.agents.metadata import AgentMetadata, parse_metadata
-from crmsh.language.xml import MalformedXml
 from lrmd.exit_words import CODE_WORDS
 from lrmd.messages import AgentName, Operation
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from cib.tree.xml import Element, children
 from crmsh.agents.metadata import read_metadata
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError, did_you_mean
-from crmsh.language.xml import Element, children
 
 BUILT_IN_TIMEOUT = "20s"
 """What an operation has for which nobody says anything. Source: Pacemaker Explained, "Operation properties"."""

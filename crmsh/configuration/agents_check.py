@@ -8,6 +8,7 @@ from __future__ import annotations
 from functools import cache
 from typing import Protocol
 
+from cib.tree.xml import Element, MalformedXml, children, descendants, find_by_id, to_line
 from cib.values.reports import Report
 from cib.values.scalars import ValueFormatError, interval_ms_or, parse_interval_ms
 from crmd.client import ClientError
@@ -26,7 +27,6 @@ from crmsh.configuration.units_check import UnitsCheck
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import did_you_mean
 from crmsh.language.agents import agent_text
-from crmsh.language.xml import Element, MalformedXml, children, descendants, find_by_id, to_line
 from ipc.agent_classes import WITH_PARAMETERS
 
 _FENCING_OF_THE_CLUSTER = ("provides", "stonith-timeout", "priority")

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 
+from cib.tree.xml import Element, children, tag_of
 from crmsh.configuration.sections import RESOURCES, kind_of
 from crmsh.language.secret_values import shown
-from crmsh.language.xml import Element, children, tag_of
 
 _SETS = {
     "instance_attributes": "params",

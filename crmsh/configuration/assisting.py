@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cib.tree.elements import Tree
+from cib.tree.xml import Element, add_element, children, clone, descendants, new_element, tag_of
 from crmsh.configuration.sections import RESOURCES, a_kind, section_for
 from crmsh.configuration.show import referenced_ids
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError, did_you_mean
 from crmsh.language.agents import agent_text
-from crmsh.language.xml import Element, add, attributes_of, children, clone, descendants, make, tag_of
 
 _AGENT = ("class", "provider", "type")
 _SETS = ("instance_attributes", "meta_attributes", "utilization")
@@ -33,7 +33,7 @@ def make_template(copy: WorkingCopy, names: list[str]) -> str:
         raise LanguageError("template", f"one template is for one agent, these have several: {listed}")
     agent = next(iter(agents))
     name = _free_name(copy, f"template-{agent[2].lower()}")
-    template = make(
+    template = new_element(
         "template", {"id": name, **{part: value for part, value in zip(_AGENT, agent, strict=True) if value}}
     )
     referenced = referenced_ids(copy.root)
@@ -79,9 +79,11 @@ def _share_pairs(
         same = [_same(content, pair) for content in sets]
         if all(found is not None and found.get("id") not in referenced for found in same):
             if made is None:
-                made = add(template, tag, {"id": f"{name}-{tag}"})
+                made = add_element(template, tag, {"id": f"{name}-{tag}"})
             identifier = f"{name}-{tag}-{pair.get('name')}"
-            add(made, "nvpair", {"name": pair.get("name", ""), "value": pair.get("value", ""), "id": identifier})
+            add_element(
+                made, "nvpair", {"name": pair.get("name", ""), "value": pair.get("value", ""), "id": identifier}
+            )
             _remove_all(document, same)
     for content in sets:
         if not len(content):
@@ -101,7 +103,7 @@ def _share_operations(document: Tree, primitives: list[Element], template: Eleme
         if len(operation) or any(e is None or len(e) or e.get("id") in referenced for e in same):
             continue
         if made is None:
-            made = add(template, "operations")
+            made = add_element(template, "operations")
         copied = clone(operation)
         copied.set("id", f"{name}-{operation.get('name')}-{operation.get('interval', '0')}")
         made.append(copied)
@@ -117,7 +119,7 @@ def _same(content: Element, wanted: Element) -> Element | None:
 
 
 def _says(element: Element) -> dict[str, str]:
-    return {name: value for name, value in attributes_of(element).items() if name != "id"}
+    return {name: value for name, value in element.items() if name != "id"}
 
 
 def _remove_all(document: Tree, elements: list[Element | None]) -> None:

@@ -6,9 +6,9 @@ from collections.abc import Iterable
 
 from cib.document import Document
 from cib.tree.name_values import BOOTSTRAP_OPTIONS
+from cib.tree.xml import Element, children, descendants, find_by_id
 from cib.values.reports import Report
 from cib.values.scalars import score_or
-from crmsh.language.xml import Element, children, descendants, find_by_id
 
 SET_TAGS = ("cluster_property_set", "instance_attributes", "meta_attributes", "utilization")
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from itertools import pairwise
 
+from cib.tree.xml import Element, children
 from crmsh.configuration.sections import CONTAINERS, RESOURCES
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import Element, children
 
 
 def _name(text: str) -> str:

@@ -7,6 +7,7 @@ and a loaded file come to the same. Each constraint that changes, or that can't 
 from __future__ import annotations
 
 from cib.tree.elements import Tree
+from cib.tree.xml import REFERENCES, Element, children, clone, descendants, ids_in, parent_of, tag_of
 from cib.values.scalars import is_false, score_or
 from crmsh.configuration.name_index import NameIndex, in_order
 from crmsh.configuration.nesting import Nesting
@@ -23,7 +24,6 @@ from crmsh.configuration.references import (
     tags_of,
 )
 from crmsh.configuration.sections import RESOURCES, configuration_in, kind_of, objects_in, outermost
-from crmsh.language.xml import REFERENCES, Element, children, clone, descendants, ids_in, parent_of, tag_of
 
 
 class Everything:

@@ -5,11 +5,10 @@ from __future__ import annotations
 from cib.catalogue.former_names import CLUSTER_NAMES, DROPPED_CLUSTER_OPTIONS, FORMER_STACKS, TO_DEFAULTS
 from cib.tree.elements import Tree
 from cib.tree.schema_versions import is_former
-from cib.tree.xml import shell_of
+from cib.tree.xml import Element, children, clone, find_by_id, parent_of, shell_of, tag_of
 from cib.upgrade.to_3 import upgrade_to_3
 from crmsh.configuration.sections import configuration_in
 from crmsh.language.build import DEFAULT_SET_IDS
-from crmsh.language.xml import Element, children, clone, find_by_id, parent_of, tag_of
 
 _FAILURE_STICKINESS = "default-resource-failure-stickiness"
 

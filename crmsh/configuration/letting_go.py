@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from cib.tree.xml import Element
 from crmsh.configuration.sections import primitives
-from crmsh.language.xml import Element
 from crmsh.status.activity import active_among
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from cib.tree.xml import strip_text
+from cib.tree.xml import Element, MalformedXml, clone, parse_xml, strip_text, tag_of
 from crmsh.configuration.many_objects import take_xml
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError
@@ -13,7 +13,6 @@ from crmsh.language.keywords import is_object_word
 from crmsh.language.objects import ConfigurationObject
 from crmsh.language.parse import parse_line
 from crmsh.language.script import line_at, logical_lines
-from crmsh.language.xml import Element, MalformedXml, clone, parse_xml, tag_of
 from ipc import exit_codes
 
 

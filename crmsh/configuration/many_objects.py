@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from cib.tree.elements import Tree
+from cib.tree.xml import Element, children, clone, descendants, ids_in, parent_of, tag_of, to_line
 from crmsh.configuration.former_options import bring_up_to_date
 from crmsh.configuration.members import free_members
 from crmsh.configuration.order import arrange, as_shown, key_of, keys_of
@@ -16,7 +17,6 @@ from crmsh.configuration.sections import CONTAINERS, object_id
 from crmsh.configuration.working_copy import Loading, WorkingCopy, name_of
 from crmsh.ground.errors import LanguageError
 from crmsh.language.objects import Bundle, ConfigurationObject, Container, Monitor, Node, Properties, RawXml
-from crmsh.language.xml import Element, children, clone, descendants, ids_in, parent_of, tag_of, to_line
 
 
 def load_objects(

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from cib.tree.xml import Element, children, descendants, find_by_id, parent_of
 from crmsh.language.secret_values import MASK
-from crmsh.language.xml import Element, children, descendants, find_by_id, parent_of
 
 
 def unmask(element: Element, *known: Element) -> list[str]:

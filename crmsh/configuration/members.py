@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from cib.tree.elements import Tree
+from cib.tree.xml import Element, children, parent_of
 from crmsh.configuration.sections import CONTAINERS, RESOURCES, a_kind, kind_of, outermost
 from crmsh.ground.errors import LanguageError
-from crmsh.language.xml import Element, children, parent_of
 
 if TYPE_CHECKING:
     from crmsh.configuration.working_copy import WorkingCopy

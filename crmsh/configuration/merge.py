@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cib.tree.elements import Tree
-from crmsh.language.xml import Element, attributes_of, children, clone
+from cib.tree.xml import Element, children, clone
 
 _SETS = ("instance_attributes", "meta_attributes", "utilization", "cluster_property_set")
 
@@ -13,7 +13,7 @@ def merge(document: Tree, old: Element, new: Element) -> None:
 
     Sets without a rule are merged into the first such set; sets with rules are replaced as wholes.
     """
-    for name, value in attributes_of(new).items():
+    for name, value in new.items():
         if name != "id":
             document.set_attribute(old, name, value)
     if old.tag in _SETS:

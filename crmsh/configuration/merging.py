@@ -9,20 +9,12 @@ from msgspec import Struct
 from cib.document import Document
 from cib.patches.diff import Touched
 from cib.tree.elements import Tree
+from cib.tree.xml import Element, children, clone, descendants, tag_of, to_canonical, to_line
 from crmsh.configuration.order import arrange, keys_of
 from crmsh.configuration.remarks import stand_above
 from crmsh.configuration.sections import RESOURCES, configuration_in, section_for
 from crmsh.configuration.weaving import Tangled, Whose, weave
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import (
-    Element,
-    children,
-    clone,
-    descendants,
-    tag_of,
-    to_canonical,
-    to_line,
-)
 
 Key = tuple[str, str, str]
 """The section, the element and the id of an object that stands directly in its section."""

@@ -6,8 +6,8 @@ from collections.abc import Iterable
 
 from cib.grammar.integrity import REFERENCE_ATTRIBUTES
 from cib.tree.elements import AttributesChanged, JournalEntry, Tree
+from cib.tree.xml import REFERENCES, Element, descendants, parent_of, tag_of
 from crmsh.configuration.sections import CONTAINERS, RESOURCES, configuration_in, is_object, object_id
-from crmsh.language.xml import REFERENCES, Element, descendants, parent_of, tag_of
 
 _Key = tuple[str, str]
 _ID, _NAME, _NAMING, _PATTERN = "id", "name", "naming", "pattern"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from cib.tree.xml import Element, children
 from crmsh.configuration.sections import CONTAINERS, RESOURCES, kind_of
-from crmsh.language.xml import Element, children
 
 
 class Nesting:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from cib.tree.elements import Tree
+from cib.tree.xml import Element, children, parent_of, tag_of
 from crmsh.configuration.remarks import comments_above
 from crmsh.configuration.sections import RESOURCES, configuration_in, kind_of, object_id, show_rank
-from crmsh.language.xml import Element, children, parent_of, tag_of
 
 Key = tuple[str, str, str]
 _SECTIONS = ("nodes", "resources", "tags", "constraints", "fencing-topology", "crm_config", "rsc_defaults",

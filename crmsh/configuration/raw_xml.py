@@ -5,12 +5,11 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from cib.tree.xml import strip_text
+from cib.tree.xml import Element, children, clone, descendants, find_by_id, parse_xml, strip_text, tag_of
 from crmsh.configuration.sections import RESOURCES, a_kind, section_for
 from crmsh.ground.errors import LanguageError, did_you_mean
 from crmsh.language.objects import RawXml
 from crmsh.language.read import NotExpressible, read
-from crmsh.language.xml import Element, children, clone, descendants, find_by_id, parse_xml, tag_of
 
 if TYPE_CHECKING:
     from crmsh.configuration.working_copy import WorkingCopy

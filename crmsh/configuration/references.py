@@ -8,10 +8,10 @@ from msgspec import Struct
 
 from cib.grammar.integrity import REFERENCE_ATTRIBUTES
 from cib.tree.elements import Tree
+from cib.tree.xml import REFERENCES, Element, children, descendants, new_element, parent_of, tag_of
 from cib.values.posix_pattern import posix_pattern
 from cib.values.posix_syntax import PatternError
 from crmsh.configuration.sections import configuration_in
-from crmsh.language.xml import REFERENCES, Element, children, descendants, make, parent_of, tag_of
 
 PERMISSIONS = ("acl_permission", "read", "write", "deny")
 _REFERENCE_ELEMENTS = ("resource_ref", "obj_ref")
@@ -56,7 +56,7 @@ class Reference(Struct, frozen=True):
         holder = parent_of(self.element)
         assert holder is not None
         for name in names:
-            document.insert_before(self.element, make(tag_of(self.element), {"id": name}))
+            document.insert_before(self.element, new_element(tag_of(self.element), {"id": name}))
         document.remove(self.element)
         if holder.tag == "resource_set" and not children(holder):
             document.remove(holder)

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cib.tree.elements import Tree
+from cib.tree.xml import Element, clone, is_comment, make_comment, parent_of, text_of_comment
 from crmsh.configuration.sections import CONTAINERS, RESOURCES
-from crmsh.language.xml import Element, clone, is_comment, make_comment, parent_of, text_of_comment
 
 
 def remarks_of(element: Element) -> tuple[str, ...]:

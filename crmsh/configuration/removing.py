@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from cib.tree.xml import Element, children, parent_of, tag_of
 from crmsh.configuration.references import drop_references
 from crmsh.configuration.remarks import set_remarks
 from crmsh.configuration.sections import CONTAINERS, RESOURCES, kind_of, object_id
 from crmsh.ground.errors import LanguageError
-from crmsh.language.xml import Element, children, parent_of, tag_of
 
 if TYPE_CHECKING:
     from crmsh.configuration.working_copy import WorkingCopy

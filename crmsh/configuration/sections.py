@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from cib.tree.elements import Tree
+from cib.tree.xml import Element, children, descendants, new_element, parent_of, tag_of
 from crmsh.configuration.element_sections import SECTION_OF
-from crmsh.language.xml import Element, children, descendants, make, parent_of, tag_of
 
 SECTION_ORDER = (
     "crm_config",
@@ -84,7 +84,7 @@ def show_rank(element: Element) -> int:
 def configuration_in(cib: Element) -> Element:
     """The `configuration` element of a document; an empty one for reading where it has none."""
     found = next(cib.iterchildren("configuration"), None)
-    return make("configuration") if found is None else found
+    return new_element("configuration") if found is None else found
 
 
 def section_for(document: Tree, element_tag: str, keyword: str = "") -> Element:
@@ -100,7 +100,7 @@ def section_for(document: Tree, element_tag: str, keyword: str = "") -> Element:
     place = SECTION_ORDER.index(name)
     for index, section in enumerate(root):
         if tag_of(section) in SECTION_ORDER[place + 1 :]:
-            made = make(name)
+            made = new_element(name)
             document.insert(root, made, index)
             return made
     return document.add(root, name)

@@ -3,7 +3,17 @@
 from __future__ import annotations
 
 from cib.tree.elements import Tree
-from cib.tree.xml import without_status
+from cib.tree.xml import (
+    Element,
+    children,
+    descendants,
+    new_element,
+    parent_of,
+    tag_of,
+    to_line,
+    to_text,
+    without_status,
+)
 from crmsh.configuration.order import as_shown
 from crmsh.configuration.references import refers_to
 from crmsh.configuration.remarks import remarks_above, remarks_of
@@ -14,16 +24,6 @@ from crmsh.language.objects import RawXml
 from crmsh.language.read import NotExpressible, read
 from crmsh.language.secret_values import PATTERNS, without_secrets
 from crmsh.language.write import PLAIN, Style, Writer
-from crmsh.language.xml import (
-    Element,
-    children,
-    descendants,
-    make,
-    parent_of,
-    tag_of,
-    to_line,
-    to_text,
-)
 
 
 def select(copy: WorkingCopy, terms: list[str]) -> list[Element]:
@@ -106,7 +106,7 @@ def _in_its_section(copy: Element, element: Element) -> Element:
     section = parent_of(element)
     if element.tag != "meta_attributes" or section is None:
         return copy
-    around = make(tag_of(section))
+    around = new_element(tag_of(section))
     around.append(copy)
     return around
 

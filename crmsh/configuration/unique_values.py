@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from cib.tree.name_values import values_of
+from cib.tree.xml import Element, descendants, find_by_id
 from cib.values.reports import Report
 from crmsh.agents.metadata import AgentMetadata
-from crmsh.language.xml import Element, descendants, find_by_id
 
 _MOUNT = ("Filesystem", "directory")
 """Its agent does not call it unique: each node may mount a disk of its own there, by a resource of its own."""

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from cib.tree.xml import Element
 from cib.values.reports import Report
 from crmsh.agents.agent_process import INHERITED
 from crmsh.agents.metadata import units
 from crmsh.agents.starters import Starters, short
-from crmsh.language.xml import Element
 from lrmd.class_codes import SCRIPTS
 from lrmd.classes.handover import unit_of
 from lrmd.classes.lsb import Lsb

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Protocol
 
+from cib.tree.xml import Element, children, descendants
 from crmsh.configuration.sections import object_id
 from crmsh.ground.errors import LanguageError, did_you_mean
-from crmsh.language.xml import Element, children, descendants
 
 
 class Named(Protocol):

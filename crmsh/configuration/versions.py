@@ -8,11 +8,11 @@ from pathlib import Path
 from msgspec import Struct
 
 from cib.disk.archives import ArchivedCib, archived
+from cib.tree.xml import parse_xml
 from crmsh.configuration.commit import touched_names
 from crmsh.configuration.loading import load_xml
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.failure import Failure
-from crmsh.language.xml import parse_xml
 from ipc import exit_codes
 
 

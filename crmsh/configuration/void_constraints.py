@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cib.document import Document
+from cib.tree.xml import Element, find_by_id, tag_of
 from cib.values.reports import Report, Severity
 from cib.values.scalars import INFINITY, is_false, score_or
 from crmsh.configuration.nesting import Nesting
 from crmsh.configuration.references import constraints_of, matches, references_of, stand_ins
 from crmsh.configuration.sections import a_kind
-from crmsh.language.xml import Element, find_by_id, tag_of
 
 VOID = "constraint.void"
 

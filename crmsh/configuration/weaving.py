@@ -4,17 +4,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from crmsh.language.xml import (
-    Element,
-    attributes_of,
-    children,
-    clone,
-    is_comment,
-    make,
-    tag_of,
-    text_of_comment,
-    to_canonical,
-)
+from cib.tree.xml import Element, children, clone, is_comment, new_element, tag_of, text_of_comment, to_canonical
 
 _MEMBERS_IN_ORDER = ("group", "clone", "master")
 _PAIRS = ("cluster_property_set", "meta_attributes", "utilization")
@@ -59,11 +49,11 @@ def _weave(
     if old is None:
         if tag not in (*_PAIRS, _PAIRS_OF_NODES):
             raise Tangled  # each has made one of his own
-        old = make(tag)
+        old = new_element(tag)
     if _remarks(yours) != _remarks(old) or any(part.tag == "rule" for part in (*children(theirs), *children(yours))):
         raise Tangled
     woven = clone(theirs)
-    _weave_attributes(woven, attributes_of(old), attributes_of(yours), winner)
+    _weave_attributes(woven, dict(old.items()), dict(yours.items()), winner)
     _weave_parts(woven, old, theirs, yours, winner)
     return woven
 

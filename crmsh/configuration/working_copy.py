@@ -12,6 +12,7 @@ from cib.document import Document
 from cib.patches.diff import compare_by_journal
 from cib.tree.elements import JournalEntry
 from cib.tree.schema_versions import version_of
+from cib.tree.xml import Element, children, clone, parent_of, parse_xml, tag_of, to_line
 from crmsh.configuration.deciding import has_rule
 from crmsh.configuration.following import Around, Following, pattern_changes
 from crmsh.configuration.former_options import bring_up_to_date
@@ -59,15 +60,6 @@ from crmsh.language.objects import (
     User,
 )
 from crmsh.language.parse import parse_line
-from crmsh.language.xml import (
-    Element,
-    children,
-    clone,
-    parent_of,
-    parse_xml,
-    tag_of,
-    to_line,
-)
 
 _NAMING_RESOURCES = (Container, Bundle, Location, Colocation, Order, Ticket, Tag, RawXml)
 

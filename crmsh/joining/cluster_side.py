@@ -10,6 +10,7 @@ from ipaddress import IPv4Address
 
 import msgspec
 
+from cib.tree.xml import descendants
 from crmd.client import ClientError
 from crmsh.actions.editing import edit, read_copy
 from crmsh.actions.nodes import add_node
@@ -20,7 +21,6 @@ from crmsh.joining.links import offers
 from crmsh.joining.machine import addresses_of, this_machine
 from crmsh.joining.messages import File, Finding, LinkOffer, Machine, Member, Welcome
 from crmsh.joining.node_files import HA_CF, shared_files
-from crmsh.language.xml import descendants
 from crmsh.status.reader import read_status
 from heartbeat.file_changes import AddNode, FileChange, RemoveNode
 from heartbeat.ha_cf import HaConfig, read_ha_cf

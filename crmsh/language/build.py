@@ -8,6 +8,7 @@ from typing import assert_never
 
 from msgspec import Struct, field
 
+from cib.tree.xml import Element, add_element, children, descendants, find_by_id, new_element, parse_xml
 from crmsh.ground.errors import LanguageError
 from crmsh.language.objects import (
     AclTarget,
@@ -40,7 +41,6 @@ from crmsh.language.objects import (
     Ticket,
     User,
 )
-from crmsh.language.xml import Element, add, attributes_of, children, descendants, find_by_id, make, parse_xml
 
 SET_TAGS = {
     "params": "instance_attributes",
@@ -119,7 +119,7 @@ def _build(thing: ConfigurationObject, context: Context) -> Element:
         case Primitive():
             return _primitive(thing, context)
         case Container():
-            element = make(thing.keyword, _present(id=thing.id, description=thing.description))
+            element = new_element(thing.keyword, _present(id=thing.id, description=thing.description))
             _add_sets(element, thing.sets, context)
             return element
         case Bundle():
@@ -139,16 +139,16 @@ def _build(thing: ConfigurationObject, context: Context) -> Element:
         case Role():
             return _role(thing)
         case AclTarget():
-            element = make(thing.keyword, {"id": thing.id})
+            element = new_element(thing.keyword, {"id": thing.id})
             for role in thing.roles:
-                add(element, "role", {"id": role})
+                add_element(element, "role", {"id": role})
             return element
         case User():
             return _user(thing)
         case Tag():
-            element = make("tag", {"id": thing.id})
+            element = new_element("tag", {"id": thing.id})
             for member in thing.members:
-                add(element, "obj_ref", {"id": member})
+                add_element(element, "obj_ref", {"id": member})
             return element
         case Alert():
             return _alert(thing, context)
@@ -178,19 +178,19 @@ def _add_sets(parent: Element, sets: Iterable[AttributeSet], context: Context) -
 def _set(content: AttributeSet, context: Context) -> Element:
     tag = SET_TAGS[content.keyword]
     if content.reference:
-        return make(tag, {"id-ref": _resolve(content.reference, tag, content.keyword, context)})
-    element = make(tag, _present(id=content.id, score=content.score))
+        return new_element(tag, {"id-ref": _resolve(content.reference, tag, content.keyword, context)})
+    element = new_element(tag, _present(id=content.id, score=content.score))
     for rule in content.rules:
         element.append(_rule(rule, context))
     for pair in content.pairs:
         if pair.reference:
             _resolve(pair.reference, "nvpair", content.keyword, context)
-            add(element, "nvpair", _present(id_ref=pair.reference, name=pair.name))
+            add_element(element, "nvpair", _present(id_ref=pair.reference, name=pair.name))
         else:
             attributes = _present(id=pair.id, name=pair.name)
             if pair.value is not None:
                 attributes["value"] = pair.value
-            add(element, "nvpair", attributes)
+            add_element(element, "nvpair", attributes)
     return element
 
 
@@ -208,7 +208,7 @@ def _resolve(reference: str, tag: str, subject: str, context: Context) -> str:
 
 def _rule(rule: Rule, context: Context) -> Element:
     if rule.reference:
-        return make("rule", {"id-ref": _resolve(rule.reference, "rule", "rule", context)})
+        return new_element("rule", {"id-ref": _resolve(rule.reference, "rule", "rule", context)})
     attributes = _present(id=rule.id, role=rule.role)
     if rule.score_attribute:
         attributes["score-attribute"] = rule.score_attribute
@@ -216,7 +216,7 @@ def _rule(rule: Rule, context: Context) -> Element:
         attributes["score"] = rule.score or "INFINITY"
     if rule.boolean_op == "or":
         attributes["boolean-op"] = "or"
-    element = make("rule", attributes)
+    element = new_element("rule", attributes)
     for expression in rule.expressions:
         _add_expression(element, expression)
     return element
@@ -224,7 +224,7 @@ def _rule(rule: Rule, context: Context) -> Element:
 
 def _add_expression(parent: Element, expression: Expression) -> None:
     if isinstance(expression, AttributeExpression):
-        add(
+        add_element(
             parent,
             "expression",
             _present(
@@ -237,20 +237,22 @@ def _add_expression(parent: Element, expression: Expression) -> None:
             | ({} if expression.value is None else {"value": expression.value}),
         )
         return
-    element = add(
+    element = add_element(
         parent,
         "date_expression",
         _present(id=expression.id, operation=expression.operation, start=expression.start, end=expression.end),
     )
     if expression.spans:
         tag = "date_spec" if expression.operation == "date_spec" else "duration"
-        add(element, tag, _present(id=expression.spans_id) | dict(expression.spans))
+        add_element(element, tag, _present(id=expression.spans_id) | dict(expression.spans))
 
 
 def _operations(operations: Operations, context: Context) -> Element:
     if operations.reference:
-        return make("operations", {"id-ref": _resolve(operations.reference, "operations", "operations", context)})
-    element = make("operations", _present(id=operations.id))
+        return new_element(
+            "operations", {"id-ref": _resolve(operations.reference, "operations", "operations", context)}
+        )
+    element = new_element("operations", _present(id=operations.id))
     for operation in operations.operations:
         element.append(operation_element(operation, context))
     return element
@@ -258,7 +260,7 @@ def _operations(operations: Operations, context: Context) -> Element:
 
 def operation_element(operation: Operation, context: Context) -> Element:
     """The `op` of an operation; without an id where none is named."""
-    element = make("op", _present(id=operation.id) | {"name": operation.name} | dict(operation.attributes))
+    element = new_element("op", _present(id=operation.id) | {"name": operation.name} | dict(operation.attributes))
     _add_sets(element, operation.sets, context)
     return element
 
@@ -275,23 +277,23 @@ def _primitive(thing: Primitive, context: Context) -> Element:
         attributes |= _present(class_=thing.agent.standard, provider=thing.agent.provider, type=thing.agent.type)
     if thing.description:
         attributes["description"] = thing.description
-    element = make(tag, attributes)
+    element = new_element(tag, attributes)
     for part in thing.parts:
         element.append(_operations(part, context) if isinstance(part, Operations) else _set(part, context))
     return element
 
 
 def _bundle(thing: Bundle, context: Context) -> Element:
-    element = make("bundle", _present(id=thing.id, description=thing.description))
-    add(element, thing.runtime, dict(thing.options))
+    element = new_element("bundle", _present(id=thing.id, description=thing.description))
+    add_element(element, thing.runtime, dict(thing.options))
     if thing.network is not None:
-        network = add(element, "network", dict(thing.network))
+        network = add_element(element, "network", dict(thing.network))
         for port in thing.ports:
-            add(network, "port-mapping", dict(port.attributes))
+            add_element(network, "port-mapping", dict(port.attributes))
     if thing.storage:
-        storage = add(element, "storage")
+        storage = add_element(element, "storage")
         for mapping in thing.storage:
-            add(storage, "storage-mapping", dict(mapping.attributes))
+            add_element(storage, "storage-mapping", dict(mapping.attributes))
     _add_sets(element, thing.sets, context)
     return element
 
@@ -300,7 +302,7 @@ def _bundle(thing: Bundle, context: Context) -> Element:
 
 
 def _location(thing: Location, context: Context) -> Element:
-    element = make(
+    element = new_element(
         "rsc_location",
         _present(
             id=thing.id,
@@ -323,13 +325,15 @@ def _add_resource_set(parent: Element, content: ResourceSet, mark: str) -> None:
     attributes = _present(
         id=content.id, require_all=content.require_all, sequential=content.sequential, **{mark: content.mark}
     )
-    element = add(parent, "resource_set", attributes)
+    element = add_element(parent, "resource_set", attributes)
     for member in content.members:
-        add(element, "resource_ref", {"id": member})
+        add_element(element, "resource_ref", {"id": member})
 
 
 def _colocation(thing: Colocation) -> Element:
-    element = make("rsc_colocation", _present(id=thing.id, score=thing.score, node_attribute=thing.node_attribute))
+    element = new_element(
+        "rsc_colocation", _present(id=thing.id, score=thing.score, node_attribute=thing.node_attribute)
+    )
     if thing.members:
         first, second = thing.members
         _set_member(element, "rsc", "rsc-role", first)
@@ -346,7 +350,7 @@ def _set_member(element: Element, name: str, mark_name: str, member: Member) -> 
 
 
 def _order(thing: Order) -> Element:
-    element = make("rsc_order", _present(id=thing.id, kind=thing.kind, symmetrical=thing.symmetrical))
+    element = new_element("rsc_order", _present(id=thing.id, kind=thing.kind, symmetrical=thing.symmetrical))
     if thing.members:
         first, then = thing.members
         _set_member(element, "first", "first-action", first)
@@ -357,7 +361,7 @@ def _order(thing: Order) -> Element:
 
 
 def _ticket(thing: Ticket) -> Element:
-    element = make("rsc_ticket", _present(id=thing.id, ticket=thing.ticket, loss_policy=thing.loss_policy))
+    element = new_element("rsc_ticket", _present(id=thing.id, ticket=thing.ticket, loss_policy=thing.loss_policy))
     for member in thing.members:
         _set_member(element, "rsc", "rsc-role", member)
     for content in thing.sets:
@@ -376,11 +380,11 @@ def _properties(thing: Properties, context: Context) -> Element:
 
 
 def _fencing_topology(thing: FencingTopology, context: Context) -> Element:
-    element = make("fencing-topology")
+    element = new_element("fencing-topology")
     if all(not level.target_kind for level in thing.levels):
         if not context.node_names:
             for level in thing.levels:
-                add(
+                add_element(
                     element,
                     "fencing-level",
                     {"target-pattern": ".*", "index": str(level.number), "devices": level.devices},
@@ -388,7 +392,9 @@ def _fencing_topology(thing: FencingTopology, context: Context) -> Element:
             return element
         for node in sorted(context.node_names):
             for level in thing.levels:
-                add(element, "fencing-level", {"target": node, "index": str(level.number), "devices": level.devices})
+                add_element(
+                    element, "fencing-level", {"target": node, "index": str(level.number), "devices": level.devices}
+                )
         return element
     for level in thing.levels:
         attributes = {"index": str(level.number), "devices": level.devices}
@@ -399,14 +405,14 @@ def _fencing_topology(thing: FencingTopology, context: Context) -> Element:
             attributes |= {"target-attribute": name, "target-value": value}
         else:
             attributes["target"] = level.target
-        add(element, "fencing-level", attributes)
+        add_element(element, "fencing-level", attributes)
     return element
 
 
 def _role(thing: Role) -> Element:
-    element = make("acl_role", _present(id=thing.id, description=thing.description))
+    element = new_element("acl_role", _present(id=thing.id, description=thing.description))
     for permission in thing.permissions:
-        add(element, "acl_permission", _permission(permission))
+        add_element(element, "acl_permission", _permission(permission))
     return element
 
 
@@ -423,11 +429,11 @@ def _permission(permission: Permission) -> dict[str, str]:
 
 
 def _user(thing: User) -> Element:
-    element = make("acl_user", _present(id=thing.id, description=thing.description))
+    element = new_element("acl_user", _present(id=thing.id, description=thing.description))
     for role in thing.roles:
-        add(element, "role_ref", {"id": role})
+        add_element(element, "role_ref", {"id": role})
     for permission in thing.permissions:
-        add(element, "acl_permission", _permission(permission))
+        add_element(element, "acl_permission", _permission(permission))
     return in_former_access(element)
 
 
@@ -435,8 +441,10 @@ def in_former_access(element: Element) -> Element:
     """The element of a role or a user with its permissions as clusters before pacemaker-2.0 have them."""
     for child in children(element):
         if child.tag == "acl_permission":
-            given = {_FORMER_NAMES.get(name, name): value for name, value in attributes_of(child).items()}
-            former = make(given.pop("kind"), {name: value for name, value in given.items() if name != "description"})
+            given = {_FORMER_NAMES.get(name, name): value for name, value in child.items()}
+            former = new_element(
+                given.pop("kind"), {name: value for name, value in given.items() if name != "description"}
+            )
             element.replace(child, former)
     return element
 
@@ -445,19 +453,19 @@ _FORMER_NAMES = {"reference": "ref", "object-type": "tag"}
 
 
 def _alert(thing: Alert, context: Context) -> Element:
-    element = make("alert", _present(id=thing.id, path=thing.path, description=thing.description))
+    element = new_element("alert", _present(id=thing.id, path=thing.path, description=thing.description))
     for part in thing.parts:
         match part:
             case AttributeSet():
                 element.append(_set(part, context))
             case Select():
-                select = add(element, "select")
+                select = add_element(element, "select")
                 for kind, names in part.kinds:
-                    chosen = add(select, f"select_{kind}")
+                    chosen = add_element(select, f"select_{kind}")
                     for name in names:
-                        add(chosen, "attribute", {"name": name})
+                        add_element(chosen, "attribute", {"name": name})
             case Recipient():
-                recipient = add(
+                recipient = add_element(
                     element, "recipient", _present(id=part.id, value=part.value, description=part.description)
                 )
                 _add_sets(recipient, part.sets, context)
@@ -468,7 +476,7 @@ def _alert(thing: Alert, context: Context) -> Element:
 
 def _node(thing: Node, context: Context) -> Element:
     attributes = {"id": thing.id or thing.name, "uname": thing.name}
-    element = make("node", attributes | _present(type=thing.type, description=thing.description))
+    element = new_element("node", attributes | _present(type=thing.type, description=thing.description))
     _add_sets(element, thing.sets, context)
     return element
 

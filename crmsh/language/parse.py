@@ -7,6 +7,7 @@ from functools import cache
 
 from msgspec import Struct
 
+from cib.tree.xml import MalformedXml, parse_xml
 from crmsh.ground.errors import LanguageError, did_you_mean
 from crmsh.language import terminals
 from crmsh.language.grammar_tables import kept_in, load_tables
@@ -16,7 +17,6 @@ from crmsh.language.parser import END, Parser, Tables, UnexpectedWord
 from crmsh.language.syntax_tree import Token
 from crmsh.language.transform import TransformError, to_object
 from crmsh.language.words import UnbalancedQuote, Word, split_words
-from crmsh.language.xml import MalformedXml, parse_xml
 
 
 @cache

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Callable
 from itertools import pairwise
 
+from cib.tree.xml import Element, children, descendants, tag_of
 from crmsh.language.objects import (
     AclTarget,
     Agent,
@@ -43,7 +44,6 @@ from crmsh.language.objects import (
 )
 from crmsh.language.pairs import can_be_written
 from crmsh.language.resource_sets import ROLES
-from crmsh.language.xml import Element, attributes_of, children, descendants, tag_of
 
 RESOURCE_TAGS = ("primitive", "group", "clone", "master", "bundle", "template")
 _KEYWORDS = {"instance_attributes": "params", "meta_attributes": "meta", "utilization": "utilization"}
@@ -62,7 +62,7 @@ def read(element: Element) -> ConfigurationObject:
     for each in descendants(element):
         if "id-ref" in each.attrib and ("id" in each.attrib or children(each)):
             raise NotExpressible(f"{tag_of(each)} that refers to another and is one itself")
-        for name, value in attributes_of(each).items():
+        for name, value in each.items():
             if (not value and (each.tag, name) not in _MAY_BE_EMPTY) or "\n" in value or "\r" in value:
                 raise NotExpressible(f"{tag_of(each)}@{name}")
     return reader(element)
@@ -74,7 +74,7 @@ _MAY_BE_EMPTY = (("nvpair", "value"), ("expression", "value"))
 
 def _only(element: Element, *names: str, tags: tuple[str, ...] = ()) -> None:
     """Refuse attributes and children that the language does not know."""
-    for name in attributes_of(element):
+    for name in dict(element.items()):
         if name not in names:
             raise NotExpressible(f"{tag_of(element)}@{name}")
     for child in children(element):
@@ -160,7 +160,7 @@ def _date_expression(element: Element) -> DateExpression:
     if inner:
         _only(inner[0], *inner[0].attrib)
         spans_id = inner[0].get("id", "")
-        spans = tuple((name, value) for name, value in attributes_of(inner[0]).items() if name != "id")
+        spans = tuple((name, value) for name, value in inner[0].items() if name != "id")
         if inner[0].tag != ("date_spec" if operation == "date_spec" else "duration") or "id-ref" in dict(spans):
             raise NotExpressible("date_expression")
     start, end = element.get("start", ""), element.get("end", "")
@@ -214,7 +214,7 @@ def _operation(element: Element) -> Operation:
     known = ("id", "name", "interval", "timeout", "description", "start-delay", "interval-origin", "enabled",
              "record-pending", "role", "requires", "on-fail")  # fmt: skip
     _only(element, *known, tags=("instance_attributes", "meta_attributes"))
-    attributes = tuple((n, v) for n, v in attributes_of(element).items() if n not in ("id", "name"))
+    attributes = tuple((n, v) for n, v in element.items() if n not in ("id", "name"))
     _check_role(element)
     sets = _sets(element, {"instance_attributes": "op_params", "meta_attributes": "op_meta"})
     return Operation(element.get("name", ""), attributes, sets, element.get("id", ""))
@@ -240,9 +240,9 @@ def _bundle(element: Element) -> Bundle:
     return Bundle(
         element.get("id", ""),
         runtime,
-        tuple(attributes_of(by_tag[runtime]).items()),
+        tuple(by_tag[runtime].items()),
         "",
-        None if network is None else tuple(attributes_of(network).items()),
+        None if network is None else tuple(network.items()),
         () if network is None else tuple(_mapping(child) for child in children(network)),
         () if storage is None else tuple(_mapping(child) for child in children(storage)),
         _sets(element),
@@ -251,7 +251,7 @@ def _bundle(element: Element) -> Bundle:
 
 
 def _mapping(element: Element) -> Mapping:
-    return Mapping(tuple(attributes_of(element).items()))
+    return Mapping(tuple(element.items()))
 
 
 # --- constraints

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from fnmatch import fnmatchcase
 
-from crmsh.language.xml import Element, clone, descendants
+from cib.tree.xml import Element, clone, descendants
 
 MASK = "******"
 PATTERNS = ("*passw*", "*passphrase*", "*secret*", "*api_key*", "*apikey*", "community")

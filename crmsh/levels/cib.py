@@ -8,6 +8,7 @@ from pathlib import Path
 
 from cib.disk.archives import archived
 from cib.requests import Request
+from cib.tree.xml import children, parse_xml, to_line
 from cib.typed.initial import empty_document
 from crmd.client import ClientError
 from crmsh.backend import Backend, BackendError
@@ -17,7 +18,6 @@ from crmsh.comparison import configuration_differences
 from crmsh.configuration.letting_go import let_go, sentence
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.packing import read_file
-from crmsh.language.xml import children, parse_xml, to_line
 from crmsh.levels.editing import FORCE_WORDS
 from crmsh.levels.framework import Command, CommandError, Level, Session, commands
 from crmsh.shell.trial import Trial

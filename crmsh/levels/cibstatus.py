@@ -6,13 +6,13 @@ import os
 from collections.abc import Callable
 from contextlib import redirect_stderr, redirect_stdout
 
+from cib.tree.xml import MalformedXml, parse_xml, to_text
 from cib.values.scalars import ValueFormatError, is_false, is_true, parse_interval_ms
 from crmsh.backend import Backend, BackendError, FileBackend
 from crmsh.caller.opening import file_backend
 from crmsh.caller.shadow_copies import shadow_path
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.options import UsageError
-from crmsh.language.xml import MalformedXml, parse_xml, to_text
 from crmsh.levels.framework import Candidate, Command, CommandError, Level, Session, commands
 from crmsh.shell.candidates import source
 from crmsh.simulation.modifications import (

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from cib.document import Document
+from cib.tree.xml import to_line
 from crmsh.comparison import configuration_differences
 from crmsh.configuration.advice import apply_advised_timeouts, operation_lines
 from crmsh.configuration.dot import dot_of
 from crmsh.configuration.plan import actions_of, capacities_of, explanation_of, plan_of, scores_of
 from crmsh.configuration.properties import PROPERTY_DEFAULTS, property_value
 from crmsh.ground.errors import did_you_mean
-from crmsh.language.xml import to_line
 from crmsh.levels.framework import CommandError, Session
 from crmsh.shell.programs import draw
 

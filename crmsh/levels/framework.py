@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, TextIO
 
 from msgspec import Struct, field
 
+from cib.tree.xml import Element
 from crmsh.backend import Backend, read_cib
 from crmsh.caller.messages import has_colours, write_message
 from crmsh.caller.opening import live_backend
@@ -19,7 +20,6 @@ from crmsh.caller.wrapping import fitted
 from crmsh.ground.failure import Failure
 from crmsh.language.secret_values import PATTERNS
 from crmsh.language.write import PLAIN, UPPERCASE, Style, coloured
-from crmsh.language.xml import Element
 from ipc import exit_codes
 from ipc.on_demand import on_demand
 

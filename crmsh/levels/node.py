@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from cib.tree.xml import Element, children, to_text
 from crmd.client import ClientError
 from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.leftovers import remove_node_everywhere
@@ -19,7 +20,6 @@ from crmsh.actions.nodes import (
 )
 from crmsh.backend import own_name
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import Element, children, to_text
 from crmsh.levels.framework import Command, CommandError, Level, Run, Session, commands
 from crmsh.levels.person import has_person
 from crmsh.status.activity import node_is_online

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 
+from cib.tree.xml import descendants
 from cib.values.attribute_names import base_name
 from crmd.client import ClientError
 from crmsh.actions.editing import ActionError, read_copy
@@ -13,7 +14,6 @@ from crmsh.actions.nodes import node_element
 from crmsh.actions.tracing import trace as let_trace
 from crmsh.actions.tracing import untrace as end_trace
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import descendants
 from crmsh.levels.editing import FORCE_WORDS, edited
 from crmsh.levels.framework import CommandError, Session
 from crmsh.status.current_work import sentences

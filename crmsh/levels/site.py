@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import time
 
+from cib.tree.xml import Element
 from crmsh.actions.tickets import change_ticket, forget_ticket
 from crmsh.ground.errors import did_you_mean
-from crmsh.language.xml import Element
 from crmsh.levels.editing import FORCE_WORDS
 from crmsh.levels.framework import Candidate, Command, CommandError, Level, Session, commands
 from crmsh.tickets import SWITCHES, Ticket, tickets

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from cib.tree.xml import to_line
 from crmsh.configuration.sections import kind_of, object_id
 from crmsh.configuration.show import changed_objects, text_of
 from crmsh.ground.options import named_values
-from crmsh.language.xml import to_line
 from crmsh.levels.committing import report_problems, write_copy
 from crmsh.levels.framework import Candidate, Command, CommandError, Level, Session, commands
 from crmsh.levels.person import has_person

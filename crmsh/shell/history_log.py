@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
+from cib.tree.xml import descendants
 from crmsh.configuration.sections import RESOURCES
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import did_you_mean
@@ -11,7 +12,6 @@ from crmsh.history.decision import read_input
 from crmsh.history.events import about_nodes, about_resources, is_event, is_notable
 from crmsh.history.log_entry import Entry
 from crmsh.history.view import History
-from crmsh.language.xml import descendants
 from crmsh.levels.framework import CommandError, Session
 from crmsh.shell.history_saved import history_of
 

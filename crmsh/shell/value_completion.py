@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from cib.tree.xml import Element, children, descendants
 from crmsh.actions.fencing_choice import choices
 from crmsh.agents.metadata import agent_types, read_metadata
 from crmsh.configuration.sections import RESOURCES
 from crmsh.joining.machine import interfaces
-from crmsh.language.xml import Element, children, descendants
 from crmsh.levels.framework import Candidate, Session
 from crmsh.shell.candidates import source
 from crmsh.shell.object_completion import KnownOption, known_options

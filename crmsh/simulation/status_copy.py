@@ -5,8 +5,7 @@ from __future__ import annotations
 import time
 
 from cib.catalogue.runners import is_of_pacekeeper
-from cib.tree.xml import Element
-from crmsh.language.xml import children, clone, to_line
+from cib.tree.xml import Element, children, clone, to_line
 from crmsh.simulation.document import read_document
 from crmsh.simulation.injection import inject
 from crmsh.simulation.loss import losing

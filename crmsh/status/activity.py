@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from cib.document import Document
-from cib.tree.xml import finder, shell_of, without_status
+from cib.tree.xml import Element, children, clone, descendants, finder, shell_of, without_status
 from cib.values.attribute_names import base_name
-from crmsh.language.xml import Element, children, clone, descendants
 from crmsh.status.model import ClusterStatus
 from crmsh.status.reader import read_status
 

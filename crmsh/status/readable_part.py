@@ -7,8 +7,8 @@ import re
 from msgspec.structs import replace
 
 from cib.tree.schema_versions import NONE
+from cib.tree.xml import Element, add_element, parse_xml, serialise
 from crmd.messages import ClusterState
-from crmsh.language.xml import Element, add, parse_xml, to_bytes
 from crmsh.status.model import ClusterStatus
 from pengine.explain.service_values import Service
 
@@ -23,7 +23,7 @@ def completed(xml: bytes, state: ClusterState) -> bytes:
     """With quorum, DC and members where they are hidden: the controller tells them to everybody. Raises CibError."""
     root = parse_xml(xml)
     status = root.find("status")
-    status = add(root, "status") if status is None else status
+    status = add_element(root, "status") if status is None else status
     states = {each.get("id"): each for each in status.iterchildren("node_state")}
     root.set("validate-with", root.get("validate-with", NONE))
     root.set("have-quorum", root.get("have-quorum", str(int(state.quorate))))
@@ -31,10 +31,10 @@ def completed(xml: bytes, state: ClusterState) -> bytes:
         number, name = node.get("id", ""), node.get("uname", "")
         if name == state.dc:
             root.set("dc-uuid", number)
-        known = states[number] if number in states else add(status, "node_state")
+        known = states[number] if number in states else add_element(status, "node_state")
         if known.get("crmd") is None and node.get("type") != "remote":
             known.attrib.update({"id": number, "uname": name, **(_THERE if name in state.members else _AWAY)})
-    return to_bytes(root)
+    return serialise(root)
 
 
 def without_guesses(status: ClusterStatus, root: Element) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import sys
 
+from cib.tree.xml import descendants
 from cib.values.scalars import parse_interval_ms
 from crmd.client import Client
 from crmsh.actions.nodes import Lifetime
@@ -12,7 +13,6 @@ from crmsh.caller.frame import Call, Tool, run, stray_words
 from crmsh.caller.opening import acting_user, is_live
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, UsageError
-from crmsh.language.xml import descendants
 from crmsh.tools.live_elements import elements_at, literal
 
 TOOL = Tool(

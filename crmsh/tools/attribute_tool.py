@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+from cib.tree.xml import Element, children, descendants
 from cib.values.scalars import interval_ms_or
 from crmsh.actions.editing import edit, read_copy
 from crmsh.actions.failcounts import delete_failcount, failcounts_of
@@ -23,7 +24,6 @@ from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import UsageError
 from crmsh.language.build import DEFAULT_SET_IDS
-from crmsh.language.xml import Element, children, descendants
 from crmsh.tools.attribute_request import MISSING, Wanted, tell_value
 from ipc import exit_codes
 

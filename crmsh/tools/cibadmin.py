@@ -13,6 +13,7 @@ from cib.errors import CibError
 from cib.requests import OperationName, Request
 from cib.tree.digest import on_disk_digest
 from cib.tree.schema_versions import schema_names
+from cib.tree.xml import MalformedXml, add_element, descendants, new_element, parse_xml, tag_of, to_text
 from cib.typed.initial import empty_document
 from cib.values.section_names import SECTIONS
 from crmsh.access_view import FORMS, show_access
@@ -25,7 +26,6 @@ from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import BackendError, Failure
 from crmsh.ground.options import OPTIONAL, REQUIRED, Option, Parsed, UsageError
 from crmsh.ground.packing import read_file
-from crmsh.language.xml import MalformedXml, add, descendants, make, parse_xml, tag_of, to_text
 from crmsh.tools import membership_words
 from ipc import exit_codes
 from ipc.accounts import groups_of
@@ -120,9 +120,9 @@ _REASONS = {
 def _failed_update(given: Parsed) -> str:
     """What could not be created, in the form in which programs look for it."""
     thing = parse_xml(_input(given, "create"))
-    failed = make("failed", {})
+    failed = new_element("failed", {})
     attributes = {"object-type": tag_of(thing), "operation": "cib_create", "reason": _REASONS[exit_codes.EXISTS]}
-    update = add(failed, "failed_update", {"id": thing.get("id", ""), **attributes})
+    update = add_element(failed, "failed_update", {"id": thing.get("id", ""), **attributes})
     update.append(thing)
     return to_text(failed)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import sys
 
 from cib.requests import Request
+from cib.tree.xml import Element, new_element, to_line
 from crmd.client import Client
 from crmsh.caller.frame import Call, Tool
 from crmsh.caller.frame import run as run_tool
@@ -15,7 +16,6 @@ from crmsh.caller.opening import acting_user, is_live
 from crmsh.configuration.cluster_options import options_text, options_xml
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import UsageError
-from crmsh.language.xml import Element, make, to_line
 from crmsh.tools.attribute_request import (
     MISSING,
     OPTIONS,
@@ -97,7 +97,7 @@ def _has_set_option(wanted: Wanted, client: Client) -> bool:
     found = _pairs(wanted, wanted.section, "", client)
     if len(found) != 1:
         return False
-    pair = make("nvpair", {"id": found[0].get("id", ""), "value": value})
+    pair = new_element("nvpair", {"id": found[0].get("id", ""), "value": value})
     client.apply([Request("modify", section=wanted.section, xml=to_line(pair).encode())])
     return True
 

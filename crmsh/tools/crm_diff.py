@@ -9,13 +9,12 @@ from cib.errors import CibError, OldDataError
 from cib.patches.input import apply_input
 from cib.patches.patch import Patch
 from cib.patches.peer import PeerComparison
-from cib.tree.xml import path_step
+from cib.tree.xml import parse_xml, path_step, to_text
 from cib.values.version import VERSION_ATTRIBUTES, CibVersion
 from crmsh.caller.frame import Call, Tool, run, standard_input
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, UsageError
 from crmsh.ground.packing import unpacked
-from crmsh.language.xml import parse_xml, to_text
 from crmsh.tools.input_xml import parse_given, unreadable
 from ipc import exit_codes
 

@@ -6,6 +6,7 @@ import os
 import sys
 
 from cib.catalogue.resource_meta import RESOURCE_META
+from cib.tree.xml import parent_of, tag_of, to_text
 from crmsh.actions.constraint_listing import add_listing, listing
 from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.parameters import found_resource
@@ -24,7 +25,6 @@ from crmsh.ground.durations import seconds
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, UsageError
 from crmsh.language.agents import full_name
-from crmsh.language.xml import parent_of, tag_of, to_text
 from crmsh.status.activity import active_nodes
 from crmsh.status.blocks import item_lines
 from crmsh.status.locating import find_views, location_lines, places_of

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 
+from cib.tree.xml import Element, MalformedXml, children, descendants, new_element, parse_xml, to_text
 from crmsh.actions.tickets import change_ticket, forget_ticket
 from crmsh.backend import Backend
 from crmsh.caller.frame import Call, Tool, run
@@ -12,7 +13,6 @@ from crmsh.ground.envelope import Tag
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, Parsed, UsageError
 from crmsh.ground.packing import read_file
-from crmsh.language.xml import Element, MalformedXml, children, descendants, make, parse_xml, to_text
 from crmsh.status.blocks import when
 from crmsh.tickets import LAST_GRANTED, SWITCHES, Ticket, constraints, states, tickets
 from ipc import exit_codes
@@ -138,7 +138,7 @@ def _show_state(call: Call, root: Element) -> int:
         return exit_codes.OK
     shown = found[0]
     if not name:
-        shown = make("tickets")
+        shown = new_element("tickets")
         shown.extend(found)
     call.say(f"State XML:\n\n{to_text(shown)}")
     return exit_codes.OK
@@ -153,7 +153,7 @@ def _show_constraints(call: Call, root: Element) -> int:
         return exit_codes.OK
     shown = found[0]
     if len(found) > 1:
-        shown = make("xpath-query")
+        shown = new_element("xpath-query")
         shown.extend(found)
     call.say(f"Constraints XML:\n\n{to_text(shown)}")
     return exit_codes.OK

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 
+from cib.tree.xml import MalformedXml, parse_xml
 from cib.values.reports import Report
 from crmsh.caller.frame import Call, Tool, run, standard_input
 from crmsh.caller.opening import open_backend
@@ -15,7 +16,6 @@ from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option
 from crmsh.ground.packing import read_file
 from crmsh.ground.whole_files import write_whole
-from crmsh.language.xml import MalformedXml, parse_xml
 from ipc import exit_codes
 
 TOOL = Tool(

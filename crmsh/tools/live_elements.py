@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from cib.tree.xml import Element, descendants, parse_xml
 from cib.values.xpath_literal import literal
 from crmd.client import Client
 from crmd.client_errors import ClientError
-from crmsh.language.xml import Element, descendants, parse_xml
 from ipc import exit_codes
 
 __all__ = ["elements_at", "literal"]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from cib.document import Document
 from cib.editing.query import query
 from cib.requests import Request
-from crmsh.language.xml import Element
+from cib.tree.xml import Element
 
 _MEMBER, _ONLINE = "in_ccm", "crmd"
 

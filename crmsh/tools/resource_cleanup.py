@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cib.tree.xml import Element, descendants
 from cib.values.scalars import interval_ms_or
 from crmsh.actions.editing import ActionError, read_copy
 from crmsh.actions.leftovers import resources_left
@@ -9,7 +10,6 @@ from crmsh.actions.parameters import found_resource
 from crmsh.backend import Backend
 from crmsh.caller.frame import Call
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import Element, descendants
 from ipc import exit_codes
 
 

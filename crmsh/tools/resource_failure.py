@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from cib.document import Document
 from cib.requests import Request
 from cib.status import HistoryResource, OperationRecord, record_operation, set_transient_attribute
+from cib.tree.xml import parse_xml, remove_element, to_line
 from cib.typed.status_view import recorded_agent, resource_history, transient_attributes
 from cib.values.attribute_names import fail_count_name, last_failure_name
 from crmsh.backend import Backend
@@ -16,7 +17,6 @@ from crmsh.caller.frame import Call
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import UsageError
-from crmsh.language.xml import parse_xml, remove, to_line
 from crmsh.status.locating import places_of
 from crmsh.tools.resource_cleanup import check_known
 from ipc import exit_codes
@@ -65,5 +65,5 @@ def _without_last(request: Request) -> Request:
     written = parse_xml(request.xml)
     for entry in list(written.iter("lrm_rsc_op")):
         if not entry.get("id", "").endswith("_last_failure_0"):
-            remove(entry)
+            remove_element(entry)
     return replace(request, xml=to_line(written).encode())

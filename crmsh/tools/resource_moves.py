@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 import sys
 
+from cib.tree.xml import children, descendants
 from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.moving import ban, clear, for_the_whole, lifetime_end, node_of, prefer
 from crmsh.actions.parameters import found_resource
@@ -13,7 +14,6 @@ from crmsh.caller.frame import Call
 from crmsh.caller.messages import write_message
 from crmsh.configuration.nesting import Nesting
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import children, descendants
 from crmsh.status.locating import places_of
 from ipc import exit_codes
 

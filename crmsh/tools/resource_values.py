@@ -6,7 +6,7 @@ import sys
 import time
 
 from cib.document import Document
-from cib.tree.xml import without_status
+from cib.tree.xml import Element, children, descendants, parent_of, without_status
 from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.parameters import (
     SET_TAGS,
@@ -23,7 +23,6 @@ from crmsh.configuration.references import constraints_of
 from crmsh.configuration.sections import RESOURCES
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.options import UsageError
-from crmsh.language.xml import Element, children, descendants, parent_of
 from ipc import exit_codes
 from pengine.bounds import BeyondBoundsError
 from pengine.local_zone import zone_here

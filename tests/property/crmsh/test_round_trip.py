@@ -8,14 +8,13 @@ from random import Random
 
 import pytest
 
-from cib.tree.xml import serialise
+from cib.tree.xml import Element, children, clone, parent_of, remove_element, serialise, tag_of, to_canonical
 from crmsh.configuration.loading import parse_text
 from crmsh.configuration.many_objects import load_objects
 from crmsh.configuration.order import as_loaded
 from crmsh.configuration.sections import CONTAINERS
 from crmsh.configuration.show import select, text_of
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import Element, children, clone, parent_of, remove, tag_of, to_canonical
 from tests.differential.generate import generate
 from tests.differential.schema_documents import valid_document
 from tests.seeds import FULL
@@ -99,7 +98,7 @@ def with_fitting_references(root: Element) -> Element:
     for element in referring:
         fitting = [other for other in root.iter(element.tag) if "id" in other.attrib and "id-ref" not in other.attrib]
         if not fitting:
-            remove(element)
+            remove_element(element)
             return with_fitting_references(root)
         element.set("id-ref", fitting[0].get("id", ""))
     return root
@@ -113,7 +112,7 @@ def said(cib: Element) -> str:
         if element.tag in _PARTS:
             element[:] = sorted(element, key=lambda part: (part.tag != "rule", tag_of(part)))
         if element.tag in _EMPTY_MEAN_NOTHING and not len(element) and not element.attrib:
-            remove(element)
+            remove_element(element)
         parent = parent_of(element)
         is_inner = parent is not None and parent.tag not in _WITH_NAMED_OBJECTS
         if is_inner and element.tag not in _NAMED and element.get("id", "") not in referred:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from cib.tree.xml import to_canonical
 from console.drafts.editing import VIEWS, Opened, form, lines, save, xml
 from console.drafts.forms import thing_of
 from crmsh.agents.metadata import read_metadata
@@ -15,7 +16,6 @@ from crmsh.configuration.show import select, text_of
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.objects import Agent
 from crmsh.language.parse import parse_line
-from crmsh.language.xml import to_canonical
 from tests.unit.crmsh.samples import TWO_NODES
 
 CASES = sorted((Path(__file__).parents[2] / "differential" / "cases").glob("*.xml"))

@@ -9,7 +9,7 @@ from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
 from cib.catalogue.problems import problem
 from cib.catalogue.resource_meta import CLONE_META, RESOURCE_META
 from cib.catalogue.setting import Setting
-from crmsh.language.xml import children, descendants, parse_xml
+from cib.tree.xml import children, descendants, parse_xml
 from crmsh.tools import crm_attribute
 
 Captured = pytest.CaptureFixture[str]

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
+from cib.tree.xml import parse_xml
 from crmsh.backend import FileBackend
 from crmsh.configuration.commit import Conflict, rebased
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import parse_xml
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import Session
 from crmsh.levels.root import LEVEL

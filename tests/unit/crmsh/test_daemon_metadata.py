@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from crmsh.language.xml import descendants, parse_xml
+from cib.tree.xml import descendants, parse_xml
 from crmsh.tools import daemon_metadata
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from cib.tree.xml import parse_xml
 from crmsh.agents.metadata import parse_metadata
 from crmsh.configuration import agents_check
 from crmsh.configuration.agents_check import check_installed_agents
 from crmsh.configuration.verify import verify_cib
-from crmsh.language.xml import parse_xml
 from crmsh.status.finding import RISK
 from crmsh.status.health import FENCED, findings
 from crmsh.status.reader import read_status

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from cib.tree.xml import to_line
 from crmsh.configuration.show import select, text_of
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError
@@ -14,7 +15,6 @@ from crmsh.language.parse import expectation, parse_line
 from crmsh.language.parser import Parser
 from crmsh.language.words import UnbalancedQuote, quote, split_words
 from crmsh.language.write import Writer
-from crmsh.language.xml import to_line
 from tests.unit.crmsh.samples import EMPTY
 
 ROUND_TRIP = (

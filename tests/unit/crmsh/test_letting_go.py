@@ -8,10 +8,10 @@ from typing import cast
 
 import pytest
 
+from cib.tree.xml import parse_xml
 from crmd.client import Client
 from crmsh.backend import FileBackend
 from crmsh.configuration.letting_go import let_go
-from crmsh.language.xml import parse_xml
 from crmsh.levels.dispatch import leave_all, run_line
 from crmsh.levels.framework import Session
 from crmsh.levels.root import LEVEL

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cib.requests import Request
-from crmsh.language.xml import parse_xml
+from cib.tree.xml import parse_xml
 from crmsh.tools.membership_words import is_about_words, put_words, search
 
 CIB = b"""<cib><configuration/><status>

@@ -6,12 +6,12 @@ import pytest
 
 from cib.document import Document
 from cib.schema import validate
+from cib.tree.xml import to_line
 from crmsh.configuration.many_objects import replace_objects
 from crmsh.configuration.merging import merged
 from crmsh.configuration.show import select, text_of
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.parse import parse_line
-from crmsh.language.xml import to_line
 from tests.unit.crmsh.samples import EMPTY
 
 BEGINNING = (

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from cib.tree.xml import to_line
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError
-from crmsh.language.xml import to_line
 from tests.unit.crmsh.samples import TWO_NODES
 
 REFUSED = (

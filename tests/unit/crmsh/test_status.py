@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from cib.tree.xml import parse_xml
 from crmsh.backend import FileBackend
-from crmsh.language.xml import parse_xml
 from crmsh.status.event_text import failure_line, fencing_line
 from crmsh.status.model import FencingView
 from crmsh.status.reader import read_status

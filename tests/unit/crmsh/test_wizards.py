@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
+from cib.tree.xml import to_line
 from crmd.classic.haresources import parse_haresources
 from crmd.classic.importing import LegacySettings, plan_import
 from crmsh.backend import FileBackend
 from crmsh.configuration.agents_check import check_installed_agents
 from crmsh.configuration.verify import verify_cib
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.xml import to_line
 from crmsh.levels.framework import Session
 from crmsh.levels.root import LEVEL
 from crmsh.levels.wizards import run as run_wizard
