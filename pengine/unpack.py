@@ -25,7 +25,7 @@ from pengine.document.resources import ResourceReader, Resources
 from pengine.document.reuse import Changes
 from pengine.document.sets import SetReader, attributes_of
 from pengine.document.state import EMPTY_BLOCK, ClusterState, NameValueBlock, NodeDefinition, Source
-from pengine.document.status import Histories, StatusReader
+from pengine.document.status import StatusReader
 
 Tags = dict[str, tuple[str, ...]]
 
@@ -38,14 +38,9 @@ def unpack(document: Document, zone: tzinfo = UTC, *, as_run: bool = False) -> C
     return LiveDocument(document, zone, as_run=as_run).state()
 
 
-def unpack_element(
-    root: Element, zone: tzinfo = UTC, histories: Histories | None = None, *, as_run: bool = False
-) -> ClusterState:
-    """Return the typed state of a `cib` element in its present form (for work on files, where no patch will follow).
-
-    `histories`: what was taken out of the document before it became an element (`document.history_file`).
-    """
-    return DocumentReader(root, zone, None, histories, as_run=as_run).state()
+def unpack_element(root: Element, zone: tzinfo = UTC, *, as_run: bool = False) -> ClusterState:
+    """Return the typed state of a `cib` element in its present form (for work on files, where no patch will follow)."""
+    return DocumentReader(root, zone, None, as_run=as_run).state()
 
 
 class LiveDocument(Source):
@@ -73,7 +68,7 @@ class LiveDocument(Source):
         self._seen_at = 0
         """Up to which change the configuration has the form that is read."""
         self._is_copy = configured is not root
-        self._reader = DocumentReader(root, self._zone, self.changes, None, configured, as_run=self._as_run)
+        self._reader = DocumentReader(root, self._zone, self.changes, configured, as_run=self._as_run)
         self._told = told
 
     @property
@@ -178,7 +173,6 @@ class DocumentReader:
         root: Element,
         zone: tzinfo,
         changes: Changes | None,
-        histories: Histories | None = None,
         configured: Element | None = None,
         *,
         as_run: bool = False,
@@ -196,7 +190,7 @@ class DocumentReader:
         self._nodes = NodeReader(changes, sets)
         self._resources = ResourceReader(changes, sets, as_run)
         self._constraints = ConstraintReader(changes, sets)
-        self._status = StatusReader(changes, sets, histories)
+        self._status = StatusReader(changes, sets)
         self.last: ClusterState | None = None
         """The state that was returned last, of which the next one takes what is equal."""
 

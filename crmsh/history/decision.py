@@ -10,7 +10,6 @@ from crmsh.history.kept_inputs import KeptInput
 from crmsh.simulation.document import read_document
 from crmsh.simulation.explanation import explain
 from crmsh.simulation.plans import plans, subject_of
-from crmsh.simulation.source import read_to_look_at
 from crmsh.simulation.summary import Summary, summarize
 from crmsh.simulation.text import TextWriter
 from ipc import exit_codes
@@ -31,13 +30,11 @@ class Decision:
 
     def __init__(self, kept: KeptInput, *, complete: bool = False) -> None:
         """`complete`: also what needs not be done, for explanations."""
-        data = read_input(kept)
-        seen = read_to_look_at(data)
-        root, histories = seen if seen is not None else (read_document(str(kept.path), data)[0], None)
+        root, _ = read_document(str(kept.path), read_input(kept))
         try:
             with paused_collector():
                 # What the cluster that kept it could not run, it left alone.
-                state = unpack_element(root, zone_here(), histories, as_run=is_of_pacekeeper(root))
+                state = unpack_element(root, zone_here(), as_run=is_of_pacekeeper(root))
                 self._cluster: Cluster = read_cluster(state, kept.at, sanitized=True)
                 self._twice = {
                     each.id: [node.name for node in each.found.running_on]

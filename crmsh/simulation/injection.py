@@ -22,7 +22,7 @@ from crmsh.simulation.modifications import (
 )
 from crmsh.simulation.status_document import ORIGIN, StatusDocument, set_attribute, set_values
 from ipc import exit_codes
-from pengine.document.history_elements import read_history
+from pengine.document.histories import read_history
 from pengine.document.state import ResourceHistory
 from pengine.run.working import Cluster, Resource
 from pengine.simulation.carry_out import DOWN, OperationFailure, counts_as_failure, fail_count_after, result_entries

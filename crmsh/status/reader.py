@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Collection
 from functools import cached_property
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -31,9 +32,9 @@ from crmsh.status.model import (
 )
 from crmsh.status.notable import notable_histories
 from crmsh.status.words import PENDING_STATES
+from ipc.on_demand import on_demand
 from pengine.document.name_values import evaluate
 from pengine.document.state import ClusterState, HistoryEntry, LocationDefinition, ResourceHistory
-from pengine.explain.obstacles import why_not_run
 from pengine.local_zone import zone_here
 from pengine.placement.locations import unpack_location
 from pengine.run.nodes import find_node, health_state
@@ -45,6 +46,11 @@ from pengine.status.history_order import sort_entries
 from pengine.status.operation_result import PENDING
 from pengine.unpack import unpack
 from pengine.vocabulary import ABSENT, BUNDLE, CLONE, GROUP, PROMOTED, ROLE_NAMES, STARTED, STOPPED, UNPROMOTED
+
+if TYPE_CHECKING:
+    from pengine.explain import obstacles
+else:
+    obstacles = on_demand("pengine.explain.obstacles")
 
 _KINDS = {GROUP: "group", CLONE: "clone", BUNDLE: "bundle"}
 _DESCRIBED = ("primitive", "group", "clone", "bundle")
@@ -248,7 +254,7 @@ class StatusReader:
         )
         view.internal = resource.settings.internal
         if resource.not_run:
-            view.not_run, view.managed = why_not_run(resource), False
+            view.not_run, view.managed = obstacles.why_not_run(resource), False
         if resource.kind == BUNDLE:
             view.children = self._replicas(resource, view)
         elif resource.definition.bundle is not None:  # which is not run, and so has no replicas

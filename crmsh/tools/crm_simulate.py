@@ -7,9 +7,8 @@ import time
 
 from cib.catalogue.runners import is_of_pacekeeper
 from cib.errors import CibError
-from cib.tree.xml import Element as ChangeableElement
+from cib.tree.xml import Element
 from cib.values.dates import parse_instant
-from cib.values.element import Element
 from cib.values.scalars import ValueFormatError, leading_integer
 from crmsh.caller.frame import Call, run
 from crmsh.ground.failure import Failure
@@ -18,7 +17,6 @@ from crmsh.simulation.document import read_document
 from crmsh.simulation.explanation import explain
 from crmsh.simulation.injection import inject
 from crmsh.simulation.profile import profile
-from crmsh.simulation.source import read_to_look_at
 from crmsh.simulation.status_document import write_changes
 from crmsh.simulation.summary import summarize
 from crmsh.simulation.text import TextWriter
@@ -28,7 +26,6 @@ from crmsh.tools.simulation_files import Store, name_of, place_to_write_back, re
 from ipc import exit_codes
 from pengine.collector import paused_collector
 from pengine.document.state import ClusterState
-from pengine.document.status import Histories
 from pengine.graph import Graph
 from pengine.local_zone import zone_here
 from pengine.run.working import Cluster
@@ -53,24 +50,24 @@ def _answer(call: Call) -> int:
         writer.timings(profile(arguments.profile, arguments.repeat))
         return _finish(writer, exit_codes.OK)
     store = _place_to_write_back(arguments)
-    data = read(arguments.source)
-    seen = None if _uses_document(call, arguments) else read_to_look_at(data)
-    if seen is not None:
-        del data  # may be most of what is in memory
-        root, histories = seen
-        return _finish(writer, _run(call, arguments, writer, root, histories=histories))
-    return _finish(writer, _run_on_document(call, arguments, writer, data, store))
+    root, warnings = read_document(name_of(arguments.source), read(arguments.source))
+    _tell(call, warnings)
+    try:
+        with paused_collector():
+            code = _Simulation(call, arguments, writer, root).run()
+    except CibError as error:
+        raise Failure(error.rc, f"{arguments.source or 'the document'}: {error}") from error
+    if store is not None:
+        store(root)
+    elif arguments.save_output:
+        write_document(arguments.save_output, root)
+    return _finish(writer, code)
 
 
 def _place_to_write_back(arguments: Arguments) -> Store | None:
     if not arguments.in_place:
         return None
     return place_to_write_back(arguments.source)
-
-
-def _uses_document(call: Call, arguments: Arguments) -> bool:
-    """Say whether anything is put into the document, or it is needed after the decision."""
-    return bool(arguments.injections or arguments.save_input) or _keeps_document(call, arguments)
 
 
 def _keeps_document(call: Call, arguments: Arguments) -> bool:
@@ -80,35 +77,6 @@ def _keeps_document(call: Call, arguments: Arguments) -> bool:
 
 def _wants_details(call: Call, arguments: Arguments) -> bool:
     return call.as_xml or arguments.attributes or arguments.failcounts
-
-
-def _run_on_document(
-    call: Call, arguments: Arguments, writer: TextWriter | XmlWriter, data: bytes, store: Store | None
-) -> int:
-    root, warnings = read_document(name_of(arguments.source), data)
-    _tell(call, warnings)
-    code = _run(call, arguments, writer, root, document=root)
-    if store is not None:
-        store(root)
-    elif arguments.save_output:
-        write_document(arguments.save_output, root)
-    return code
-
-
-def _run(
-    call: Call,
-    arguments: Arguments,
-    writer: TextWriter | XmlWriter,
-    root: Element,
-    *,
-    document: ChangeableElement | None = None,
-    histories: Histories | None = None,
-) -> int:
-    try:
-        with paused_collector():
-            return _Simulation(call, arguments, writer, root, document, histories).run()
-    except CibError as error:
-        raise Failure(error.rc, f"{arguments.source or 'the document'}: {error}") from error
 
 
 def _writer(call: Call, arguments: Arguments) -> TextWriter | XmlWriter:
@@ -134,22 +102,11 @@ def _tell(call: Call, sentences: list[str]) -> None:
 class _Simulation:
     """One run: what is put into a document, what is decided, what comes of it."""
 
-    def __init__(
-        self,
-        call: Call,
-        arguments: Arguments,
-        writer: TextWriter | XmlWriter,
-        root: Element,
-        document: ChangeableElement | None,
-        histories: Histories | None,
-    ) -> None:
+    def __init__(self, call: Call, arguments: Arguments, writer: TextWriter | XmlWriter, root: Element) -> None:
         self._call = call
         self._arguments = arguments
         self._writer = writer
         self._root = root
-        self._document = document
-        """The root again, where it is more than looked at."""
-        self._histories = histories
         state = self._read()
         self._clock = _clock(arguments, state)
         self._now = _now(arguments, state)
@@ -160,8 +117,7 @@ class _Simulation:
         arguments, writer = self._arguments, self._writer
         writer.clock(self._clock)
         writer.current_status(self._cluster, self._details())
-        if self._document is not None:
-            self._change(self._document)
+        self._change(self._root)
         if not arguments.decide:
             return exit_codes.OK
         decide(self._cluster, complete=arguments.all_actions or bool(arguments.explain))
@@ -181,18 +137,18 @@ class _Simulation:
     def _read(self) -> ClusterState:
         arguments = self._arguments
         as_run = arguments.as_pacekeeper or (arguments.source == LIVE and is_of_pacekeeper(self._root))
-        return unpack_element(self._root, zone_here(), self._histories, as_run=as_run)
+        return unpack_element(self._root, zone_here(), as_run=as_run)
 
     def _cluster_of(self, state: ClusterState) -> Cluster:
         return read_cluster(state, self._now, sanitized=True)
 
-    def _change(self, document: ChangeableElement) -> None:
+    def _change(self, document: Element) -> None:
         if self._arguments.injections:
             self._inject(document)
         if self._arguments.save_input:
             write_document(self._arguments.save_input, document)
 
-    def _inject(self, document: ChangeableElement) -> None:
+    def _inject(self, document: Element) -> None:
         injections = self._arguments.injections
         done, problems = inject(document, self._cluster, injections)
         self._writer.modifications(injections, done)
@@ -205,8 +161,8 @@ class _Simulation:
         self._writer.transition(simulation.events)
         self._writer.clock(self._clock)
         details = None
-        if self._document is not None and _keeps_document(self._call, self._arguments):
-            write_changes(self._document, simulation.changes)
+        if _keeps_document(self._call, self._arguments):
+            write_changes(self._root, simulation.changes)
             details = self._details()
         self._writer.revised_status(self._cluster_of(simulation.state), details)
         if simulation.complete:
@@ -215,10 +171,10 @@ class _Simulation:
         return exit_codes.ERROR
 
     def _details(self) -> Details | None:
-        if self._document is None or not _wants_details(self._call, self._arguments):
+        if not _wants_details(self._call, self._arguments):
             return None
         arguments = self._arguments
-        return Details(self._document, self._now, attributes=arguments.attributes, failcounts=arguments.failcounts)
+        return Details(self._root, self._now, attributes=arguments.attributes, failcounts=arguments.failcounts)
 
 
 def _now(arguments: Arguments, state: ClusterState) -> int:

@@ -166,20 +166,6 @@ class Parts(Generic[T]):
             changes.listings.update(dict.fromkeys(part.listings))
         return part.value
 
-    def of_all(self, elements: list[Element], read_all: Callable[[], list[T] | None]) -> list[T]:
-        """Return the parts of these elements, which must not look at anything but their own element.
-
-        Where none of them is there yet, `read_all` may read them all at once; None: it can't.
-        """
-        if elements and self._parts.keys().isdisjoint(elements) and (values := read_all()) is not None:
-            if self._changes is not None:
-                self._changes.readings += len(values)
-                now = self._changes.now
-                for element, value in zip(elements, values, strict=True):
-                    self._parts[element] = Part(value, now, (), ())
-            return values
-        return [self.of(element) for element in elements]
-
     def _read_part(self, changes: Changes, element: Element, before: Part[T] | None) -> Part[T]:
         changes.readings += 1
         contents, listings = changes.contents, changes.listings

@@ -216,98 +216,21 @@ class HistoryEntry(msgspec.Struct):
     exit_reason: str | None = None
 
 
-class Course(msgspec.Struct):
-    """Of a resource that was started on a node as expected, and is monitored since: what its history says.
+class ResourceHistory(msgspec.Struct):
+    """Everything that is known of one resource on one node (`lrm_resource`)."""
 
-    It is one object for all nodes on which the same resource ran alike, with the same digests.
-    """
-
-    started: HistoryEntry
-    monitored: HistoryEntry
-
-
-class Unread:
-    """Histories of which the results are read when somebody asks for them."""
-
-    def entries_at(self, place: int) -> tuple[HistoryEntry, ...]:
-        """Return the results in the history that begins at a place in the text."""
-        raise NotImplementedError
-
-
-class ResourceHistory:
-    """Everything that is known of one resource on one node (`lrm_resource`).
-
-    A cluster has one for every resource on every node. Nearly all say no more than that a probe found nothing running,
-    or that the resource runs; of these the results are read only for who asks for them.
-    """
-
-    __slots__ = (
-        "_entries",
-        "_place",
-        "_unread",
-        "container",
-        "course",
-        "id",
-        "not_running",
-        "provider",
-        "shutdown_lock",
-        "standard",
-        "type",
-    )
-
-    def __init__(
-        self,
-        id: str,
-        standard: str,
-        provider: str | None,
-        type: str,
-        container: str | None,
-        shutdown_lock: int | None,
-        entries: tuple[HistoryEntry, ...] | None,
-        course: Course | None = None,
-        unread: Unread | None = None,
-        place: int = 0,
-    ) -> None:
-        """`entries` is None where `unread` has them at a place.
-
-        Then they are those of a `course`, oldest first, or without one those of a probe that found nothing running.
-        """
-        self.id = id
-        self.standard = standard
-        self.provider = provider
-        self.type = type
-        self.container = container
-        self.shutdown_lock = shutdown_lock
-        self.course = course
-        """None also where the results were read at once, whatever they say."""
-        if entries is None:
-            self.not_running = course is None
-        else:
-            self.not_running = len(entries) == 1 and _found_nothing(entries[0])
-        """Whether all that is known is that a probe found the resource not running."""
-        self._entries = entries
-        self._unread = unread
-        self._place = place
+    id: str
+    standard: str
+    provider: str | None
+    type: str
+    container: str | None
+    shutdown_lock: int | None
+    entries: tuple[HistoryEntry, ...]
 
     @property
-    def entries(self) -> tuple[HistoryEntry, ...]:
-        """The results of operations."""
-        if self._entries is None:
-            assert self._unread is not None
-            self._entries = self._unread.entries_at(self._place)
-        return self._entries
-
-    def __eq__(self, other: object) -> bool:
-        return (
-            isinstance(other, ResourceHistory)
-            and self.id == other.id
-            and self.standard == other.standard
-            and self.provider == other.provider
-            and self.type == other.type
-            and self.container == other.container
-            and self.shutdown_lock == other.shutdown_lock
-            and self.entries == other.entries
-        )
+    def not_running(self) -> bool:
+        """Whether all that is known is that a probe found the resource not running, as on most nodes."""
+        return len(self.entries) == 1 and _found_nothing(self.entries[0])
 
 
 _RC_NOT_RUNNING = 7

@@ -6,17 +6,11 @@ from collections.abc import Callable
 
 from cib.values.element import Element
 from cib.values.scalars import is_true
-from pengine.document.histories import ListingReader
-from pengine.document.history_elements import read_history
+from pengine.document.histories import read_history
 from pengine.document.parts import reader
 from pengine.document.reuse import Changes
 from pengine.document.sets import SetReader, attributes_of
 from pengine.document.state import EMPTY_BLOCK, NameValueBlock, NodeStatus, ResourceHistory, TicketStatus
-
-Histories = list[list[ResourceHistory]]
-"""Of each listing that was taken out of a document (see `document.history_file`), by its number."""
-NUMBER = "histories"
-"""The attribute of an `lrm_resources` that says which of these belong into it."""
 
 _NO_BLOCKS = (EMPTY_BLOCK, EMPTY_BLOCK)
 
@@ -24,13 +18,11 @@ _NO_BLOCKS = (EMPTY_BLOCK, EMPTY_BLOCK)
 class StatusReader:
     """Reads the parts of the status, each history by itself."""
 
-    __slots__ = ("_listings", "_node_states", "_sets", "_taken_out", "_tickets", "_transient")
+    __slots__ = ("_histories", "_node_states", "_sets", "_tickets", "_transient")
 
-    def __init__(self, changes: Changes | None, sets: SetReader, taken_out: Histories | None) -> None:
-        """`taken_out`: the histories that are no part of the document any more."""
+    def __init__(self, changes: Changes | None, sets: SetReader) -> None:
         self._sets = sets
-        self._taken_out = taken_out
-        self._listings = ListingReader(changes) if changes is not None else None
+        self._histories: Callable[[Element], ResourceHistory] = reader(changes, read_history)
         self._transient: Callable[[Element], tuple[NameValueBlock, NameValueBlock]] = reader(
             changes, self._read_transient
         )
@@ -41,8 +33,6 @@ class StatusReader:
         """Return what is known of the nodes, in document order."""
         if status is None:
             return ()
-        if self._listings is not None:
-            self._listings.begin()
         return tuple([self._node_states(element) for element in status if element.tag == "node_state"])
 
     def tickets(self, status: Element | None) -> tuple[TicketStatus, ...]:
@@ -63,7 +53,7 @@ class StatusReader:
             elif child.tag == "lrm":
                 for listing in child:
                     if listing.tag == "lrm_resources":
-                        resources.extend(self._histories_in(listing))
+                        resources += [self._histories(item) for item in listing if item.tag == "lrm_resource"]
         if not transient:
             attributes, utilization = _NO_BLOCKS
         elif len(transient) == 1:
@@ -79,13 +69,6 @@ class StatusReader:
             utilization=utilization,
             resources=tuple(resources),
         )
-
-    def _histories_in(self, listing: Element) -> list[ResourceHistory]:
-        if self._taken_out is not None and (number := listing.get(NUMBER)) is not None:
-            return self._taken_out[int(number)]
-        if self._listings is not None:
-            return self._listings.histories(listing)
-        return [read_history(item) for item in listing if item.tag == "lrm_resource"]
 
     def _read_transient(self, element: Element) -> tuple[NameValueBlock, NameValueBlock]:
         return self._blocks(list(element))

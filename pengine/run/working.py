@@ -355,7 +355,6 @@ class Cluster:
     __slots__ = (
         "actions",
         "actions_by_key",
-        "as_configured",
         "asked_for_load",
         "by_history",
         "by_id",
@@ -452,10 +451,8 @@ class Cluster:
         """By the identity of the definitions of resource and operation, task and interval (see `operations`)."""
         self.digests: dict[tuple[int, str, int, bool, str | None], OperationDigests] = {}
         """Those that are the same on all nodes (see `status.digest_check`)."""
-        self.as_configured: dict[tuple[int, int], bool] = {}
-        """By the identities of a resource's definition and a course: whether it ran as it would run now."""
         self.confirmed: Collection[str] = ()
-        """The ids of primitives of which an earlier run has found that."""
+        """The ids of primitives that an earlier run has found running as they would run now."""
         self.maintenance_possible = False
         """Whether a node is in maintenance, or may turn out to be while histories are read.
 

@@ -79,10 +79,7 @@ def compare_digests(cluster: Cluster, resource: Resource, entry: HistoryEntry, n
 
 
 def runs_as_configured(cluster: Cluster, resource: Resource, node: Node, history: ResourceHistory) -> bool:
-    """Say whether a resource that took a course did so with what it would get now, and nothing else has changed.
-
-    This is found out once for all nodes where it took the same course.
-    """
+    """Say whether a resource that was started and is monitored got what it would get now, and nothing else changed."""
     if (
         resource.removed
         or resource.maintenance
@@ -91,20 +88,12 @@ def runs_as_configured(cluster: Cluster, resource: Resource, node: Node, history
         or not is_same_agent(resource, history)
     ):
         return False
-    if resource.base_id in cluster.confirmed:
-        return True
-    course = history.course
-    assert course is not None
-    key = (id(resource.definition), id(course))
-    known = cluster.as_configured.get(key)
-    if known is None:
-        known = cluster.as_configured[key] = all(
-            (not entry.interval_ms or find_operation(resource, entry.task, entry.interval_ms, False) is not None)
-            and not _is_different_elsewhere(resource, entry)
-            and compare_digests(cluster, resource, entry, node) == MATCH
-            for entry in (course.started, course.monitored)
-        )
-    return known
+    return resource.base_id in cluster.confirmed or all(
+        (not entry.interval_ms or find_operation(resource, entry.task, entry.interval_ms, False) is not None)
+        and not _is_different_elsewhere(resource, entry)
+        and compare_digests(cluster, resource, entry, node) == MATCH
+        for entry in history.entries
+    )
 
 
 def _digests(

@@ -6,7 +6,7 @@ Source: Pacemaker Explained, "How the history is interpreted" (rc codes).
 from __future__ import annotations
 
 from cib.catalogue.runners import why_not_run
-from pengine.document.state import Course, HistoryEntry, ResourceHistory
+from pengine.document.state import HistoryEntry, ResourceHistory
 from pengine.run.actions import operation_key, request, request_task
 from pengine.run.history_owner import find_history_owner, is_same_agent, removed_resource
 from pengine.run.working import (
@@ -36,28 +36,18 @@ def read_resource_history(cluster: Cluster, node: Node, history: ResourceHistory
         return
     if cluster.state.as_run and why_not_run(history.standard, history.provider, history.type):
         return  # an earlier version tried to run it
-    if (
-        history.course is None
-        and not history.entries
-        and not (cluster.options.shutdown_lock and history.shutdown_lock is not None)
-    ):
+    if not history.entries and not (cluster.options.shutdown_lock and history.shutdown_lock is not None):
         return
     resource = find_history_owner(cluster, node, history)
     if resource is None or resource.not_run:
         # What runs was started while the name was that of something else.
-        if (history.course is None and not history.entries) or (resource is not None and history.not_running):
+        if not history.entries or (resource is not None and history.not_running):
             return
         resource = removed_resource(cluster, node, history)
     if cluster.options.shutdown_lock and history.shutdown_lock is not None:
         _read_shutdown_lock(cluster, resource, node, history.shutdown_lock)
     saved_role = resource.found.orig_role
-    if history.course is not None and not _may_expire(resource, node):
-        if not runs_as_configured(cluster, resource, node, history):
-            cluster.histories.append((node, history, list(history.entries)))
-        reaction = _take_course(cluster, resource, node, history.course)
-    else:
-        reaction = _read_entries(cluster, resource, node, history)
-    apply_history(cluster, resource, node, reaction)
+    apply_history(cluster, resource, node, _read_entries(cluster, resource, node, history))
     limit = resource.settings.target_role
     if limit != UNKNOWN and (resource.placement.next_role == UNKNOWN or limit < resource.placement.next_role):
         resource.placement.next_role = limit
@@ -91,22 +81,14 @@ def _take_as_stopped(cluster: Cluster, node: Node, history: ResourceHistory) -> 
     return True
 
 
-def _take_course(cluster: Cluster, resource: Resource, node: Node, course: Course) -> int:
-    """Take in that a resource runs and is monitored; return what has to be done about it."""
-    resource.found.orig_role, resource.placement.next_role = STARTED, UNKNOWN
-    if node.online:
-        interval_ms = course.monitored.interval_ms
-        key = operation_key(resource.id, "monitor", interval_ms)
-        request(cluster, resource, key, "monitor", node, True, interval_ms)
-    return IGNORE
-
-
 def _read_entries(cluster: Cluster, resource: Resource, node: Node, history: ResourceHistory) -> int:
     """Interpret the results of operations one by one; return what has to be done about their failures."""
     entries = sort_entries(history.entries)
-    cluster.histories.append((node, history, entries))
+    is_well = _runs_well(entries) and not _may_expire(resource, node)
+    if not (is_well and runs_as_configured(cluster, resource, node, history)):
+        cluster.histories.append((node, history, entries))
     resource.found.orig_role = UNKNOWN
-    if _runs_well(entries) and not _may_expire(resource, node):
+    if is_well:
         resource.found.orig_role, resource.placement.next_role = STARTED, UNKNOWN
         reaction = IGNORE
     else:

@@ -13,7 +13,6 @@ import pytest
 from cib.document import Document
 from crmsh.ground.options import UsageError
 from crmsh.simulation.modifications import parse_operation
-from crmsh.simulation.source import read_to_look_at
 from crmsh.tools import crm_simulate
 from pengine.graph import Graph
 from pengine.run.working import Cluster
@@ -464,24 +463,6 @@ def test_a_document_that_is_no_configuration_is_refused_with_the_place(
     done = lab.run("-S")
     assert (done.code, done.out) == (78, "")
     assert sentence in done.err
-
-
-@pytest.mark.parametrize(("old", "new", "code"), [("", "", 0), ('then="b"', 'then="x"', 78), ("</status>", "", 78)])
-def test_the_same_is_told_whether_the_document_itself_is_needed_or_not(lab: Lab, old: str, new: str, code: int) -> None:
-    """Where it is not, histories are read before the rest becomes a tree."""
-    lab.path.write_text(lab.saved("-S").to_bytes().decode().replace(old, new))
-    quick, whole = lab.run("-Ss"), lab.run("-Ss", "-O", str(lab.path.parent / "out.xml"))
-    assert (quick.code, quick.out, quick.err) == (whole.code, whole.out, whole.err)
-    assert quick.code == code
-
-
-def test_a_large_document_that_is_only_decided_about_is_read_without_elements_for_histories(lab: Lab) -> None:
-    found = read_to_look_at(lab.saved("-S").to_bytes() + b"\n" * 300_000)
-    assert found is not None
-    root, histories = found
-    assert list(root.iter("lrm_resource")) == []
-    assert histories is not None
-    assert [history.id for listing in histories for history in listing] == ["a", "b", "p", "a", "b", "p"]
 
 
 def test_a_document_that_wants_no_check_gets_none_and_that_is_told(lab: Lab) -> None:
