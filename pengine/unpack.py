@@ -8,15 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from datetime import UTC, tzinfo
+from typing import TYPE_CHECKING
 
 from cib.document import Document
 from cib.patches.apply import apply_patch
 from cib.patches.patch import Patch
 from cib.tree.schema_versions import is_former
 from cib.tree.xml import Element as ChangeableElement
-from cib.upgrade.present_form import present_form
 from cib.values.element import Element
 from cib.values.version import CibVersion, ConfigurationVersion
+from ipc.on_demand import on_demand
 from pengine.document.constraints import ConstraintReader, Constraints, ping_bans
 from pengine.document.nodes import NodeReader
 from pengine.document.parts import reader
@@ -26,6 +27,11 @@ from pengine.document.reuse import Changes
 from pengine.document.sets import SetReader, attributes_of
 from pengine.document.state import EMPTY_BLOCK, ClusterState, NameValueBlock, NodeDefinition, Source
 from pengine.document.status import StatusReader
+
+if TYPE_CHECKING:
+    from cib.upgrade import present_form
+else:
+    present_form = on_demand("cib.upgrade.present_form")
 
 Tags = dict[str, tuple[str, ...]]
 
@@ -154,7 +160,7 @@ def _present_form(root: ChangeableElement) -> tuple[Element, tuple[str, ...]]:
     """Return where the configuration is to be read from, and what was lost for it, in sentences."""
     if not is_former(root.get("validate-with", "")):
         return root, ()
-    form = present_form(root)
+    form = present_form.present_form(root)
     told = [report.at(0).sentence() for report in form.changes]
     if told:
         told.append("'crm configure upgrade' stores the configuration without what has no effect any more")

@@ -81,8 +81,14 @@ def coloured(names: Sequence[str]) -> Style:
 
 
 PLAIN = Style(_same, _same, _same, _same, _same, _same)
-COLOUR = coloured(("yellow", "normal", "cyan", "red", "green", "magenta"))
 UPPERCASE = Style(str.upper, _same, _same, _same, _same, _same)
+
+
+def style_for(display: str, colours: Sequence[str]) -> Style:
+    """What somebody has chosen by `--display`; `colours`: none where there are to be none."""
+    if display == "uppercase":
+        return UPPERCASE
+    return coloured(colours) if colours else PLAIN
 
 
 class Writer(Struct, frozen=True):

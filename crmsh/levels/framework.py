@@ -19,7 +19,6 @@ from crmsh.caller.preferences import PREFERENCES
 from crmsh.caller.wrapping import fitted
 from crmsh.ground.failure import Failure
 from crmsh.language.secret_values import PATTERNS
-from crmsh.language.write import PLAIN, UPPERCASE, Style, coloured
 from ipc import exit_codes
 from ipc.on_demand import on_demand
 
@@ -27,10 +26,12 @@ if TYPE_CHECKING:
     from crmsh.configuration import working_copy
     from crmsh.configuration.working_copy import WorkingCopy
     from crmsh.history.view import History
+    from crmsh.language import write
     from crmsh.shell import programs
     from crmsh.simulation.status_copy import StatusCopy
     from crmsh.status import activity
 else:
+    write = on_demand("crmsh.language.write")
     programs = on_demand("crmsh.shell.programs")
     activity = on_demand("crmsh.status.activity")
     working_copy = on_demand("crmsh.configuration.working_copy")
@@ -242,11 +243,9 @@ class Session(Struct, eq=False):
         return has_colours(self.out_stream, self.display)
 
     @property
-    def style(self) -> Style:
+    def style(self) -> write.Style:
         """How configuration text is marked."""
-        if self.display == "uppercase":
-            return UPPERCASE
-        return coloured(self.preference("colorscheme").split(",")) if self.colours else PLAIN
+        return write.style_for(self.display, self.preference("colorscheme").split(",") if self.colours else [])
 
     def take_answers(self, words: list[str]) -> None:
         """Take in words of `ANSWERS`."""

@@ -23,16 +23,16 @@ from crmsh.status.model import ClusterStatus
 from crmsh.status.options import ALWAYS_KNOWN, GROUPS, ShowOptions, nodes_named, parts_of, resources_named
 from crmsh.status.reader import read_status
 from crmsh.status.text import render_text
-from crmsh.status.xml_output import add_status
 from ipc import exit_codes
 from ipc.on_demand import on_demand
 
 if TYPE_CHECKING:
-    from crmsh.status import other_output, served
+    from crmsh.status import other_output, served, xml_output
     from crmsh.tools import background_view, live_view
 else:
     other_output = on_demand("crmsh.status.other_output")
     served = on_demand("crmsh.status.served")
+    xml_output = on_demand("crmsh.status.xml_output")
     background_view = on_demand("crmsh.tools.background_view")
     live_view = on_demand("crmsh.tools.live_view")
 
@@ -132,7 +132,7 @@ def add_resources(root: Tag, backend: Backend, node: str = "") -> None:
     status, options = read_status(backend.parsed()), ShowOptions(sections={"resources"}, inactive=not node)
     if node:
         options.only_nodes = nodes_named(status, node)
-    add_status(root, status, options)
+    xml_output.add_status(root, status, options)
 
 
 def _answer(call: Call, backend: Backend, colours: bool) -> int:
@@ -273,11 +273,11 @@ def _rendered(call: Call, data: Document | bytes, options: ShowOptions, live: Li
 
 def _xml(call: Call, status: ClusterStatus, options: ShowOptions) -> str:
     if not call.given.has("as-xml"):
-        add_status(call.root, status, options)
+        xml_output.add_status(call.root, status, options)
         return ""
     call.whole = True
     root = Tag("crm_mon", version=RELEASE)
-    add_status(root, status, options)
+    xml_output.add_status(root, status, options)
     return "\n".join(root.lines()) + "\n"
 
 
