@@ -19,7 +19,7 @@ import pexpect
 
 from bench.commands import Call, calls, row
 from bench.figures import cell, machine, say, table
-from bench.generated import cluster
+from bench.generated import cluster, without
 from bench.peer import TOOLS
 from crmsh.backend import FileBackend
 from crmsh.levels.framework import Session
@@ -28,6 +28,7 @@ from crmsh.shell.completion import complete_line
 from lab.namespaces.node import COMMANDS
 
 LOADED = 200
+TYPED = 10_000
 PROMPT_S = 60
 LINES = ("resource move r9", "configure location l r9", "configure primitive p Dummy op monitor role=", "resource ")
 
@@ -53,27 +54,46 @@ def main() -> int:
         (directory / "lines").write_text(
             "".join(f"primitive new{n} Dummy op monitor interval={10 + n}s\n" for n in range(LOADED))
         )
+        places = {f"r{n}": f"node{n % 16 + 1}" for n in range(1000)}
+        (directory / "large.xml").write_text(without(cluster(1000, 16), places, lost=""))
         load = f'cp {directory}/10.xml {directory}/new.xml; exec "$0" -F configure load update {directory}/lines'
-        cases: tuple[tuple[str, str, list[str]], ...] = (
+        stop = f'cp {directory}/large.xml {directory}/new.xml; exec "$0" resource stop r900'
+        cases: tuple[tuple[str, str, list[str] | str], ...] = (
             ("configure show, 10 primitives", "10.xml", ["configure", "show"]),
             ("configure show, 500 primitives", "500.xml", ["configure", "show"]),
             ("status", "10.xml", ["status"]),
             ("resource status", "10.xml", ["resource", "status"]),
-            (f"load of {LOADED} primitives and commit", "new.xml", []),
+            (f"load of {LOADED} primitives and commit", "new.xml", load),
+            ("resource stop, 16 nodes and 1000 resources that run", "new.xml", stop),
         )
         for label, file, words in cases:
             environment = {**os.environ, "CIB_file": f"{directory}/{file}", "HOME": name}
             found: list[list[Call]] = []
             for shell in shells:
-                command = [shell, *words] if words else ["sh", "-c", load, shell]
+                command = ["sh", "-c", words, shell] if isinstance(words, str) else [shell, *words]
                 found.append(calls(command, options.batches, environment, list))
             rows.append(row(label, found[0], found[1] if found[1:] else []))
         environment = {**os.environ, "CIB_file": f"{directory}/10.xml", "HOME": name, "TERM": "xterm"}
         prompts = [[_prompt(shell, environment) for _ in range(options.batches)] for shell in shells]
         rows.append(row("prompt that takes keys", prompts[0], prompts[1] if prompts[1:] else []))
         say("\n" + table(rows))
+        say(_typed_and_loaded(directory, shells[0], {**environment, "CIB_file": f"{directory}/new.xml"}))
         say(_completion(directory / "1000.xml"))
     return 0
+
+
+def _typed_and_loaded(directory: Path, shell: str, environment: dict[str, str]) -> str:
+    """What a long text costs on standard input, and by `load update`."""
+    service = (
+        "primitive a{n} Dummy op monitor interval=10s\nprimitive b{n} Dummy op monitor interval=10s\n"
+        "group site{n} a{n} b{n}\nlocation at{n} site{n} 5: node1\norder after{n} Mandatory: r9 site{n}\n"
+    )
+    (directory / "long").write_text("".join(service.format(n=n) for n in range(TYPED // service.count("\n"))))
+    costs = []
+    for way in ("<", "load update "):
+        script = f'cp {directory}/10.xml {directory}/new.xml; exec "$0" configure {way}{directory}/long'
+        costs.append(cell([call.cpu_ms for call in calls(["sh", "-c", script, shell], 1, environment, list)]))
+    return f"{TYPED} lines, processor: {costs[0]} ms on standard input, {costs[1]} ms by load update"
 
 
 def _prompt(shell: str, environment: dict[str, str]) -> Call:

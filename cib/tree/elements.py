@@ -223,6 +223,11 @@ class Tree:
         """Return what was done since `mark`, oldest first."""
         return self._journal[mark:]
 
+    @property
+    def last_entry(self) -> JournalEntry | None:
+        """What was done last."""
+        return self._journal[-1] if self._journal else None
+
     def entry_before(self, mark: int) -> JournalEntry | None:
         """Return what was done last before `mark`. For as long as that is the same entry, so is all before it."""
         return self._journal[mark - 1] if 0 < mark <= len(self._journal) else None

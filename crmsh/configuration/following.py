@@ -6,6 +6,8 @@ and a loaded file come to the same. Each constraint that changes, or that can't 
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from cib.tree.elements import Tree
 from cib.tree.xml import REFERENCES, Element, children, clone, descendants, ids_in, parent_of, tag_of
 from cib.values.scalars import is_false, score_or
@@ -60,15 +62,28 @@ class Around:
         """The object and its tags; what may mean a resource that it takes in; the constraints of all these tags."""
         index, own = self._index, self._index.objects(self._name)
         found = [*(each for each in own if each.tag not in (*RESOURCES, "node")), *self._tags_named_by(own)]
-        moved = [
-            each for name in self._members for whole in index.objects(name) for each in (whole, *objects_in(whole))
-        ]
-        names = [name for each in moved for name in (each.get("id"), each.get("template")) if name]
-        if moved:
+        if names := self._moved_names():
             found += (*index.with_patterns(), *(each for name in (self._name, *names) for each in index.naming(name)))
         tags = [each.get("id", "") for each in found if each.tag == "tag"]
         found += (each for name in tags for each in index.naming(name))
         return sorted(in_order(list(dict.fromkeys(found))), key=lambda each: each.tag == "tag")
+
+    def may_follow(self, names: Iterable[str]) -> bool:
+        """Before the object is there, which names these: whether there is anything to look at. Mostly there is not."""
+        index = self._index
+        if index.is_named(self._name):
+            return True
+        named = [each for name in names for each in index.objects(name)]
+        if any(each.tag == "tag" or outermost(each).tag in ("clone", "master", "bundle") for each in named):
+            return True
+        moved = self._moved_names()
+        return bool(moved) and (bool(index.with_patterns()) or any(index.is_named(name) for name in moved))
+
+    def _moved_names(self) -> list[str]:
+        """The ids and the templates of the resources that it takes in."""
+        wholes = (whole for name in self._members for whole in self._index.objects(name))
+        moved = (each for whole in wholes for each in (whole, *objects_in(whole)))
+        return [name for each in moved for name in (each.get("id"), each.get("template")) if name]
 
     def _tags_named_by(self, elements: list[Element]) -> list[Element]:
         names = (reference.name for each in elements for reference in references_of(each))

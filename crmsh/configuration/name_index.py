@@ -26,7 +26,7 @@ class NameIndex:
     def objects(self, name: str) -> list[Element]:
         """All objects of that name or id, nodes last."""
         found = [each for each in {**self._find(_ID, name), **self._find(_NAME, name)} if is_object(each)]
-        return sorted(in_order(found), key=lambda each: each.tag == "node")
+        return sorted(in_order(found), key=lambda each: each.tag == "node") if found[1:] else found
 
     def with_id(self, identifier: str) -> Element | None:
         """The first element that has this id, and does not refer to another one by it."""
@@ -41,12 +41,17 @@ class NameIndex:
         found = (_in_section(each, "constraints", "tags") for each in self._find(_NAMING, name))
         return [each for each in found if each is not None]
 
+    def is_named(self, name: str) -> bool:
+        """Whether anything refers to it."""
+        return bool(self._find(_NAMING, name))
+
     def with_patterns(self) -> list[Element]:
         """The constraints that mean resources by a pattern."""
         return list(self._find(_PATTERN, ""))
 
     def _find(self, kind: str, value: str) -> dict[Element, None]:
-        self._catch_up()
+        if self._document.last_entry is not (self._seen[-1] if self._seen else None):
+            self._catch_up()
         return self._elements.get((kind, value), {})
 
     def _catch_up(self) -> None:

@@ -160,13 +160,9 @@ class WorkingCopy:
     @property
     def changed(self) -> bool:
         """True where something differs from what was read."""
-        if self._compared[0] is not self._last_change:
-            self._compared = self._last_change, bool(compare_by_journal(self.base, self.document))
+        if self._compared[0] is not self.document.last_entry:
+            self._compared = self.document.last_entry, bool(compare_by_journal(self.base, self.document))
         return self._compared[1]
-
-    @property
-    def _last_change(self) -> JournalEntry | None:
-        return self.document.entry_before(self.document.mark())
 
     @property
     def is_untouched(self) -> bool:
@@ -180,12 +176,12 @@ class WorkingCopy:
 
     def note_refusal(self) -> None:
         """Remember that it could not be committed."""
-        self._refused = self._last_change
+        self._refused = self.document.last_entry
 
     @property
     def was_refused(self) -> bool:
         """Whether it is as it could not be committed."""
-        return self._refused is not None and self._refused is self._last_change
+        return self._refused is not None and self._refused is self.document.last_entry
 
     # --- taking back
 
@@ -273,11 +269,14 @@ class WorkingCopy:
 
         Options and nodes are merged, value by value, into what is there.
         """
-        if self.loading is None and isinstance(thing, _NAMING_RESOURCES):
-            is_new = not isinstance(thing, RawXml) and self._previous(thing) is None
-            with self.following(scope=Around(self.index, thing.id, _members_of(thing)) if is_new else None):
-                return self._put(thing, update)
-        return self._put(thing, update)
+        if self.loading is not None or not isinstance(thing, _NAMING_RESOURCES):
+            return self._put(thing, update)
+        is_new = not isinstance(thing, RawXml) and self._previous(thing) is None
+        around = Around(self.index, thing.id, _members_of(thing)) if is_new else None
+        if around is not None and not around.may_follow(_named_by(thing)):
+            return self._put(thing, update)
+        with self.following(scope=around):
+            return self._put(thing, update)
 
     def _put(self, thing: ConfigurationObject, update: bool) -> Element:
         if isinstance(thing, Monitor):
@@ -516,6 +515,16 @@ def _members_of(thing: ConfigurationObject) -> tuple[str, ...]:
     if isinstance(thing, Bundle):
         return (thing.primitive,) if thing.primitive else ()
     return thing.members if isinstance(thing, Container) else ()
+
+
+def _named_by(thing: ConfigurationObject) -> list[str]:
+    """What a constraint or a tag names."""
+    if isinstance(thing, Tag):
+        return list(thing.members)
+    if not isinstance(thing, (Location, Colocation, Order, Ticket)):
+        return []
+    own = [thing.resource] if isinstance(thing, Location) else [member.resource for member in thing.members]
+    return [*own, *(name for each in thing.sets for name in each.members)]
 
 
 def _take_place(document: Document, previous: Element, element: Element) -> None:

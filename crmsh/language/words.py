@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from msgspec import Struct
 
 
@@ -22,11 +24,16 @@ class UnbalancedQuote(ValueError):
         self.column = column
 
 
+_PROTECTING, _PLAIN_WORD = re.compile(r"""['"\\]"""), re.compile(r"\S+")
+
+
 def split_words(line: str, partial: bool = False) -> list[Word]:
     """The words of a line. `partial` accepts an open quotation (a line that is being typed).
 
     Within double quotes a backslash protects `"` and `\\` only. Raises UnbalancedQuote.
     """
+    if _PROTECTING.search(line) is None:
+        return [Word(found[0], *found.span()) for found in _PLAIN_WORD.finditer(line)]
     words: list[Word] = []
     at, length = 0, len(line)
     while at < length:

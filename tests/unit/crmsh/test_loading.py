@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.configuration import name_index, working_copy
+from crmsh.configuration import working_copy
 from crmsh.configuration.many_objects import load_objects
 from crmsh.configuration.sections import objects_of
 from crmsh.configuration.working_copy import WorkingCopy
@@ -63,8 +63,7 @@ def test_an_option_is_known_by_its_former_name(tmp_path: Path) -> None:
 
 def test_many_objects_are_loaded_with_as_few_searches_as_few(monkeypatch: pytest.MonkeyPatch) -> None:
     searches: list[str] = []
-    for module in (name_index, working_copy):
-        monkeypatch.setattr(module, "objects_of", lambda root: searches.append("") or objects_of(root))
+    monkeypatch.setattr(working_copy, "objects_of", lambda root: searches.append("") or objects_of(root))
     counts = set()
     for number in (2, 20):
         names = [f"p{each}" for each in range(number)]

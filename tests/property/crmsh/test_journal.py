@@ -1,0 +1,108 @@
+"""What is read off the journal of a working copy is what a look at all of it finds."""
+
+from contextlib import suppress
+from random import Random
+
+import pytest
+
+from bench.mixed import SITUATIONS, mixed
+from cib.document import Document
+from cib.patches.diff import compare, compare_by_journal
+from cib.tree.xml import ids_in
+from crmsh.configuration import working_copy
+from crmsh.configuration.sections import object_id
+from crmsh.configuration.working_copy import WorkingCopy
+from crmsh.ground.errors import LanguageError
+from crmsh.status.activity import status_about
+from crmsh.status.locating import find_views
+from crmsh.status.reader import read_status
+from tests.seeds import FULL, first_seed
+from tests.unit.crmsh.samples import TWO_NODES
+
+SESSIONS = 2000 if FULL else 60
+NAMES = [f"{kind}{number}" for kind in "pgct" for number in range(4 if kind == "p" else 2)]
+
+
+def a_step(chance, number):
+    """What somebody does to a working copy, of whom many lines are refused."""
+    a, b, c = chance.sample(NAMES, 3)
+    p, q = chance.sample(NAMES[:4], 2)
+    two = chance.randrange(2)
+    line = chance.choice((
+        f"primitive {p} Dummy op monitor interval={number + 1}", f"primitive {p} @model", f"group g{two} {p} {q}",
+        f"group g{two} {p}", f"clone c{two} {a}", f"tag t{two} {a} {b}", f"order o{number} Mandatory: {a} {b}",
+        f"order o{number} Mandatory: {a} {b} {c}", f"colocation w{number} inf: {a} {b}",
+        f"colocation w{number} inf: {a} model", f"location l{number} {a} 5: n1", f"location l{number} /^p/ 5: n1",
+        f"property batch-limit={two}", f"monitor {p} {two + 1}m",
+    ))  # fmt: skip
+    others = (
+        lambda copy: copy.delete([a]),
+        lambda copy: copy.rename(a, b),
+        lambda copy: copy.modify_group(f"g{two}", "add", p),
+        lambda copy: copy.modify_group(f"g{two}", "remove", p),
+    )
+    return chance.choice(others) if chance.randrange(5) == 0 else lambda copy: copy.enter(line)
+
+
+def played(seed):
+    """The copy after each step."""
+    chance, copy = Random(seed), WorkingCopy.from_bytes(TWO_NODES.encode())
+    copy.enter("rsc_template model Dummy")
+    copy.note_step("template")
+    for number in range(50):
+        with suppress(LanguageError):
+            a_step(chance, number)(copy)
+            copy.note_step(str(number))
+        yield copy
+
+
+def seeds():
+    first = first_seed("journal")
+    return range(first, first + SESSIONS)
+
+
+def test_the_index_and_the_changes_are_those_of_the_whole_document():
+    for seed in seeds():
+        for copy in played(seed):
+            assert compare_by_journal(copy.base, copy.document) == compare(copy.base, copy.cib), seed
+            objects, ids = copy.objects(), ids_in(copy.root)
+            for name in NAMES:
+                assert copy.find_all(name) == [each for each in objects if object_id(each) == name], seed
+                assert copy.index.is_used(name) == (name in ids), seed
+
+
+def test_each_step_is_taken_back_and_taken_again():
+    for seed in seeds():
+        texts = [WorkingCopy.from_bytes(TWO_NODES.encode()).text]
+        for copy in played(seed):
+            texts += [copy.text] * (copy.text != texts[-1])
+        for text in reversed(texts[1:-1]):
+            assert copy.undo(), seed
+            assert copy.text == text, seed
+        for text in texts[2:]:
+            assert copy.redo(), seed
+            assert copy.text == text, seed
+        assert copy.names() == [object_id(each) for name in copy.names() for each in copy.find_all(name)], seed
+
+
+def test_what_follows_a_new_object_is_found_around_it(monkeypatch):
+    def outcomes(seed):
+        return [(copy.text, sorted(copy.notices)) for copy in played(seed)]
+
+    around = {seed: outcomes(seed) for seed in seeds()}
+    assert any("now is about" in notice for found in around.values() for notice in found[-1][1])
+    monkeypatch.setattr(working_copy, "Around", lambda index, name, members: None)
+    for seed, found in around.items():
+        assert outcomes(seed) == found, seed
+
+
+@pytest.mark.parametrize("situation", SITUATIONS)
+def test_a_resource_is_seen_alike_without_the_histories_of_others(situation):
+    def seen(status, name):
+        parts = [part for view in find_views(status.resources, name) for part in view.primitives()]
+        return [(part.role, part.managed, part.maintenance, [node.name for node in part.nodes]) for part in parts]
+
+    document = Document.from_bytes(mixed(3, 20, situation).encode())
+    whole = read_status(document)
+    for name in [each.get("id") for each in document.root.iter("primitive", "group", "clone")]:
+        assert seen(status_about(document, [name]), name) == seen(whole, name) != [], name
