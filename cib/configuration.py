@@ -41,8 +41,6 @@ class ClusterOptions(msgspec.Struct, frozen=True):
     fencing_reaction: str
     """What a node does that hears of its own fencing: `stop`, or else it reboots."""
     stonith_timeout_ms: int
-    stonith_action: str
-    """reboot or off."""
     watchdog_timeout_ms: int
     """How long after its loss a node has reset itself by its watchdog. 0: nobody counts on that; WATCHDOG_DECIDES: as
     long as its watchdog needs."""
@@ -87,7 +85,6 @@ def cluster_options(document: Document) -> ClusterOptions:
         fencing_reaction=options.word("fencing-reaction"),
         stonith_enabled=options.flag("fencing-enabled"),
         stonith_timeout_ms=options.milliseconds("fencing-timeout"),
-        stonith_action="reboot" if options.word("fencing-action") == "reboot" else "off",
         stonith_max_attempts=max(1, options.score("fencing-max-attempts")),
         watchdog_timeout_ms=_watchdog_timeout_ms(options),
         no_quorum_policy=_POLICIES[options.word("no-quorum-policy")],

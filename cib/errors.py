@@ -90,12 +90,6 @@ class PatchError(CibError):
     rc = exit_codes.ERROR
 
 
-class DigestError(CibError):
-    """The digest that came with a document is not that of the document."""
-
-    rc = exit_codes.DIGEST
-
-
 class SchemaError(CibError):
     """The result would not be a valid configuration; `reports` says what is wrong and where."""
 

@@ -15,12 +15,6 @@ def set_property(name: str, value: str) -> Request:
     return _modify("crm_config", inside)
 
 
-def delete_property(name: str) -> Request:
-    """Delete a cluster property that `set_property` set."""
-    path = f"/cib/configuration/crm_config/cluster_property_set[@id='{BOOTSTRAP_OPTIONS}']"
-    return Request("delete", xpath=f"{path}/nvpair[@id='{attribute_id(BOOTSTRAP_OPTIONS, name)}']")
-
-
 def set_node_attribute(node_id: str, name: str, value: str, set_id: str = "", pair_id: str = "") -> Request:
     """Set a permanent attribute of a node that has an entry; `value++` and `value+=N` add to a present value.
 

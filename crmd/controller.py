@@ -266,11 +266,6 @@ class Controller:
         """Whether lost nodes are to reset themselves, as this node's replica has it."""
         return self.fencing and self._cib.options().watchdog_timeout_ms != 0
 
-    @property
-    def stale_orders(self) -> int:
-        """How many offers and orders of a DC of the past were refused here."""
-        return self._member.stale
-
     def cluster_state(self) -> ClusterState:
         """The controller's state as tools see it."""
         return self._reports.cluster_state(self.state)

@@ -313,6 +313,3 @@ def why_no_commands(status: Status | None) -> str:
         "unencrypted": "the nodes' messages are not encrypted ('crm cluster rotate-key' changes that)",
         "": "its messaging layer is of an earlier version, or does not answer",
     }[status.commands if status is not None else ""]
-
-
-ToolToHeartbeat = StatusQuery | StopNode | TakeFiles

@@ -13,7 +13,6 @@ from heartbeat.messages import Member
 from heartbeat.seal import BadSeal, Seal, derive_seal
 
 NONCE_BYTES = 32
-HELLO_BYTES_MAX = 512
 FRAME_BYTES_MAX = 32 * 1024
 """A chunk of the session, with what the seal adds; a longer frame is refused before it is read."""
 

@@ -7,6 +7,3 @@ Milliseconds = NewType("Milliseconds", int)
 
 WallSeconds = NewType("WallSeconds", int)
 """Seconds since the epoch: for date rules, failure expiry and what people read; never for timeouts."""
-
-NodeName = NewType("NodeName", str)
-"""A cluster node's name: what `uname -n` prints there and what `node` lines of ha.cf say."""

@@ -152,12 +152,6 @@ class AgentProcesses:
         assert self._control is not None
         loop.add_reader(self._control, self._replies)
 
-    @property
-    def worker_pid(self) -> int:
-        """The worker's process id."""
-        assert self._worker is not None
-        return self._worker.pid
-
     def spawn(
         self, run_id: int, launch: Launch, output_bytes: int = OUTPUT_BYTES, user: Credentials | None = None
     ) -> None:

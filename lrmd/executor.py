@@ -197,7 +197,7 @@ class Executor:
         else:
             if operation.action in CHANGES_STATE:
                 self._timetable.end_all(resource)
-            job = Job("order", call_id, operation, message.stamp, message.request, self._now, ready_at)
+            job = Job("order", call_id, operation, message.stamp, message.request, ready_at)
             self._turns.add(resource, job)
         self._registry.save(resource)
         self._report(Accepted(message.request, call_id))
@@ -364,7 +364,7 @@ class Executor:
     def _order(self, resource: Resource, kind: JobKind, operation: Operation) -> None:
         """Have something done that nobody else ordered."""
         call_id = self._registry.new_call_id(self._gate.newest)
-        self._turns.add(resource, Job(kind, call_id, operation, None, 0, self._now, self._now))
+        self._turns.add(resource, Job(kind, call_id, operation, None, 0, self._now))
 
     def _report_stuck(self, run: Run) -> None:
         """Tell the result of an agent that can't be killed; its resource stays blocked until the process is gone."""
@@ -389,7 +389,7 @@ class Executor:
             for saved in record.pending:
                 pending[saved.call_id] = saved
                 if saved.call_id not in noted:
-                    job = Job("leftover", saved.call_id, saved.operation, saved.stamp, 0, self._now, self._now)
+                    job = Job("leftover", saved.call_id, saved.operation, saved.stamp, 0, self._now)
                     self._settle(resource, job, "it had not begun when the executor died", unknown=True)
         for leftover in event.leftovers:
             self._adopt(leftover, pending.get(leftover.call_id))
@@ -408,7 +408,7 @@ class Executor:
             recurring = resource.recurring.get((operation.action, operation.interval_ms))
             stamp = saved.stamp if saved else None
             ordered = saved.operation if saved else operation  # the agent may have been given something else
-            job = Job("leftover", leftover.call_id, ordered, stamp, 0, self._now, self._now, recurring=recurring)
+            job = Job("leftover", leftover.call_id, ordered, stamp, 0, self._now, recurring=recurring)
             job.begun_at = leftover.started
             # one whose result was saved only lost the race for its note
             known = leftover.call_id in {each.call_id for each in resource.history.values()}

@@ -64,7 +64,6 @@ class Job:
     operation: Operation
     stamp: OrderStamp | None
     request: int
-    queued_at: Milliseconds
     ready_at: Milliseconds
     begun_at: Milliseconds = _NOT_BEGUN
     run_id: int = 0

@@ -51,7 +51,7 @@ class Timetable:
         self._out.append(SetTimer(_timer(resource, recurring), following))
         if not resource.is_pending(recurring):
             operation = recurring.operation
-            job = Job("recurring", recurring.call_id, operation, recurring.stamp, 0, due, due, recurring=recurring)
+            job = Job("recurring", recurring.call_id, operation, recurring.stamp, 0, due, recurring=recurring)
             self._turns.add(resource, job)
 
     def end(self, resource: Resource, recurring: Recurring) -> None:

@@ -35,11 +35,6 @@ class Keeper:
         self._dirty = False
         self._patches: list[Patch | None] = []
 
-    @property
-    def is_behind(self) -> bool:
-        """Whether something is written or waits to be."""
-        return self._dirty or self._writing is not None
-
     def keep(self, parts: Parts, point: HistoryPoint, patch: Patch | None) -> list[KeeperEffect]:
         """Keep the document as it is now; `patch` led to it (None: it came as a whole)."""
         self._patches.append(patch)

@@ -98,8 +98,6 @@ class MemberSide:
         """Whether this controller took part while there was quorum since it started."""
         self.status: DcStatus | None = None
         """What the DC said last."""
-        self.stale = 0
-        """How many offers and orders of a DC of the past were refused."""
         self._clocks_apart = False
         self._seen_otherwise = 0
 
@@ -136,7 +134,6 @@ class MemberSide:
 
     def refuse(self, sender: str, term: Term, what: str) -> None:
         """Tell a DC of the past that it is one."""
-        self.stale += 1
         newest = self._allegiance.newest
         self._outbox.note(
             "warning",

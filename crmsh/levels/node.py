@@ -30,8 +30,6 @@ if TYPE_CHECKING:
 else:
     value_completion = on_demand("crmsh.shell.value_completion")
 
-LIFETIMES = ("reboot", "forever")
-
 
 def _acting(run: Run) -> Run:
     """Turn what an action refuses into a command's error."""

@@ -2,13 +2,9 @@
 
 OTHER_WAYS = {
     "corosync": "links and nodes stand in ha.cf: 'crm cluster copy FILE' gives all nodes the same one",
-    "cluster.init": "a cluster begins with ha.cf and authkeys, the same on every node: 'heartbeat check' says what is "
-    "missing, 'heartbeat start' starts a node",
-    "cluster.join": "give the new node ha.cf and authkeys, all nodes a 'node' line for it, start it there with "
-    "'heartbeat start', then 'crm node add NODE'",
     "cluster.geo_init": "tickets are granted with 'crm site ticket grant TICKET', by a person or by booth",
 }
-_SAME = {"cluster.add": "cluster.join", "cluster.geo_join": "cluster.geo_init"}
+_SAME = {"cluster.geo_join": "cluster.geo_init"}
 
 
 def other_way(name: str) -> str:

@@ -112,7 +112,7 @@ def _listed(resource: ResourceView, options: ShowOptions) -> bool:
     return options.only_nodes is None or any(shown_node(options, node) for node in resource.running_on())
 
 
-def resource_item(resource: ResourceView, options: ShowOptions, parent_named: bool = True) -> Item | None:
+def resource_item(resource: ResourceView, options: ShowOptions) -> Item | None:
     """A resource with its members; None where nothing of it is shown."""
     match resource.kind:
         case "group":

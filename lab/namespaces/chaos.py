@@ -22,7 +22,6 @@ STOP_S_MAX = 60.0
 """How long a `heartbeat stop` may take once all faults are made good."""
 
 WRITE_S_MAX = 60.0
-KEPT_LINES = 200
 
 FAULTS: tuple[tuple[str, int], ...] = (
     ("cut_power", 3),

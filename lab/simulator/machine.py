@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from lab.simulator.cluster import Cluster
     from lab.simulator.supervisor import Supervisor
 
-SPAWN_MS = (50, 300)
 RECONNECT_MS = 100
 WELCOME_MS = 20_000
 """How long a child waits for the messaging layer to answer."""

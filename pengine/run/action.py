@@ -28,7 +28,6 @@ class Action:
         "after_marks",
         "before",
         "blocked_by",
-        "cancel_call_id",
         "cancel_task",
         "changes",
         "deduplicated",
@@ -83,7 +82,6 @@ class Action:
         self.runnable_before = 0
         self.cancel_task: str | None = None
         """For a cancellation the task of the operation that is cancelled."""
-        self.cancel_call_id: str | None = None
         self.deduplicated = False
         self.required_by: Action | None = None
         """The action that made it required, and `blocked_by` the one that made it impossible: the first of each."""

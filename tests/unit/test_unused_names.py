@@ -1,0 +1,47 @@
+"""Nothing is defined that nothing uses."""
+
+import ast
+import re
+from pathlib import Path
+
+import pytest
+from vulture import Vulture
+
+from tests.run import CODE, ROOT
+
+SOURCE = [name for name in (*CODE, "schemas", "bench") if name != "tests"]
+FOR_LIBRARIES = {
+    "_", "_print_message", "bottom_toolbar", "complete_event", "lex", "lex_document", "max_size", "num_tickets",
+    "optionxform", "readall", "should_exit",
+}  # fmt: skip
+"""What a library calls or reads."""
+FOR_OTHERS = {"INVALID"}
+"""Pacemaker's numbers for how an operation ended are listed without gaps."""
+
+
+def named_in_texts():
+    """What templates and scripts say, and the strings by which tables name functions."""
+    found = set()
+    for path in (path for name in SOURCE for path in (ROOT / name).rglob("*") if path.is_file()):
+        if path.suffix in (".html", ".js"):
+            found.update(re.findall(r"\w+", path.read_text()))
+        elif path.suffix == ".py":
+            tree = ast.parse(path.read_bytes())
+            strings = (each.value for each in ast.walk(tree) if isinstance(each, ast.Constant))
+            names = (text.rpartition(":")[2] for text in strings if isinstance(text, str) and " " not in text)
+            found.update(name.replace("-", "_") for name in names)
+    return found
+
+
+@pytest.mark.slow
+def test_all_names_are_used():
+    vulture = Vulture()
+    vulture.scavenge([str(ROOT / name) for name in (*SOURCE, "tests", "debian")])
+    known = named_in_texts() | FOR_LIBRARIES | FOR_OTHERS
+    unused = [
+        f"{path}:{each.first_lineno}: {each.name}"
+        for each in vulture.get_unused_code()
+        if (path := Path(each.filename).relative_to(ROOT)).parts[0] != "tests"
+        and known.isdisjoint((each.name, each.name.removeprefix("_")))
+    ]
+    assert not unused, "\n".join(unused)
