@@ -4,15 +4,11 @@
     .venv/bin/python -m bench.fencing       a fencing: from the loss to the agent, from its answer to the service
     .venv/bin/python -m bench.cold_start    three nodes from nothing to idle with a DC
     .venv/bin/python -m bench.scheduling    the policy engine on generated clusters
-    .venv/bin/python -m bench.patches       its warm worker, given one small change after the other
-    .venv/bin/python -m bench.simulate      the whole crm_simulate
     .venv/bin/python -m bench.commands      start-up of the command line tools
     .venv/bin/python -m bench.shell         the shell beside crmsh
     .venv/bin/python -m bench.cib_writes    writes and queries of the CIB, ours alone
-    .venv/bin/python -m bench.event_loop    how long a controller answers nobody, ours alone
-    .venv/bin/python -m bench.tool_calls    tools that the node has in memory, ours alone
     .venv/bin/python -m bench.many          many resources: started, and at rest with their monitors
-    .venv/bin/python -m bench.address       a virtual address from the order to the result
+    .venv/bin/python -m bench.console       what the web console costs its node, ours alone
     .venv/bin/python -m bench.memory        what the daemons of a node hold
 
 The peer is Pacemaker with Corosync as Debian packages them (pacemaker, pacemaker-cli-utils, corosync,

@@ -24,7 +24,6 @@ from bench.generated import cluster
 from bench.ours import Ours
 from bench.pair import NODES, resting
 from bench.peer import TOOLS, Peer, missing, versions
-from bench.tool_calls import processor_s
 from lab.namespaces.lab import available
 from lab.namespaces.node import COMMANDS, LabError, Node
 
@@ -107,9 +106,9 @@ def _on_a_node(batches: int, with_peer: bool, rows: list[tuple[str, ...]]) -> No
             carriers = _carriers(lab[NODES[0]]) if make is Ours else []
             for command in ON_A_NODE:
                 whole = [f"{directory}/{command[0]}", *command[1:]]
-                before = sum(map(processor_s, carriers))
+                before = sum(map(_processor_s, carriers))
                 batch = calls(whole, batches, environment, lab[NODES[0]].command)
-                each_ms = (sum(map(processor_s, carriers)) - before) * 1000 / (batches * CALLS)
+                each_ms = (sum(map(_processor_s, carriers)) - before) * 1000 / (batches * CALLS)
                 found[key][command] = [Call(call.cpu_ms + each_ms, call.elapsed_ms) for call in batch]
     for command in ON_A_NODE:
         ours, theirs = found["ours"][command], found["peer"].get(command, [])
@@ -125,6 +124,23 @@ def _carriers(node: Node) -> list[int]:
             return [min(found)]
         time.sleep(0.1)
     raise LabError("no process has the tools in memory: were they installed without a C compiler?")
+
+
+def _processor_s(server: int) -> float:
+    """Processor time of a process with all that it has forked."""
+    return sum(map(_of_process_s, (server, *_children(server))))
+
+
+def _of_process_s(pid: int) -> float:
+    try:
+        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    except OSError:
+        return 0.0
+    return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
+
+
+def _children(pid: int) -> list[int]:
+    return [int(child) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
 
 def row(label: str, ours: list[Call], theirs: list[Call]) -> tuple[str, ...]:

@@ -8,19 +8,22 @@ of everything on the nodes, agents included.
 """
 
 import argparse
+import os
+import re
 import sys
 import time
 from collections import Counter
+from collections.abc import Iterable
+from pathlib import Path
 
 from bench import service
 from bench.figures import clean_up_on_sigterm, machine, say, table
 from bench.ours import Ours
 from bench.peer import Peer, missing, versions
-from bench.processor import used_ms
 from cib.requests import Request
 from crmd.client import Client
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.node import LabError
+from lab.namespaces.node import LabError, Node
 from lab.probe import boottime_ms
 
 LIMIT_MS = 600_000
@@ -30,6 +33,10 @@ LOOK_S = 0.25
 PROVIDERS = {"ours": "pacekeeper", "debian": "pacemaker"}
 MONITORED = "//lrm_rsc_op[@operation='monitor'][@interval='10000'][@rc-code='0']"
 HEADING = ("", "s", "processor s", "ms an operation", "processor ms an operation", "% of a core at rest")
+OTHERS = "others"
+"""Tools that agents call, and whatever else runs on a node."""
+_DAEMON = re.compile(r"(?:-m |from )((?:heartbeat|crmd|lrmd|pengine)[\w.]*)|(?:^|/)(corosync|pacemaker[\w-]*)(?: |$)")
+_TICKS = os.sysconf("SC_CLK_TCK")
 
 
 def main() -> int:
@@ -137,6 +144,33 @@ def _check(cluster: Ours | Peer, count: int) -> None:
 def _say_shares(title: str, used: Counter[str], by: float) -> None:
     shares = [f"{name} {spent / by:.2f}" for name, spent in used.most_common() if spent / by >= 0.005]
     say(f"{title}: {', '.join(shares)}")
+
+
+def used_ms(nodes: Iterable[Node]) -> Counter[str]:
+    """Milliseconds of processor time so far, of each kind of daemon on these nodes together.
+
+    What has ended is counted with whoever waited for it: an agent with the daemon that forked it.
+    """
+    found: Counter[str] = Counter()
+    for node in nodes:
+        found[OTHERS] += _used_ms(node.pid)
+        for pid, command in node.processes():
+            found[_name(command)] += _used_ms(pid)
+    return found
+
+
+def _name(command: list[str]) -> str:
+    match = _DAEMON.search(" ".join(command))
+    return next(name for name in match.groups() if name) if match else OTHERS
+
+
+def _used_ms(pid: int) -> int:
+    """User and system time of a process, and of its children that have ended."""
+    try:
+        fields = Path(f"/proc/{pid}/stat").read_text(errors="replace").rpartition(")")[2].split()
+    except (FileNotFoundError, ProcessLookupError):
+        return 0
+    return sum(int(field) for field in fields[11:15]) * 1000 // _TICKS
 
 
 if __name__ == "__main__":
