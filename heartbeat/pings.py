@@ -4,17 +4,14 @@ What follows from it is decided by `heartbeat.tiebreak.witness`. An address that
 peer's, tells nothing of the network and does not count there.
 """
 
-import os
 import socket
-import struct
 from collections.abc import Callable
 
 from heartbeat.links import LinkError, resolve
+from ipc.echo import EchoSocket
 from ipc.note import Note
 from ipc.units import Milliseconds
 
-_ECHO_REQUEST, _ECHO_REPLY = 8, 0
-_HEADER = struct.Struct(">BBHHH")
 _REPLIES_AT_ONCE = 64
 EVERY_MS_MAX = 1000
 _SENT_MAX = 64
@@ -49,9 +46,13 @@ class Pings:
         self._sequence = 0
         self._names: dict[str, str] = {}
         """Address -> its name in ha.cf."""
-        self.socket: socket.socket | None = None
-        self._raw = False
+        self._echo: EchoSocket | None = None
         self._open(names)
+
+    @property
+    def socket(self) -> socket.socket | None:
+        """Where answers arrive; None where nobody is asked."""
+        return None if self._echo is None else self._echo.socket
 
     def _open(self, names: tuple[str, ...]) -> None:
         if not names:
@@ -62,14 +63,14 @@ class Pings:
             except LinkError as error:
                 self._note(Note("warning", "ping.unknown", f"ping {name} is not asked: {error}"))
         try:
-            self.socket, self._raw = _icmp_socket()
+            self._echo = EchoSocket()
         except OSError as error:
             self._names = {}
             self._note(Note("warning", "ping.unavailable", f"The addresses of ping are not asked: {error}"))
 
     def ask(self, now: Milliseconds) -> None:
         """Send one echo request to each; tell who became silent."""
-        if self.socket is None:
+        if self._echo is None:
             return
         self._sequence = (self._sequence + 1) & 0xFFFF
         self._sent[self._sequence] = now
@@ -77,25 +78,21 @@ class Pings:
             del self._sent[next(iter(self._sent))]
         for address in self._names:
             self._tell(address, now)
-            try:
-                self.socket.sendto(_request(self._sequence), (address, 0))
-            except OSError:
-                continue  # it stays silent, and that is told
+            self._echo.ask(self._sequence, (address, 0))
 
     def receive(self, now: Milliseconds) -> None:
         """Take the answers that are there."""
-        assert self.socket is not None
+        assert self._echo is not None
         for _ in range(_REPLIES_AT_ONCE):
             try:
-                data, source = self.socket.recvfrom(2048)
+                address, sequence = self._echo.hear() or ("", 0)
             except OSError:
                 return
-            reply = data[20:] if self._raw else data
-            if source[0] in self._names and _is_reply(reply, self._raw):
-                self._answered[source[0]] = now
-                self._tell(source[0], now)
-                asked_at = self._sent.get(_HEADER.unpack_from(reply)[4])
-                if asked_at is not None and self._tells(source[0]):
+            if address in self._names:
+                self._answered[address] = now
+                self._tell(address, now)
+                asked_at = self._sent.get(sequence)
+                if asked_at is not None and self._tells(address):
                     self._witness(asked_at)
 
     def status(self, now: Milliseconds) -> list[tuple[str, bool]]:
@@ -120,8 +117,8 @@ class Pings:
 
     def close(self) -> None:
         """Close the socket."""
-        if self.socket is not None:
-            self.socket.close()
+        if self._echo is not None:
+            self._echo.close()
 
     def _answers(self, address: str, now: Milliseconds) -> bool:
         answered = self._answered.get(address)
@@ -139,15 +136,6 @@ class Pings:
         )
 
 
-def _icmp_socket() -> tuple[socket.socket, bool]:
-    """A socket for echo requests: the unprivileged kind where the system allows it, a raw one else (True)."""
-    kind = socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC
-    try:
-        return socket.socket(socket.AF_INET, socket.SOCK_DGRAM | kind, socket.IPPROTO_ICMP), False
-    except PermissionError:
-        return socket.socket(socket.AF_INET, socket.SOCK_RAW | kind, socket.IPPROTO_ICMP), True
-
-
 def _is_own(address: str) -> bool:
     """Whether this machine has the address now: what it sends there would come from there."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as sock:
@@ -156,26 +144,3 @@ def _is_own(address: str) -> bool:
         except OSError:
             return False
         return bool(sock.getsockname()[0] == address)
-
-
-def _identifier() -> int:
-    return os.getpid() & 0xFFFF
-
-
-def _request(sequence: int) -> bytes:
-    header = _HEADER.pack(_ECHO_REQUEST, 0, 0, _identifier(), sequence)
-    return _HEADER.pack(_ECHO_REQUEST, 0, _checksum(header), _identifier(), sequence)
-
-
-def _is_reply(data: bytes, check_identifier: bool) -> bool:
-    if len(data) < _HEADER.size:
-        return False
-    kind, _, _, identifier, _ = _HEADER.unpack_from(data)
-    return kind == _ECHO_REPLY and (not check_identifier or identifier == _identifier())
-
-
-def _checksum(data: bytes) -> int:
-    """The internet checksum of data of even length. Source: RFC 1071."""
-    total: int = sum(struct.unpack(f">{len(data) // 2}H", data))
-    total = (total >> 16) + (total & 0xFFFF)
-    return ~(total + (total >> 16)) & 0xFFFF

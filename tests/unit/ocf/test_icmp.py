@@ -2,9 +2,9 @@
 
 import pytest
 
+from ipc.echo import checksum
 from ocf import ping
 from ocf.agent import Exit
-from ocf.icmp import checksum
 from tests.unit.ocf.call import call
 
 
