@@ -3,6 +3,9 @@
 The answers are those of glibc's regexec(3). The time grows with the length of the text and no faster, whatever the
 expression: all ways through it are followed at once, never one after the other. Where each character leads from the
 ways that are open is remembered, so that thousands of names cost one look-up a character.
+
+The C library is not asked: its regcomp takes a second and 400 MB for 200 characters of anchors in alternatives, and
+twice that for a few more. A pattern is compiled by the policy engine and by whoever fences.
 """
 
 from __future__ import annotations
