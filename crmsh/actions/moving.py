@@ -53,13 +53,10 @@ def lifetime_end(text: str, now: datetime.datetime) -> str:
 
 
 def _checked_node(copy: WorkingCopy, node: str) -> str:
-    names = copy.node_names()
-    known = {e.get("id"): e.get("uname", "") for e in copy.objects() if e.tag == "node"}
-    if node in names:
-        return node
-    if node in known:
-        return known[node]
-    raise ActionError(exit_codes.NO_SUCH, f"node '{node}' is not known{did_you_mean(node, names)}")
+    found = copy.find_node(node)
+    if found is None:
+        raise ActionError(exit_codes.NO_SUCH, f"node '{node}' is not known{did_you_mean(node, copy.node_names())}")
+    return found.get("uname") or node
 
 
 def _drop(copy: WorkingCopy, identifiers: list[str]) -> list[str]:

@@ -31,9 +31,8 @@ class AttributePlace(Struct, frozen=True):
 
 def node_element(copy: WorkingCopy, name: str) -> Element:
     """The node of that name or id. Raises ActionError."""
-    for element in copy.find_all(name):
-        if element.tag == "node":
-            return element
+    if (element := copy.find_node(name)) is not None:
+        return element
     near = did_you_mean(name, copy.node_names()) or f"; nodes: {', '.join(copy.node_names()) or 'none'}"
     raise ActionError(exit_codes.NO_SUCH, f"node '{name}' is not known{near}")
 

@@ -149,6 +149,11 @@ class WorkingCopy:
         """All objects of that name or id, nodes last."""
         return self.index.objects(identifier)
 
+    def find_node(self, name: str) -> Element | None:
+        """The node of that name or id; a name goes first."""
+        nodes = [each for each in self.find_all(name) if each.tag == "node"]
+        return min(nodes, key=lambda each: each.get("uname") != name, default=None)
+
     def names(self, *tags: str) -> list[str]:
         """The names of all objects of these elements, or of all."""
         return [object_id(element) for element in self.objects() if not tags or element.tag in tags]

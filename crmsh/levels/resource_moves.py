@@ -35,8 +35,7 @@ def _move_words(copy: WorkingCopy, words: list[str]) -> tuple[str, str, bool]:
 
 def _is_lifetime(copy: WorkingCopy, word: str) -> bool:
     """Whether a word is a duration or a date: it looks like one, and no node is called so."""
-    nodes = {name for each in copy.objects() if each.tag == "node" for name in (each.get("id"), each.get("uname"))}
-    return word not in nodes and (word.startswith("P") or (word[:1].isdigit() and not word.isdigit()))
+    return (word.startswith("P") or (word[:1].isdigit() and not word.isdigit())) and copy.find_node(word) is None
 
 
 def move(session: Session, arguments: list[str]) -> None:

@@ -14,7 +14,7 @@ from crmsh.caller.frame import Call
 from crmsh.caller.messages import write_message
 from crmsh.configuration.nesting import Nesting
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.status.locating import places_of
+from crmsh.status.activity import active_nodes
 from ipc import exit_codes
 
 
@@ -37,24 +37,22 @@ def _role(call: Call, copy: WorkingCopy, name: str) -> str:
     return "Promoted"
 
 
-def _where(backend: Backend, name: str) -> list[str]:
-    return [node for node, _ in places_of(backend.parsed(), name)]
-
-
-def _checked_node(copy: WorkingCopy, node: str) -> str:
-    if node not in copy.node_names() and not any(e.get("id") == node for e in copy.objects() if e.tag == "node"):
+def _subject(call: Call, backend: Backend) -> tuple[str, list[str]]:
+    """The resource, and where it runs. Raises ActionError, also for a node that is not there."""
+    copy, node = read_copy(backend), call.given.get("node")
+    name = found_resource(copy, call.given.get("resource")).get("id", "")
+    if node and copy.find_node(node) is None:
         raise ActionError(exit_codes.NO_SUCH, f"Node '{node}' not found")
-    return node
+    return name, active_nodes(copy.cib, name)
 
 
 def move(call: Call, backend: Backend) -> int:
     """Let a resource run elsewhere. Raises ActionError."""
-    name = found_resource(read_copy(backend), call.given.get("resource")).get("id", "")
     node = call.given.get("node")
     if not node:
-        return _ban_from_here(call, backend, name)
-    _checked_node(read_copy(backend), node)
-    if _where(backend, name) == [node] and not call.given.has("force"):
+        return ban_resource(call, backend)
+    name, here = _subject(call, backend)
+    if here == [node] and not call.given.has("force"):
         raise ActionError(exit_codes.EXISTS, f"{name} is already active on {node}")
     end = _end(call)
     edit(backend, lambda copy: prefer(copy, name, node, _role(call, copy, name), end), call.given.has("force"))
@@ -69,27 +67,14 @@ def _tell_of_the_whole(call: Call, backend: Backend, name: str) -> None:
 
 def ban_resource(call: Call, backend: Backend) -> int:
     """Keep a resource from a node. Raises ActionError."""
-    name = found_resource(read_copy(backend), call.given.get("resource")).get("id", "")
-    node = call.given.get("node")
-    if not node:
-        return _ban_from_here(call, backend, name)
-    _checked_node(read_copy(backend), node)
-    return _ban_from(call, backend, name, node)
-
-
-def _ban_from_here(call: Call, backend: Backend, name: str) -> int:
-    here = _where(backend, name)
-    if len(here) != 1:
+    name, here = _subject(call, backend)
+    if not call.given.get("node") and len(here) != 1:
         raise ActionError(
             exit_codes.USAGE,
             f"Resource '{name}' not moved: active in {len(here)} locations. To prevent '{name}' from running on a "
             "specific location, specify a node.",
         )
-    return _ban_from(call, backend, name, here[0])
-
-
-def _ban_from(call: Call, backend: Backend, name: str, node: str) -> int:
-    end = _end(call)
+    node, end = call.given.get("node") or here[0], _end(call)
     identifier = edit(
         backend, lambda copy: ban(copy, name, node, _role(call, copy, name), end), call.given.has("force")
     )
