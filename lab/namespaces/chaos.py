@@ -14,6 +14,7 @@ import subprocess
 import time
 from collections.abc import Callable
 
+from lab.namespaces.harm import GONE, Agenda, weighted
 from lab.namespaces.lab import Lab, boottime
 from lab.namespaces.node import LabError, Node
 
@@ -60,7 +61,7 @@ class Chaos:
         self._rng = rng
         self._resources = resources
         self._fencing = fencing
-        self._later: list[tuple[float, Callable[[], None]]] = []
+        self._later = Agenda()
         self._commands: list[tuple[str, subprocess.Popen[str]]] = []
         self._writes: list[tuple[str, subprocess.Popen[str]]] = []
         self._numbers = 0
@@ -70,19 +71,18 @@ class Chaos:
 
     def harm(self, faults: int) -> None:
         """Do so many things, with pauses of up to two seconds between them, some of them at the same instant."""
-        kinds, weights = zip(*FAULTS, strict=True)
         done = 0
         while done < faults:
-            kind = self._rng.choices(kinds, weights)[0]
+            kind = weighted(self._rng, FAULTS)
             act: Callable[[], str] = getattr(self, f"_{kind}")
             if not self._fencing and kind in UNSAFE_WITHOUT_FENCING:
                 continue
-            with contextlib.suppress(LabError, OSError, subprocess.TimeoutExpired):
+            with contextlib.suppress(*GONE):
                 if what := act():
                     self._note(f"{kind} {what}")
                     done += 1
             if self._rng.random() < 0.7:
-                self._wait(self._rng.uniform(0.05, 2.0))
+                self._later.wait(self._rng.uniform(0.05, 2.0))
 
     def make_good(self) -> None:
         """Heal, resume, repair, power on, start, and end what the commands of the round still do.
@@ -90,9 +90,7 @@ class Chaos:
         Raises LabError for a command that does not end although nothing is wrong any more.
         """
         self._note("all is made good")
-        for _, act in sorted(self._later, key=lambda planned: planned[0]):
-            act()
-        self._later.clear()
+        self._later.do_all()
         self._lab.heal()
         for fault in (self._lab.directory / "faults").iterdir():
             fault.unlink()
@@ -155,22 +153,12 @@ class Chaos:
     def _note(self, what: str) -> None:
         self.history.append(f"{boottime():.2f} {what}")
 
-    def _wait(self, seconds: float) -> None:
-        until = boottime() + seconds
-        while (now := boottime()) < until:
-            due = [planned for planned in self._later if planned[0] <= now]
-            for planned in due:
-                self._later.remove(planned)
-                with contextlib.suppress(LabError, OSError, subprocess.TimeoutExpired):
-                    planned[1]()
-            time.sleep(0.01)
-
     def _after(self, seconds: float, what: str, act: Callable[[], object]) -> None:
         def perform() -> None:
             self._note(what)
             act()
 
-        self._later.append((boottime() + seconds, perform))
+        self._later.after(seconds, perform)
 
     def _choose(self, *, running: bool = True) -> Node | None:
         """Any node; with `running` one with a messaging layer."""
@@ -236,7 +224,7 @@ class Chaos:
         for _ in range(times):
             with contextlib.suppress(LabError):
                 node.kill_daemon("crmd")
-            self._wait(self._rng.uniform(0.1, 1.5))
+            self._later.wait(self._rng.uniform(0.1, 1.5))
         return f"{times} times on {node.name}"
 
     def _kill_heartbeat(self) -> str:

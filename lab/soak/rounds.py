@@ -5,11 +5,10 @@ import os
 import random
 import signal
 import subprocess
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from lab.namespaces.lab import boottime
+from lab.namespaces.harm import GONE, Agenda, weighted
 from lab.namespaces.node import LabError, Node
 from lab.soak.site import MARKERS, Site
 
@@ -81,10 +80,10 @@ def describe(fault: Fault) -> str:
 def draw(seed: int, number: int) -> Round:
     """Decide what happens in a round."""
     rng = random.Random(f"{seed}, round {number}")
-    device = _weighted(rng, DEVICES)
+    device = weighted(rng, DEVICES)
     faults = tuple(
         Fault(
-            kind=_weighted(rng, FAULTS),
+            kind=weighted(rng, FAULTS),
             on_active=rng.random() < 0.7,
             after_s=rng.uniform(0, APART_S),
             lasts_s=rng.uniform(0.3, 8.0) if rng.random() < 0.8 else rng.uniform(8.0, 15.0),
@@ -96,10 +95,6 @@ def draw(seed: int, number: int) -> Round:
     return Round(number, device, device_s, rng.choice((1.0, 2.0, 4.0, 10.0)), faults)
 
 
-def _weighted(rng: random.Random, choices: tuple[tuple[str, int], ...]) -> str:
-    return rng.choices([name for name, _ in choices], [weight for _, weight in choices])[0]
-
-
 class Harm:
     """Carries a round out on a site."""
 
@@ -107,7 +102,7 @@ class Harm:
         self._site = site
         self._lab = site.lab
         self._round = planned
-        self._undo: list[tuple[float, Callable[[], object]]] = []
+        self._undo = Agenda()
         self._commands: list[subprocess.Popen[str]] = []
 
     def do(self) -> None:
@@ -116,27 +111,17 @@ class Harm:
         self._lab.fencing_delay_s = self._round.device_s if self._round.device == "slow" else 0.0
         self._lab.fencing_late_s = self._round.device_s if self._round.device == "late" else 0.0
         for fault in self._round.faults:
-            self._pass(boottime() + fault.after_s)
-            with contextlib.suppress(LabError, OSError, subprocess.TimeoutExpired):
-                # A node may be gone by itself in this instant.
+            self._undo.wait(fault.after_s)
+            with contextlib.suppress(*GONE):
                 act: Callable[[Fault, Node, Node], None] = getattr(self, f"_{fault.kind}")
                 act(fault, *self._nodes(fault))
-        self._pass(max((at for at, _ in self._undo), default=0.0))
+        self._undo.wait_for_all()
         for command in self._commands:
             command.communicate()  # what it does is part of the round
         self._site.kept_down.clear()
 
-    def _pass(self, until: float) -> None:
-        """Let time go by, and end what lasts no longer."""
-        while self._undo and (following := min(self._undo, key=lambda planned: planned[0]))[0] <= until:
-            time.sleep(max(0.0, following[0] - boottime()))
-            self._undo.remove(following)
-            with contextlib.suppress(LabError, OSError):
-                following[1]()
-        time.sleep(max(0.0, until - boottime()))
-
     def _later(self, fault: Fault, undo: Callable[[], object]) -> None:
-        self._undo.append((boottime() + fault.lasts_s, undo))
+        self._undo.after(fault.lasts_s, undo)
 
     def end(self) -> None:
         """After the cluster came to rest: devices are quick again, and nothing is left of what was asked for."""
