@@ -4,14 +4,12 @@ Nothing is started on them: the resources are known not to run, and the cluster 
 """
 
 import os
-import re
 import signal
 import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Mapping
 from pathlib import Path
 
 from bench.ahead import put_ahead
@@ -27,7 +25,6 @@ _OPTIONS = (
     '<nvpair id="opt-maintenance" name="maintenance-mode" value="true"/>'
     '<nvpair id="opt-probes" name="enable-startup-probes" value="false"/>'
 )
-_SLOW = re.compile(r"busy with one event \((\w+)\) for (\d+) ms")
 
 
 class Node:
@@ -83,13 +80,6 @@ class Node:
             self._process.wait()
         self._process = None
 
-    def kill(self) -> None:
-        """End all daemons at once, as a power cut does."""
-        assert self._process is not None
-        os.killpg(self._process.pid, signal.SIGKILL)
-        self._process.wait()
-        self._process = None
-
     def state(self) -> ClusterState | None:
         """What the controller says of itself."""
         try:
@@ -105,32 +95,6 @@ class Node:
             if time.monotonic() > end:
                 raise TimeoutError(f"{self.name} is not idle with {members} members: {state}")
             time.sleep(0.05)
-
-    def slow_events(self) -> str:
-        """What the controller itself noted as slow so far: the longest of each kind of event."""
-        longest: dict[str, int] = {}
-        for name, took in _SLOW.findall(self.log.read_text(errors="replace")) if self.log.exists() else ():
-            longest[name] = max(longest.get(name, 0), int(took))
-        return ", ".join(f"{name} {took}" for name, took in sorted(longest.items(), key=lambda item: -item[1]))
-
-
-@contextmanager
-def quiet_pair(directory: Path, addresses: Mapping[str, str], primitives: int) -> Iterator[list[Node]]:
-    """Two nodes that are together and have nothing to do."""
-    port = free_port(next(iter(addresses.values())))
-    nodes = [Node(name, directory, port, addresses) for name in addresses]
-    nodes[0].lay(quiet_configuration(primitives, len(nodes)))
-    try:
-        for node in nodes:
-            node.start()
-        for node in nodes:
-            node.wait(len(nodes))
-        write_history(nodes[0], primitives)
-        nodes[0].wait(len(nodes))
-        yield nodes
-    finally:
-        for node in reversed(nodes):
-            node.stop()
 
 
 def quiet_configuration(primitives: int, nodes: int) -> bytes:
