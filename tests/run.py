@@ -22,7 +22,9 @@ TEST_HANGS_S = 400
 """A test that takes so long is taken to hang. Neither this nor the next is a verdict on speed."""
 HANGS = 20
 """A stage that takes so many times what it usually does is ended."""
-IN_ONE_PROCESS = ("tests/unit", "tests/bad_input", "tests/transcripts", "tests/property", "tests/differential")
+IN_ONE_PROCESS = tuple(
+    f"tests/{name}" for name in ("unit", "bad_input", "transcripts", "property", "differential", "wire")
+)
 """Tests that use one processor at a time. tests/conftest.py says which of them are slow."""
 AGAIN_MAX = 5
 """More failures than that are no accident."""

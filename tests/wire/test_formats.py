@@ -1,0 +1,51 @@
+"""No name in Python may change what is on the wire or on disk, and what was released is understood both ways."""
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.lab.released import RELEASES, ROOT, NotInHistory, take_out
+from tests.wire.formats import FORMATS
+
+HERE = Path(__file__).parent
+ONE_WAY = ("daemons: heartbeat to controller",)
+"""After an update a running heartbeat may start a newer controller, but none ever starts an older one."""
+
+
+def formats(tree, what, given=None):
+    command = [sys.executable, str(HERE / "formats.py"), what]
+    done = subprocess.run(command, cwd=tree, input=json.dumps(given), capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def test_the_formats_are_as_they_were_written_down():
+    """Messages only gain optional fields, or kinds that are sent once all members know them. Then:
+
+    python tests/wire/formats.py list >tests/wire/formats.txt
+    """
+    listed = formats(ROOT, "list")
+    assert [line[3:] for line in listed.splitlines() if line.startswith("== ")] == list(FORMATS)
+    assert listed == (HERE / "formats.txt").read_text()
+
+
+@pytest.mark.parametrize("commit", RELEASES, ids=lambda commit: commit[:7])
+def test_what_a_released_version_writes_comes_back_to_it_whole(commit, tmp_path):
+    try:
+        take_out(commit, tmp_path)
+    except NotInHistory as error:
+        pytest.skip(f"the released version is not in the history: {error}")
+    theirs = json.loads(formats(tmp_path, "examples"))
+    ours = json.loads(formats(ROOT, "again", theirs))
+    back = json.loads(formats(tmp_path, "again", ours))
+    assert {"nodes: membership", "nodes: controllers", "disk: journal of the CIB"} < theirs.keys()
+    lost = {
+        f"{name}: {now if now.startswith('refused') else then if then.startswith('refused') else bytes.fromhex(was)}"
+        for name in theirs
+        for was, now, then in zip(theirs[name], ours[name], back[name], strict=True)
+        if was != then and (now.startswith("refused") or name not in ONE_WAY)
+    }
+    assert not lost, "\n".join(sorted(lost))
