@@ -1,0 +1,30 @@
+"""The simulator sees small defects in the cores."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from lab.simulator.mutations import first_seen, fresh_processes, read
+
+ROOT = Path(__file__).parents[2]
+MUTATIONS = read(Path(__file__).with_name("mutations.toml"))
+
+pytestmark = pytest.mark.simulation
+
+
+@pytest.mark.parametrize("name", MUTATIONS)
+def test_a_mutation_still_fits_the_code(name):
+    mutation = MUTATIONS[name]
+    text = (ROOT / mutation.file).read_text()
+    assert text.count(mutation.right) == 1
+    compile(text.replace(mutation.right, mutation.wrong), mutation.file, "exec")
+
+
+@pytest.mark.long(seconds=60, watches=("lab/simulator/",))
+def test_a_mutation_is_still_seen_in_its_seed():
+    """A change of the simulator gives seeds other meanings: then take them out of the file, and have others found."""
+    with fresh_processes(os.cpu_count() or 2) as pool:
+        seen = {name: pool.submit(first_seen, each, [each.seed]) for name, each in MUTATIONS.items() if each.seed}
+    assert seen
+    assert [name for name, found in seen.items() if found.result() is None] == []
