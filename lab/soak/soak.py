@@ -1,5 +1,6 @@
 """Round after round of faults, and after each what has to hold: all rows, nothing twice, a cluster at rest."""
 
+import shutil
 import time
 from collections.abc import Callable
 from itertools import pairwise
@@ -16,6 +17,7 @@ from lab.soak.site import MARKERS, SERVICE, Site
 REST_S = 180.0
 """How long a cluster may take after the last fault: a slow device may be asked twice, failures expire after 60 s."""
 LOOK_S = 0.1
+INCIDENTS = "/var/lib/pacekeeper/incidents"
 
 
 class Soak:
@@ -45,10 +47,13 @@ class Soak:
 
     def _compare_outages(self) -> None:
         """What the cluster says of the database's outages, beside what the client has seen."""
-        ahead = time.time() - boottime()
-        rows = [at + ahead for _, at in self._site.rows()]
         told = self._site.lab["node1"].run(["crm", "history", "incidents", "--json", SERVICE]).stdout
-        self.result.bounded, self.result.misjudged = compare(rows, outages_in(told, SERVICE))
+        self.result.bounded, self.result.misjudged = compare(self._times_of_rows(), outages_in(told, SERVICE))
+
+    def _times_of_rows(self) -> list[float]:
+        """Since the epoch."""
+        ahead = time.time() - boottime()
+        return [at + ahead for _, at in self._site.rows()]
 
     def _round(self, planned: Round) -> None:
         self._say(f"{planned.number}: {planned}")
@@ -103,11 +108,14 @@ class Soak:
             return str(error)
 
     def keep_logs(self, directory: Path) -> None:
-        """Copy what the nodes and the agents wrote."""
+        """Copy what the nodes and the agents wrote, and when the client had its rows."""
         directory.mkdir(parents=True, exist_ok=True)
         for name, node in self._site.lab.nodes.items():
             log = node.file(LOG)
             (directory / f"{name}.log").write_bytes(log.read_bytes() if log.exists() else b"")
+            if (incidents := node.file(INCIDENTS)).exists():
+                shutil.copytree(incidents, directory / f"{name}.incidents", dirs_exist_ok=True)
+        (directory / "rows").write_text("".join(f"{at:.3f}\n" for at in self._times_of_rows()))
         (directory / "journal").write_bytes(self._site.lab.journal.read_bytes())
 
 
