@@ -49,6 +49,9 @@ class Service(Struct, frozen=True):
     """Where it is being brought up."""
     awaited: tuple[str, ...] = ()
     """The nodes whose fencing it waits for."""
+    is_found_down: bool = False
+    """Agents have said that a part of it runs nowhere. Without that it may serve although it does not count as served:
+    its stop is under way, its node is lost, or nobody has looked yet."""
 
     @property
     def nodes(self) -> tuple[str, ...]:

@@ -128,8 +128,9 @@ class _Found:
         if not parts:
             return self._switched_off(plain)
         if not is_served:
-            since = self._away_since({part.name for part in parts if not part.nodes})
-            return replace(plain, state="down", text="is down", cause=self._newest_failure(), since=since)
+            missing = {part.name for part in parts if not part.nodes}
+            down = replace(plain, state="down", text="is down", cause=self._newest_failure())
+            return replace(down, since=self._away_since(missing), is_found_down=any(map(self._runs_nowhere, missing)))
         return self._running(replace(plain, well_at=self._well_at() if dated else 0))
 
     @cached_property
@@ -154,6 +155,14 @@ class _Found:
             Part(name, _once(nodes.get(name, ())), _needs_promotion(each), each.id == name, _interval_ms(each))
             for name, each in {each.base_id: each for each in self._wanted}.items()
         )
+
+    def _runs_nowhere(self, name: str) -> bool:
+        """Whether every node that may run something has said that of a part, and none is at it."""
+        instances = [each for each in self._all if each.base_id == name]
+        if any(each.found.running_on or each.found.start_pending for each in instances):
+            return False
+        asked = {index for each in instances for whole in (each, each.top()) for index in whole.found.known_on}
+        return all(node.index in asked for node in self._cluster.nodes if node.online or node.pending or node.unclean)
 
     def _why_unknown(self, *, is_served: bool) -> str:
         cluster = self._cluster
@@ -312,18 +321,33 @@ class _Outlook:
             awaited = lost or self._unclean
             text = f"{'counts as' if lost else 'is'} down, and waits for the fencing of {_listed(awaited)}"
             return replace(service, state="waits", text=text, awaited=awaited)
+        unasked = () if service.cause or service.is_found_down else self._unasked(absent)
         if all(coming):
             targets = _once(action.node.name for action in coming if action is not None and action.node is not None)
-            text = f"is down, and is being {self._doing(absent, targets)} {_listed(targets)}"
+            first = f"is being looked for on {_listed(unasked)}, and then" if unasked else "is down, and is being"
+            text = f"{first} {self._doing(absent, targets)} {_listed(targets)}"
             return replace(service, state="changing", text=text, targets=targets)
         if _lacks_quorum(self._cluster):
             return replace(service, state="waits", text="is down, and waits for quorum")
+        if held := [node.name for node in self._cluster.nodes if node.pending and node.name in unasked]:
+            text = f"counts as down, and waits until it can be looked for on {_listed(held)}"
+            return replace(service, state="waits", text=text)
         if ticket := next(filter(None, (self._ticket(each, set()) for each in absent)), ""):
             return replace(service, state="waits", text=f"is down, and waits for ticket {ticket}")
         if any(each.found.blocked and not is_blocked_by_copies(each) for each in absent):
             return replace(service, text="is blocked, and needs somebody")
         is_unpromoted = all(_needs_promotion(each) for each in absent) and any(each.found.running_on for each in absent)
         return replace(service, text=f"is {'promoted nowhere' if is_unpromoted else 'down'}, and needs somebody")
+
+    def _unasked(self, absent: list[Resource]) -> tuple[str, ...]:
+        """The nodes that may have all that is missing: they are still to be probed, or can't be yet."""
+        nodes = [node for node in self._cluster.nodes if node.online or node.pending]
+        for each in absent:
+            probes = (action for action in each.work.actions_by_task.get("monitor", ()) if not action.interval_ms)
+            probed = {action.node.index for action in probes if action.node is not None and action.flags & IN_GRAPH}
+            known = {*each.found.known_on, *each.top().found.known_on}
+            nodes = [node for node in nodes if node.index not in known and (node.pending or node.index in probed)]
+        return _once(node.name for node in nodes)
 
     def _coming(self, primitive: Resource) -> Action | None:
         """The action that brings it up, be it one that is under way."""

@@ -49,3 +49,37 @@ def test_what_can_start_nowhere_needs_somebody():
     service = told(cluster)
     assert (service.state, service.text) == ("down", "is down, and needs somebody")
     assert service.cause.startswith("start of a failed on n")
+
+
+def test_what_is_being_stopped_is_not_found_down_before_its_agent_says_so():
+    cluster = three()
+    (node,) = cluster.where("a")
+    cluster.results[node, "a", "stop"] = (0, 5000)
+    for name in cluster.names:
+        cluster.results[name, "a", "start"] = (1, 20)
+    cluster.ask("n1", UpdateAttribute(1, node, "standby", "on", "forever"))
+    cluster.run(3000)
+    assert (told(cluster).is_served, told(cluster).is_found_down) == (False, False)
+    cluster.run(8000)
+    assert told(cluster).is_found_down
+
+
+def without_history(cluster, node, **state):
+    """The status as after a node has begun a new life, and before it is probed."""
+    document = cluster.controller(cluster.acting_dc()).document.copy()
+    (element,) = document.root.iterfind(f"status/node_state[@uname='{node}']")
+    element.remove(element.find("lrm"))
+    element.attrib.update(state)
+    (service,) = (each for each in read_served(document).services if "a" in each.resources)
+    return service
+
+
+def test_what_nobody_has_looked_for_is_not_called_down():
+    cluster = three(stonith=True)
+    (node,) = cluster.where("a")
+    service = without_history(cluster, node)
+    assert service.text.startswith(f"is being looked for on {node}, and then started on ")
+    assert not service.is_found_down
+    held = without_history(cluster, node, join="pending")
+    assert (held.state, held.is_found_down) == ("waits", False)
+    assert held.text == f"counts as down, and waits until it can be looked for on {node}"

@@ -87,7 +87,7 @@ def test_health_names_what_is_wrong_and_what_to_do_the_worst_first(cib: Path) ->
     assert re.sub(", for .* now", "", ran.out).splitlines() == [
         "wrong  node beta is offline: 'crm cluster start' on it",
         "wrong  site is down, and is being restarted on alpha: monitor of vip failed on alpha: the address is gone",
-        "wrong  db is down, and is being started on alpha",
+        "wrong  db is being looked for on alpha, and then started on alpha",
         "risk   vip has failed on alpha (monitor: the address is gone): 'crm resource failures vip'",
         "risk   fencing is off: shared data may be damaged when a node is lost: 'crm help fencing'",
         "well   the partition has quorum",
