@@ -18,6 +18,8 @@ TOGETHER_MS = 5000
 """What happens to another service so soon after the last step of an incident belongs to it."""
 RESTART_MS = 300_000
 """A service that was stopped on request and runs again within this time was restarted, and away."""
+LATE_MS = 2000
+"""So far a look may be behind the agents: an operation is in the CIB when it has run for a second."""
 STEPS_MAX = 30
 _ATTEMPTS = {"start": "start", "stop": "stop", "promote": "promote", "demote": "demote", "migrate_to": "migrate"}
 _UNEXPLAINED = "moved by the cluster's rules"
@@ -51,7 +53,8 @@ class Chronicle:
         """Since when nobody knows of a service that was served."""
         self._absent: set[str] = set()
         self._occasion = Occasion(0, "")
-        self._looked_at = 0
+        self._down_until: dict[str, int] = {}
+        """Until when looks have shown that a service was down."""
         self._last_at: dict[int, int] = {}
         """When something happened last in each open incident, by its identity."""
         for incident in self.open:
@@ -91,7 +94,11 @@ class Chronicle:
         self._places = {
             part.name: set(part.nodes) for each in services if each.state != "unknown" for part in each.parts
         }
-        self._looked_at = at
+        self._down_until = {
+            each.name: at - LATE_MS if each.is_found_down or each.state == "off" else self._down_until.get(each.name, 0)
+            for each in services
+            if not each.is_served
+        }
         self._stopped = {name: each for name, each in self._stopped.items() if at - each.well_at < RESTART_MS}
         for incident in self.open:
             incident.is_whole = incident.is_whole and quorate
@@ -192,25 +199,25 @@ class Chronicle:
             self._found_served(service, at)
         elif name in self._away:
             outage = self._away[name][1]
-            if not outage.lost_with and not service.awaited:
+            if not outage.lost_with and service.is_found_down:
                 outage.down_at = outage.down_at or at
         elif self._is_served(name) or name in self._unwatched:
             well_at = self._unwatched.get(name, changed_at) - _interval_ms(service)
             is_planned = service.state == "changing" and not service.cause
             why = service.cause or f"{name} {service.text}"
             incident = self._planned(at, name) if is_planned else self._trouble(at, why, service=name)
-            self._goes(incident, Outage(name, well_at, 0 if service.awaited else at))
+            self._goes(incident, Outage(name, well_at, at if service.is_found_down else 0))
         self._unwatched.pop(name, None)
 
     def _found_served(self, service: Service, at: int) -> None:
-        name = service.name
+        name, down_until = service.name, self._down_until.get(service.name, 0)
         if name in self._stopped:
-            self._is_back(name, self._looked_at, at, service.nodes)
+            self._is_back(name, max(down_until, self._stopped[name].down_at) or at, at, service.nodes)
         if name not in self._away:
             return
         incident, outage = self._away[name]
-        if incident.is_whole:
-            self._is_back(name, max(self._looked_at, outage.down_at), at, service.nodes)
+        if incident.is_whole or (outage.lost_with and outage.down_at):  # one that went with a fenced node was away
+            self._is_back(name, max(down_until, outage.down_at) or at, at, service.nodes)
         else:  # who was away has not seen when it came back, or whether it ever went; others have
             incident.outages.remove(outage)
             del self._away[name]
@@ -279,7 +286,10 @@ class Chronicle:
         if service in self._away:
             return self._away[service][0]
         for incident in reversed(self.open):
-            if node and node in incident.nodes and node in self._absent and incident.is_whole:
+            is_missed = node in self._absent or any(
+                one.lost_with == node and not one.back_at for one in incident.outages
+            )
+            if node and node in incident.nodes and is_missed and incident.is_whole:
                 return incident
             is_near = at - self._last_at.get(id(incident), 0) <= TOGETHER_MS
             if not incident.is_resting and (node or is_near or incident.nodes or service in incident.services):

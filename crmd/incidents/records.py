@@ -79,9 +79,10 @@ class Incident(Struct, omit_defaults=True):
 def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
     """Return each incident once, oldest first, as the node tells it that knows best."""
 
-    def doubt(one: Incident) -> tuple[bool, bool, bool, int, int]:
+    def doubt(one: Incident) -> tuple[bool, bool, bool, bool, int, int]:
         widths = [most - least for least, most in (each.bounds(0, now) for each in one.outages)]
-        return not one.is_whole, not one.ended, SILENT in one.cause, -len(widths), max(widths, default=0)
+        is_silent = SILENT in one.cause
+        return not one.is_whole, not one.ended, not _proven(one), is_silent, -len(widths), max(widths, default=0)
 
     found: list[Incident] = []
     by_hour: dict[int, list[Incident]] = {}
@@ -98,9 +99,16 @@ def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
     return sorted(found, key=lambda one: one.began)
 
 
+def _proven(one: Incident) -> set[str]:
+    """The services that were away whatever others say: it was seen by who had quorum, or their node was fenced."""
+    return {each.service for each in one.outages if each.down_at and each.back_at and (one.is_whole or each.lost_with)}
+
+
 def _is_same(one: Incident, other: Incident, now: int) -> bool:
     if one.seen_by[0] == other.seen_by[0]:
         return False
+    if not _proven(other) <= {each.service for each in one.outages}:
+        return False  # the first one was not there for it, or tells of something else at the same time
     if one.key and one.key == other.key:
         return True
     overlaps = max(one.began, other.began) <= min(one.ended or now, other.ended or now) + _MARGIN_MS

@@ -8,9 +8,9 @@ import pytest
 
 from crmd.incidents import files
 from crmd.incidents.chronicle import Chronicle, Unfinished
-from crmd.incidents.facts import Done, Fenced, Lost, Occasion
+from crmd.incidents.facts import Came, Done, Fenced, Lost, Occasion
 from crmd.incidents.files import IncidentFiles
-from crmd.incidents.records import Incident, Outage, Step, merged
+from crmd.incidents.records import SILENT, Incident, Outage, Step, merged
 from crmsh.history.incidents import Incidents, availability, bounds_in_words, story
 from lab.soak.bounds import compare
 from pengine.explain.service_values import Part, Service
@@ -144,3 +144,39 @@ def test_the_soak_finds_bounds_that_do_not_hold():
     assert "rows were taken" in compare(rows, [Outage("db", 4000, 5000, 19_000, 20_000)])[1][0]
     assert "at most 4.0 s told" in compare(rows, [Outage("db", 16_000, 17_000, 19_000, 20_000)])[1][0]
     assert "at most 0.0 s told" in compare(rows, [])[1][0]
+
+
+def test_at_least_does_not_begin_with_a_look_that_has_found_nothing_out():
+    chronicle = watching()
+    for at in (10_000, 18_000):
+        look(chronicle, [], mail(state="waits"), at, idle=False)
+    (incident,) = look(chronicle, [], mail("n3"), 19_000)
+    assert incident.outages[0].bounds(0, 20_000) == (0, 11_250)
+
+
+def test_at_least_ends_before_the_last_look_that_has_found_it_down():
+    chronicle = watching()
+    for at in (10_000, 60_000):
+        look(chronicle, [], mail(state="down", is_found_down=True), at, idle=False)
+    look(chronicle, [], mail(), 70_000, idle=False)
+    (incident,) = look(chronicle, [], mail("n2"), 71_000)
+    assert incident.outages[0].bounds(0, 80_000) == (48_000, 63_250)
+
+
+def test_an_outage_is_not_hidden_by_the_account_of_the_node_that_it_went_with():
+    earlier = Incident(["n1"], [Step(1000, "n2 lost (it does not hear n1)")], nodes=["n2"], ended=9000)
+    outage = Outage("mail", 8000, 15_000, 16_000, 17_000, ("n2",), lost_with="n1")
+    steps = [Step(8500, "n2 fenced"), Step(12_000, "n1 lost")]
+    later = Incident(["n2"], steps, [outage], ["mail"], ["n2", "n1"], ended=17_000, is_whole=False)
+    assert [each.outages for each in merged([earlier, later], 20_000)] == [[], [outage]]
+
+
+def test_a_node_that_is_back_before_its_device_answers_hides_no_outage():
+    chronicle = watching("n2")
+    look(chronicle, [Lost(100_000, "n3", 99_000, SILENT), Came(103_000, "n3")], mail(state="waits"), 103_250)
+    facts = [Fenced(104_000, "n3", "n3 fenced", True), done(106_000, "start", "n2")]
+    (survivor,) = look(chronicle, facts, mail("n2"), 106_250)
+    of_the_victim = Incident(["n3"], [Step(104_002, "n3 fenced")], nodes=["n3"], ended=104_002)
+    (told,) = merged([of_the_victim, survivor], 200_000)
+    assert [step.text for step in told.steps] == [f"n3 lost ({SILENT})", "n3 fenced"]
+    assert told.outages[0].bounds(0, 200_000) == (1900, 9000)
