@@ -47,6 +47,7 @@ _PACEMAKER = f"""\
 Description=The cluster node (heartbeat.service), by the name of Pacemaker
 Requires=corosync.service
 After=corosync.service
+StartLimitIntervalSec=0
 
 [Service]
 {_OF_PACEMAKER}\
@@ -60,6 +61,7 @@ Also=heartbeat.service
 _COROSYNC = f"""\
 {_OURS}[Unit]
 Description=Part of the cluster node (heartbeat.service), by the name of Corosync
+StartLimitIntervalSec=0
 
 [Service]
 {_OF_COROSYNC}

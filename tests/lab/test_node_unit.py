@@ -23,7 +23,10 @@ INFO = Path("/var/lib/dpkg/info")
 OTHERS = ("heartbeat", "pacemaker", "corosync", "pcs")
 SBD = {
     # Debian's unit and links, and what `crm sbd` adds, around a process that resets nothing.
-    "sbd.service.d/harmless.conf": "[Service]\nType=simple\nPIDFile=\nExecStart=\nExecStart=/bin/sleep infinity\n",
+    "sbd.service.d/harmless.conf": (
+        "[Unit]\nStartLimitIntervalSec=0\n"
+        "[Service]\nType=simple\nPIDFile=\nExecStart=\nExecStart=/bin/sleep infinity\n"
+    ),
     "sbd.service.d/heartbeat.conf": "[Unit]\nBefore=heartbeat.service\nPartOf=heartbeat.service\n",
 }
 WITH_SBD = "for unit in heartbeat pacemaker corosync; do systemctl add-requires $unit.service sbd.service; done"
@@ -71,6 +74,8 @@ def test_the_node_does_what_it_was_told_last_by_whichever_name(site: Site) -> No
     make_node(site)
     assert site.do("stat -c %a /var/lib/pacekeeper") == "750\n"
     assert site.do("runuser -u hacluster /run/pacekeeper/commands/crm_node -- -n") == "node1\n", "alerts' HA_SBIN_DIR"
+    for name in ("heartbeat", "pacemaker", "corosync"):
+        assert shown(site, "StartLimitIntervalUSec", name) == "0", "a quick machine does all this within the limit"
     for has_sbd in (False, True):
         if has_sbd:
             site.do(f"systemctl stop heartbeat; {WITH_SBD}; systemctl start heartbeat")
