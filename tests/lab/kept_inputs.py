@@ -87,6 +87,7 @@ def as_for_peer(root: etree._Element) -> etree._Element:
     """Let a document look as if the installed Pacemaker's generation had written it.
 
     Since when a node is a member, and its controller online, was no time before 2.1.7 but only so or not so.
+    Pacemaker reads only the first `transient_attributes` of a node, though its own crmsh makes another.
     """
     root.set("crm_feature_set", PEER_FEATURES)
     if root.get("validate-with", "") in NEWER_SCHEMAS:  # after `upgrade`
@@ -99,6 +100,9 @@ def as_for_peer(root: etree._Element) -> etree._Element:
                 value = element.get(name, "")
                 if value.isdigit():
                     element.set(name, words[value != "0"])
+    for later in root.xpath("status/node_state/transient_attributes[position() > 1]"):
+        later.getparent().find("transient_attributes").extend(later)
+        later.getparent().remove(later)
     return root
 
 
@@ -113,7 +117,9 @@ def compare(inputs: KeptInputs, scratch: Path, most: int | None) -> tuple[int, l
             found.append(f"{test}: refused: {error}")
             continue
         compared += 1
-        differing = [part for part in parts if part in DECISIONS]
+        # Its crm_simulate decides about the classic Heartbeat's scripts, but ends where it is to pretend to run one.
+        comparable = DECISIONS - {"steps"} if b'class="heartbeat"' in document else DECISIONS
+        differing = [part for part in parts if part in comparable]
         if differing:
             kept = scratch / f"differs-{compared}.xml"
             kept.write_bytes(document)
