@@ -192,6 +192,8 @@ class FencingOrders:
         self._outbox.put(ToHeartbeat(KnownDown(entry.target, life)))
         if requests := self._cib.clear_marks((entry.target,)):
             self._outbox.write(Upkeep("what runs on a node"), requests, force=True)
+        if self._cib.takes_histories_along(entry.target):
+            self._transitions.abort(f"what was to migrate from {entry.target} has to be looked for", now)
         self._outbox.write(FencedRecorded(entry.target), self._cib.fenced(entry.target))
 
     def _unfenced(self, entry: _Fencing, now: Milliseconds) -> None:

@@ -488,6 +488,10 @@ class CibView:
             status.delete_transient_attributes(node_id),
         ]
 
+    def takes_histories_along(self, name: str) -> bool:
+        """Whether `fenced` lets other nodes' histories go too: those of where its guests were to migrate."""
+        return bool(journeys.lost_with(self, name))
+
     def unfenced(self, name: str, digests_all: str, digests_secure: str) -> list[Request]:
         """A node has its disks and ports back, by devices with these parameters."""
         known = {UNFENCED: str(self.wall), DIGESTS_ALL: digests_all, DIGESTS_SECURE: digests_secure}

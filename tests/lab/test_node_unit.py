@@ -24,8 +24,7 @@ OTHERS = ("heartbeat", "pacemaker", "corosync", "pcs")
 SBD = {
     # Debian's unit and links, and what `crm sbd` adds, around a process that resets nothing.
     "sbd.service.d/harmless.conf": (
-        "[Unit]\nStartLimitIntervalSec=0\n"
-        "[Service]\nType=simple\nPIDFile=\nExecStart=\nExecStart=/bin/sleep infinity\n"
+        "[Unit]\nStartLimitIntervalSec=0\n[Service]\nType=simple\nPIDFile=\nExecStart=\nExecStart=/bin/sleep infinity\n"
     ),
     "sbd.service.d/heartbeat.conf": "[Unit]\nBefore=heartbeat.service\nPartOf=heartbeat.service\n",
 }

@@ -181,6 +181,21 @@ def test_a_source_that_is_cut_off_and_goes_on_sending_is_fenced_before_the_targe
     assert hosts.end() == [THIRD]
 
 
+def test_a_target_whose_history_goes_with_a_fenced_source_is_probed_before_the_guest_starts(hosts: Hosts) -> None:
+    hosts.cluster.results[SOURCE, "vm", "stop"] = (0, 2000)  # the target answers first, so the departure stays
+    hosts.depart()
+    KEPT_AWAY["ban"](hosts)
+    hosts.locate("prefer", SOURCE, "100")
+    assert hosts.end() == [SOURCE]
+    hosts.cluster.crash_and_view(SOURCE)
+    hosts.cluster.run(15_000)
+
+    assert hosts.end() == [THIRD]
+    assert hosts.recorded(TARGET) == [("monitor", "")]
+    done = hosts.done(probes=True)
+    assert f"monitor {TARGET}" in done[done.index(f"start {SOURCE}") : done.index(f"start {THIRD}")]
+
+
 def test_a_target_that_loses_its_messaging_layer_stops_a_guest_that_has_arrived() -> None:
     hosts = Hosts()
     hosts.depart()
