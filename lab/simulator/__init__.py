@@ -20,6 +20,7 @@ It is a second shell over the very cores that the daemons run: `heartbeat.node.H
 - `runner`: runs seeds and says what was reached
 - `stage`, `played`: a cluster whose history a test plays, with a messaging layer that does what it is told
 - `broken`, `unprepared`, `overhasty`, `biased`: cores with a defect, which a run must catch
+- `mutations`: looks for seeds that show one wrong line in a core
 
 docs/design/testing.md says what is checked, what a seed is made of, and what to do when one fails.
 """
