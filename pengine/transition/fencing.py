@@ -112,7 +112,7 @@ def _order_resource(cluster: Cluster, resource: Resource, fencing: Action) -> No
         _order_starts(resource, fencing)
         _order_stops(cluster, resource, fencing)
         if cluster.state.as_run:
-            _order_looks_for_migrant(resource, fencing)
+            _order_looks_for_migrant(cluster, resource, fencing)
 
 
 def _order_starts(resource: Resource, fencing: Action) -> None:
@@ -161,12 +161,14 @@ def _order_stops(cluster: Cluster, resource: Resource, fencing: Action) -> None:
             order_actions(fencing, demote, GUEST_ALLOWED | ORDERED)
 
 
-def _order_looks_for_migrant(resource: Resource, fencing: Action) -> None:
+def _order_looks_for_migrant(cluster: Cluster, resource: Resource, fencing: Action) -> None:
     """Until it is fenced, a lost node may go on sending a resource: what is found or stopped elsewhere before that
     says nothing."""
     found = resource.found
     may_send = resource.settings.allow_migrate or found.pending_task == "migrate_to"
-    if not may_send or resource.is_connection or fencing.node not in found.running_on:
+    # The target's history may be all that tells of it, where that of the source was cleaned up.
+    sources = (cluster.node_by_name.get(source) for each, source, _ in cluster.possible_arrivals if each is resource)
+    if resource.is_connection or not ((may_send and fencing.node in found.running_on) or fencing.node in sources):
         return
     for action in resource.work.actions:
         looks = action.task == "stop" or action.key == operation_key(resource.id, "monitor")

@@ -87,3 +87,11 @@ def test_a_frozen_part_starts_no_guest_that_was_only_announced_to_it() -> None:
     assert [each.actions[0].task_key for each in graph.synapses if each.actions[0].task in ("start", "stop")] == [
         "vm_stop_0"
     ]
+
+
+def test_a_stop_on_the_target_waits_for_the_fencing_of_a_source_whose_history_was_cleaned_up() -> None:
+    text = SOURCE.format(quorum="yes", state="lost", last="", target="monitor 7 migrate_source=n1 migrate_target=n2")
+    graph = schedule(unpack_element(read(text.replace("history n1 vm  0\n", "")).root, as_run=True), NOW).graph
+    (fencing,) = (each.actions[0].id for each in graph.synapses if each.actions[0].task == "stonith")
+    (stop,) = (each for each in graph.synapses if each.actions[0].task_key == "vm_stop_0")
+    assert fencing in stop.inputs
