@@ -108,8 +108,7 @@ def test_no_line_ends_in_an_error_of_the_shell_itself(cib: Path, monkeypatch: py
     def fail(_: Session, line: str, error: Exception) -> None:
         raise AssertionError(f"after {past!r}") from error
 
-    monkeypatch.setattr("crmsh.levels.unexpected.tell_unexpected", fail)
-    assert unexpected.tell_unexpected is not fail
+    monkeypatch.setattr(unexpected, "tell_unexpected", fail)
     with confined(str(cib.parent)):
         for _ in range(LINES // LINES_OF_A_SESSION):
             cib.write_text(TWO_NODES)
