@@ -5,7 +5,7 @@ number of the newest one that was heard, or by 0 where the sender is not in a vi
 view without it. So an answer proves that, after the answered heartbeat was sent, its sender had not gone on. No clock
 but this node's own is read, and no delay of the network or of a process can make an answer look younger than it is.
 
-The proof that the others may count on it is in docs/design/acting.md, "Nodes that reset themselves".
+The proof that the others may count on it is in docs/design/fencing.md, "Nodes that reset themselves".
 """
 
 from __future__ import annotations

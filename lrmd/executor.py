@@ -67,7 +67,7 @@ _DOUBT_TIMER = "doubt:"
 
 
 class Executor:
-    """Takes events, returns effects; see `events` for both and docs/design/acting.md for why it is safe."""
+    """Takes events, returns effects; see `events` for both and docs/design/executor.md for why it is safe."""
 
     def __init__(self, settings: ExecutorSettings | None = None) -> None:
         self._settings = settings or ExecutorSettings()

@@ -16,5 +16,5 @@
 - `history`: the records that all nodes share
 - `fencer`: the core, `Fencer.handle(event, now) -> list[Effect]`
 
-The messages, timeouts and the safety argument are in docs/design/acting.md.
+The messages, timeouts and the safety argument are in docs/design/fencing.md.
 """

@@ -1,6 +1,6 @@
 """Nodes that reset themselves by their watchdog, and when that is certain to have happened.
 
-The proof is in docs/design/acting.md, "Nodes that reset themselves".
+The proof is in docs/design/fencing.md, "Nodes that reset themselves".
 """
 
 from __future__ import annotations
