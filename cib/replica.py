@@ -208,7 +208,7 @@ class Replica:
 
     def _take_office(self, role: RoleChanged, now: Milliseconds) -> list[Effect]:
         self._in_step = True
-        self._outbox.go_past(self._holding.incarnation_of(self._settings.node))
+        self._outbox.go_past(self._holding.last_write_of(self._settings.node))
         self._sequencer = Sequencer(self._settings, self._holding, self._keeper, role)
         effects = self._sequencer.start(now)
         effects.append(InStep(role.view, role.round, self._holding.version))
@@ -282,7 +282,7 @@ class Replica:
         """We have what the DC has: tell it what is on our disk, and send what waits."""
         self._holding.point = point
         self._in_step = True
-        self._outbox.go_past(self._holding.incarnation_of(self._settings.node))
+        self._outbox.go_past(self._holding.last_write_of(self._settings.node))
         effects: list[Effect] = [InStep(self._role.view, self._role.round, self._holding.version)]
         kept = self._keeper.kept
         if kept is None or (kept.stamp, kept.confirmed, kept.digest) != (point.stamp, point.confirmed, point.digest):

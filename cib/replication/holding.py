@@ -127,11 +127,10 @@ class Holding:
             return self.ledger.find(write)
         return self.ledger.find(write) or Settled(write, 0, version, configuration=True)
 
-    def incarnation_of(self, node: str) -> int | None:
-        """Return the latest life of a node's replica of which `find` knows a write; None where it knows none."""
-        lives = [write.incarnation for write in self._made if write.node == node]
-        known = self.ledger.incarnation_of(node)
-        return max(lives if known is None else [*lives, known], default=None)
+    def last_write_of(self, node: str) -> WriteId | None:
+        """Return the last write of a node that `find` knows; None where it knows none."""
+        writes = (write for write in (*self._made, self.ledger.last_of(node)) if write and write.node == node)
+        return max(writes, key=lambda write: (write.incarnation, write.number), default=None)
 
     def take(
         self, parts: Parts, point: HistoryPoint, settled: tuple[Settled, ...] | None, *, count_past: bool = False

@@ -27,7 +27,7 @@ class Outbox:
 
     def __init__(self, node: str, incarnation: int, deadline_ms: int) -> None:
         self._node = node
-        self._incarnation = incarnation
+        self._incarnation = self._started = incarnation
         self._deadline_ms = deadline_ms
         self._next = 1
         self._waiting: dict[int, Waiting] = {}
@@ -55,18 +55,27 @@ class Outbox:
         self._waiting[number] = Waiting(write.id, forward, Milliseconds(now + self._deadline_ms))
         return forward
 
-    def go_past(self, known: int | None) -> None:
+    def go_past(self, known: WriteId | None) -> None:
         """Before writes are sent to a new DC: be a later life than the one that the cluster knows of this node.
 
         An incarnation is a time since the boot, so after the next boot it may be smaller, or the same. The DC would
         drop such writes as those of a life that is over, or take them for ones that it has carried out.
+
+        `known` is the last write of this node in the DC's document. A node that starts alone knows less than the
+        others do, so two of its lives may go past the same one: each by the time of its own start, which keeps them
+        apart.
         """
-        if known is not None and (known > self._incarnation or (known == self._incarnation and not self._has_sent)):
-            self._incarnation = known + 1
+        if known is not None and self._is_of_another_life(known):
+            self._incarnation = known.incarnation + 1 + self._started
             for number, waiting in self._waiting.items():
                 forward = replace(waiting.forward, id=WriteId(self._node, self._incarnation, number))
                 self._waiting[number] = replace(waiting, forward=forward)
         self._has_sent = True
+
+    def _is_of_another_life(self, known: WriteId) -> bool:
+        if known.incarnation != self._incarnation:
+            return known.incarnation > self._incarnation
+        return not self._has_sent or known.number >= self._next
 
     def settle(self, write: WriteId) -> Waiting | None:
         """Take out a write that ended; None where nobody waits for it any more."""

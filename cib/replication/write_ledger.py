@@ -52,10 +52,10 @@ class WriteLedger:
             return False
         return origin.incarnation > write.incarnation or write.number < origin.floor
 
-    def incarnation_of(self, node: str) -> int | None:
-        """Return the life of a node's replica whose writes count; None where none is known."""
+    def last_of(self, node: str) -> WriteId | None:
+        """Return the last write of that life of a node's replica whose writes count; None where none is known."""
         origin = self._origins.get(node)
-        return None if origin is None else origin.incarnation
+        return None if origin is None else WriteId(node, origin.incarnation, max(origin.settled, default=origin.floor))
 
     def content(self) -> tuple[Settled, ...]:
         """Return everything, for a replica that takes the whole document."""

@@ -224,6 +224,35 @@ def test_so_it_does_after_a_boot_of_all_where_only_the_disks_know_its_last_life(
         assert has(cluster["n3"], f"made{life}")
 
 
+@pytest.mark.parametrize("after_boot", [7, 5], ids=["later", "in the same millisecond"])
+def test_and_after_two_boots_of_which_its_own_disk_knows_nothing(after_boot: int) -> None:
+    cluster = started("n1", "n2", "n3")
+    cluster["n2"].incarnation = 1000
+    cluster.crash("n2")
+    cluster.form("n1", "n2", "n3")
+    cluster.write("n2", resource("kept"))
+    cluster.run()
+
+    cluster["n2"].incarnation = 5
+    cluster.crash("n2")
+    cluster.form("n1", "n2", "n3")
+    for _ in range(4):
+        cluster.write("n2", count_up())
+        cluster.run()
+
+    cluster["n2"].incarnation = after_boot
+    cluster.crash("n2")
+    cluster.form("n2")
+    cluster.form("n1", "n3")
+    cluster.write("n1", resource("meanwhile"))
+    cluster.run()
+    cluster.form("n1", "n2", "n3")
+    cluster.run()
+    cluster.write("n2", resource("late"))
+    cluster.run()
+    assert has(cluster["n3"], "late")
+
+
 def test_an_attribute_of_the_document_itself_outlives_a_restart_of_all() -> None:
     cluster = started("n1", "n2", "n3")
     write = cluster.write("n2", Request("modify", xml=b'<cib remote-tls-port="9898"/>'))
