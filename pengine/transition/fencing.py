@@ -94,8 +94,22 @@ def _shutdown_action(cluster: Cluster, node: Node) -> Action:
             continue
         stop.clear(OPTIONAL)
         order_actions(stop, shutdown, ORDERED | UNRUNNABLE_FIRST_BLOCKS)
+    if cluster.state.as_run:
+        _order_after_probes(cluster, shutdown)
     shutdown.meta["op_no_wait"] = "true"
     return shutdown
+
+
+def _order_after_probes(cluster: Cluster, shutdown: Action) -> None:
+    """A goodbye says that nothing runs on the node but what it names, so it has to know what runs there."""
+    for action in cluster.actions:
+        resource = action.resource
+        if (
+            resource is not None
+            and action.node is shutdown.node
+            and action.key == operation_key(resource.id, "monitor")
+        ):
+            order_actions(action, shutdown, ORDERED)
 
 
 def order_after_fencing(cluster: Cluster, fencing: Action) -> None:

@@ -264,3 +264,13 @@ def test_parameters_whose_names_no_attribute_can_have_go_into_elements_of_the_gr
     start = next(item for item in graph.iter("rsc_op") if item.get("operation") == "start")
     assert [item.get("name") for item in start.iter("param")] == ["2nd", "two words"]
     assert start.find("attributes[@dotted.name-x='3']") is not None
+
+
+def test_a_node_in_maintenance_is_probed_before_it_leaves() -> None:
+    root, now = build(
+        "option stonith-enabled=false maintenance-mode=true\nnode n1\nnode n2\nprimitive vip ocf:heartbeat:Dummy\n"
+        "history n2 vip monitor 7\nattribute n1 shutdown=999990\n"
+    )
+    graph = schedule(unpack_element(root, as_run=True), now).graph
+    (leave,) = (each for each in graph.synapses if each.actions[0].task == "do_shutdown")
+    assert action(graph, "vip_monitor_0").id in leave.inputs
