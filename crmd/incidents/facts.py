@@ -78,7 +78,7 @@ def of_result(result: Result) -> Done:
     began = min(latest, named) if abs(latest - named) < CLOCKS_APART_MS else latest - 1000
     task = "probe" if entry.operation == "monitor" and not entry.interval_ms else entry.operation
     failure = failure_words(entry.exit_reason, entry.rc, entry.status) if entry.has_failed else ""
-    key = f"{entry.node} {entry.resource} {entry.call_id}"
+    key = f"{entry.node} {entry.resource} {entry.call_id} {entry.last_rc_change}"  # calls count anew at a boot
     resource = base_name(entry.resource)
     return Done(result.at_ms, began, entry.node, resource, task, entry.interval_ms, failure, entry.exit_reason, key)
 

@@ -6,14 +6,16 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from cib.typed.changes import OperationRecorded
 from crmd.incidents import files
 from crmd.incidents.chronicle import Chronicle, Unfinished
-from crmd.incidents.facts import Came, Done, Fenced, Lost, Occasion
+from crmd.incidents.facts import Came, Done, Fenced, Lost, Occasion, of_result
 from crmd.incidents.files import IncidentFiles
 from crmd.incidents.records import SILENT, Incident, Outage, Step, merged
 from crmsh.history.incidents import Incidents, availability, bounds_in_words, story
 from lab.soak.bounds import compare
 from pengine.explain.service_values import Part, Service
+from pengine.wire import Result
 
 
 def mail(node="", state="", **more):
@@ -169,6 +171,18 @@ def test_an_outage_is_not_hidden_by_the_account_of_the_node_that_it_went_with():
     steps = [Step(8500, "n2 fenced"), Step(12_000, "n1 lost")]
     later = Incident(["n2"], steps, [outage], ["mail"], ["n2", "n1"], ended=17_000, is_whole=False)
     assert [each.outages for each in merged([earlier, later], 20_000)] == [[], [outage]]
+
+
+def test_two_incidents_are_not_one_because_a_node_counts_its_calls_anew_after_a_boot():
+    def seen(by, at):
+        entry = OperationRecorded("n2", "mail", "mail_last_0", "start", 0, "", "", "", 0, 0, 8, at // 1000, "")
+        chronicle = watching(by)
+        facts = [Lost(at - 2000, "n3", at - 3000, SILENT), of_result(Result(at, entry))]
+        (incident,) = look(chronicle, facts, mail("n2"), at + 250)
+        return incident
+
+    accounts = [seen("n1", 100_000), seen("n2", 100_000), seen("n2", 120_000)]
+    assert [each.seen_by for each in merged(accounts, 200_000)] == [["n1", "n2"], ["n2"]]
 
 
 def test_a_node_that_is_back_before_its_device_answers_hides_no_outage():
