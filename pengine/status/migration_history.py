@@ -101,6 +101,7 @@ def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: His
     if not _concerns(entry.migrate_source, node) or not entry.migrate_target:
         return
     journey = _Journey(cluster, resource, node, entry)
+    _wait_for_held_target(cluster, resource, journey)
     arrival, target = journey.arrival, journey.target
     if arrival is not None and _is_done(arrival) and all(_is_being_stopped(each) for each in journey.since):
         _dangle(resource, node)
@@ -132,6 +133,7 @@ def read_failed_migrate_to(cluster: Cluster, resource: Resource, node: Node, ent
         return
     resource.found.orig_role = STARTED
     journey = _Journey(cluster, resource, node, entry)
+    _wait_for_held_target(cluster, resource, journey)
     if not journey.since:
         _note_lost_target(cluster, resource, journey)
     if journey.since and journey.answered is None:
@@ -174,7 +176,10 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
             cluster.possible_arrivals.append((resource, source, node))
         return
     stopped_itself = last.task == "stop" and _is_done(last) and is_unordered(last)
-    if (_found_nothing(last) or stopped_itself) and _concerns(last.migrate_target, node) and last.migrate_source:
+    # An arrival that failed counts as active, but for one whose failure has expired: that has stopped nothing.
+    expired = cluster.state.as_run and last.task == "migrate_from" and resource.found.orig_role <= STOPPED
+    is_open = _found_nothing(last) or stopped_itself or expired
+    if is_open and _concerns(last.migrate_target, node) and last.migrate_source:
         cluster.possible_arrivals.append((resource, last.migrate_source.lower(), node))
 
 
@@ -222,6 +227,14 @@ def _note_unproven(cluster: Cluster, resource: Resource, journey: _Journey) -> N
     stopped = _found_nothing(last) or (last.task == "stop" and _is_done(last))
     if stopped and any(each.status != _PENDING for each in journey.since):
         cluster.possible_arrivals.append((resource, journey.source.name_lower, target))
+
+
+def _wait_for_held_target(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
+    """A member that is held back until its reset is over is neither probed nor lost, and may have the resource."""
+    target = journey.target
+    if cluster.state.as_run and target is not None and target.pending and not journey.answered and resource.managed:
+        resource.managed = False
+        cluster.note(f"{resource.id} is left alone until {target.name} takes part: it may have migrated there")
 
 
 def _note_lost_target(cluster: Cluster, resource: Resource, journey: _Journey) -> None:

@@ -95,3 +95,24 @@ def test_a_stop_on_the_target_waits_for_the_fencing_of_a_source_whose_history_wa
     (fencing,) = (each.actions[0].id for each in graph.synapses if each.actions[0].task == "stonith")
     (stop,) = (each for each in graph.synapses if each.actions[0].task_key == "vm_stop_0")
     assert fencing in stop.inputs
+
+
+def done_with_guest(text: str) -> list[str]:
+    graph = schedule(unpack_element(read(text).root, as_run=True), NOW).graph
+    actions = (each.actions[0] for each in graph.synapses)
+    return [each.task for each in actions if each.kind == RSC_OP and each.task_key.startswith("vm_")]
+
+
+@pytest.mark.parametrize("code", [0, 1])
+def test_a_guest_is_left_alone_while_its_target_is_back_and_held(code: int) -> None:
+    text = CLUSTER.format(code=code, target="history n3 vm monitor 7\nlocation away vm -inf n1")
+    text = text.replace("quorum no", "").replace("n2 lost", "n2 pending").replace("n3 offline", "n3")
+    assert set(done_with_guest(text)) <= {"monitor"}
+
+
+def test_an_arrival_that_failed_is_stopped_although_its_failure_has_expired() -> None:
+    names = "migrate_source=n1 migrate_target=n2"
+    text = SOURCE.format(quorum="yes", state="offline", last="", target=f"monitor 7 {names}")
+    text = text.replace("history n1 vm  0\n", "").replace("allow-migrate=true", "allow-migrate=true failure-timeout=1s")
+    text += f"history n2 vm migrate_from 1 id=vm_migrate_from_0 {names}\n"
+    assert sorted(done_with_guest(text)) == ["start", "stop"]
