@@ -186,7 +186,9 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
 def may_be_sending(cluster: Cluster, source: str) -> bool:
     """Say whether a node is lost and can't be fenced now, so that nothing can wait for the end of its migrations."""
     node = cluster.node_by_name.get(source)
-    return node is not None and node.unclean and not node.online and not can_fence(cluster, node)
+    if node is None or node.online:
+        return False
+    return node.unclean and not can_fence(cluster, node) if cluster.options.fencing_enabled else node.expected_up
 
 
 def settle_possible_arrivals(cluster: Cluster) -> None:

@@ -116,3 +116,8 @@ def test_an_arrival_that_failed_is_stopped_although_its_failure_has_expired() ->
     text = text.replace("history n1 vm  0\n", "").replace("allow-migrate=true", "allow-migrate=true failure-timeout=1s")
     text += f"history n2 vm migrate_from 1 id=vm_migrate_from_0 {names}\n"
     assert sorted(done_with_guest(text)) == ["start", "stop"]
+
+
+def test_without_fencing_a_stop_is_early_while_the_source_is_lost() -> None:
+    target = "monitor 7 migrate_source=n1 migrate_target=n2\noption stonith-enabled=false"
+    assert on_target(quorum="no", state="lost", last="start", target=target) == {"stop": "n1"}
