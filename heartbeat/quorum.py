@@ -114,6 +114,7 @@ class QuorumCore:
         way_out = _WAY_OUT.format(other)
         if known.vote == "refused":
             self._goes_on = False
+            self._partners.discard(other)  # it has gone on, and may have changed the configuration
             return f"{other} serves: it has the vote of the arbiter {known.arbiter}, which hears it"
         if other in known.down:
             return ""

@@ -178,3 +178,14 @@ def test_who_joins_a_cluster_with_quorum_waits_for_nobody() -> None:
     quorum.installed(view(4, "a", "b"), ())
     quorum.met_complete()
     assert now(quorum).quorate
+
+
+def test_who_was_refused_the_vote_goes_on_as_one_that_starts_alone() -> None:
+    quorum = core("ab")
+    quorum.installed(view(1, "a", "b"), ())
+    quorum.installed(view(2, "a"), ())
+    assert not quorum.result(NEVER, EARLY, Known(vote="refused", fencing=True)).quorate
+    silent = Known(vote="kept", fencing=True)
+    assert not quorum.result(NEVER, EARLY, silent).quorate
+    late = quorum.result(NEVER, LATE, silent)
+    assert (late.quorate, late.basis, late.config_writes) == (True, "alone", False)
