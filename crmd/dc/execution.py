@@ -310,11 +310,14 @@ class Execution:
         elif is_delete(action):
             self._outbox.say(node, ForgetOrder(stamp, key, action.resource.id if action.resource else ""))
         else:
-            self._note_order(action, node)
+            self._note_order(action, key, node)
             self._outbox.say(node, Order(stamp, operation_of(action, key)))
 
-    def _note_order(self, action: Action, node: str) -> None:
-        self._outbox.note("notice", "order", f"{action.task_key} on {node}", transition=self.number, action=action.id)
+    def _note_order(self, action: Action, key: str, node: str) -> None:
+        """An earlier transition may go on beside the newest one: the key says whose the action is."""
+        parsed = TransitionKey.parse(key)
+        number = self.number if parsed is None else parsed.transition
+        self._outbox.note("notice", "order", f"{action.task_key} on {node}", transition=number, action=action.id)
 
     def _fire_event(self, action: Action, key: str, stamp: OrderStamp, now: Milliseconds) -> None:
         node = action.node_name or ""
