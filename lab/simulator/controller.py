@@ -246,7 +246,7 @@ class ControllerProcess(Process):
         watch.version(self.machine.name, version, replaced=replaced)
         # Of several changes in one event only the last can be looked at: the core is there already.
         if version[2] % DIGEST_EVERY == 0 and version == self.version():
-            watch.digest(self.machine.name, self.led_by(), version, self.core.document.digest())
+            watch.digest(self.machine.name, self.led_by(), self.term().round, version, self.core.document.digest())
 
     def led_by(self) -> str:
         """The DC whose writes this node's replica follows; empty for none."""

@@ -98,7 +98,11 @@ def _check_end(cluster: Cluster) -> None:
             machine.name, controller.names_in_configuration(MARK), tuple(cluster.scenario.nodes)
         )
         cluster.invariants.cib.digest(
-            machine.name, controller.led_by(), controller.version(), controller.core.document.digest()
+            machine.name,
+            controller.led_by(),
+            controller.term().round,
+            controller.version(),
+            controller.core.document.digest(),
         )
         recorded = controller.recorded_active()
         for name in cluster.clients.expected_resources():

@@ -28,22 +28,22 @@ class CibWatch(Watch):
     def __init__(self, world: World, scenario: Scenario, membership: MembershipWatch) -> None:
         super().__init__(world, scenario)
         self._membership = membership
-        self._digests: dict[tuple[ViewId, str, Version], dict[str, str]] = {}
+        self._digests: dict[tuple[ViewId, int, str, Version], dict[str, str]] = {}
         self._versions: dict[str, Version] = {}
         self._acknowledged: dict[str, Acknowledged] = {}
         self._kept_aside: list[bytes] = []
 
     # -- 3 ---------------------------------------------------------------------------------------------------------
 
-    def digest(self, node: str, dc: str, version: Version, digest: str) -> None:
-        """A replica has this document now: all that follow one DC in a view have the same under this version.
+    def digest(self, node: str, dc: str, election: int, version: Version, digest: str) -> None:
+        """A replica has this document now: all that follow one DC in a term have the same under this version.
 
         A DC that nobody hears may go on counting while the others have another: what it writes is never acknowledged.
         """
         view = self._membership.view_of(node)
         if view is None or not dc:
             return
-        digests = self._digests.setdefault((view_id(view), dc, version), {})
+        digests = self._digests.setdefault((view_id(view), election, dc, version), {})
         digests[node] = digest
         for other, known in digests.items():
             if known != digest:
