@@ -32,6 +32,8 @@ class _Noted(NamedTuple):
     life: int
     term: Term
     controller: ControllerProcess
+    dc: ControllerProcess | None
+    """Where all controllers of a view die, the next ones may count the same term again."""
 
 
 class PrivateWatch(Watch):
@@ -48,8 +50,10 @@ class PrivateWatch(Watch):
     def answered(self, controller: ControllerProcess, reply: ClientReply) -> None:
         """An agent hears what became of its note."""
         if isinstance(reply, Done):
-            node = controller.machine.name
-            noted = self._last[node] = _Noted(reply.id, controller.lives()[node], controller.term(), controller)
+            node, term = controller.machine.name, controller.term()
+            machine = controller.machine.cluster.machines.get(term.dc)
+            dc = None if machine is None else machine.controller
+            noted = self._last[node] = _Noted(reply.id, controller.lives()[node], term, controller, dc)
             self._lives[node, noted.value] = noted.life
             self.world.reached["private attributes"] += 1
 
@@ -60,7 +64,7 @@ class PrivateWatch(Watch):
         if note.event == "order" and self._last:
             term = dc.term()
             order = (term.dc, term.view, term.round, int(note.fields["transition"]), int(note.fields["action"]))
-            self._owed[order] = {node: last.value for node, last in self._last.items() if _is_kept(node, last, term)}
+            self._owed[order] = {node: last.value for node, last in self._last.items() if _is_kept(node, last, dc)}
 
     def forwarded(self, member: ControllerProcess, order: Execute) -> None:
         """A member gives an order to its executor."""
@@ -81,8 +85,8 @@ class PrivateWatch(Watch):
         self.world.reached["orders that found private attributes"] += bool(owed)
 
 
-def _is_kept(node: str, noted: _Noted, term: Term) -> bool:
-    """Whether the DC of a term has to have it: it made the change itself, or the controller that heard so serves it."""
-    writer = noted.controller
+def _is_kept(node: str, noted: _Noted, dc: ControllerProcess) -> bool:
+    """Whether a DC has to have it: it made the change itself, or the controller that heard so serves it."""
+    writer, term = noted.controller, dc.term()
     serves = writer.alive and bool(writer.core.dc) and writer.term() == term
-    return noted.term == term or (serves and writer.lives()[node] == noted.life)
+    return (noted.dc is dc and noted.term == term) or (serves and writer.lives()[node] == noted.life)
