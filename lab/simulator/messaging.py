@@ -190,7 +190,7 @@ class MessagingProcess(Supervisor):
         cluster.invariants.membership.sent(self.machine.name, self.pid, packet, self.machine.disk.heartbeat)
         if isinstance(packet, Heartbeat) and packet.status == "leaving":
             # From this word on the others may start what ran here.
-            cluster.invariants.resources.left(self.machine.name, self.machine.resources.active)
+            cluster.invariants.resources.left(packet.sender, self.machine.resources.active)
         self._to_all(packet, effect.to)
 
     def _to_all(self, packet: Packet, to: tuple[str, ...] = ()) -> None:

@@ -16,6 +16,7 @@ from lab.simulator.promises.broken import Watch
 if TYPE_CHECKING:
     from collections.abc import Collection
 
+    from heartbeat.messages import Member
     from lab.simulator.promises.membership import MembershipWatch
     from lab.simulator.scenario import Scenario
     from lab.simulator.world import World
@@ -152,13 +153,16 @@ class ResourceWatch(Watch):
                 claims.remove(node)
         self._left = {name: holder for name, holder in self._left.items() if holder != node or name in active}
 
-    def left(self, node: str, active: Collection[str]) -> None:
-        """A node says goodbye, and leaves this running."""
+    def left(self, life: Member, active: Collection[str]) -> None:
+        """A node says goodbye, and leaves this running. Of a life that came into no view nobody learns anything."""
+        node = life.name
         for resource, claims in self._claims.items():
             if node in claims and resource not in active:
                 claims.remove(node)
         view = self._membership.view_of(node)
-        self._told[node] = view.names if view is not None else ()
+        if view is None or life not in view.members:
+            return
+        self._told[node] = view.names
         for resource in active:
             self._left[resource] = node
             self.world.reached["resources left running"] += 1
