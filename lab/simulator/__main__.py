@@ -11,6 +11,7 @@ import time
 from collections import Counter
 from collections.abc import Iterable
 from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wait
+from multiprocessing import get_context
 from pathlib import Path
 
 import msgspec
@@ -63,7 +64,7 @@ def run_many(seeds: Iterable[int], jobs: int, seconds: float | None, record: Pat
     next_word = time.monotonic() + PROGRESS_S
     results: list[Result] = []
     waiting = iter(seeds)
-    with ProcessPoolExecutor(jobs, initializer=collect_seldom) as pool:
+    with ProcessPoolExecutor(jobs, get_context("fork"), collect_seldom) as pool:
         running: set[Future[Result]] = set()
         while True:
             while len(running) < jobs and (deadline is None or time.monotonic() < deadline):
