@@ -172,7 +172,7 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
     last = _last_word(entries)
     if _is_early_stop(last) and _is_done(last):
         source = (last.migrate_source or "").lower()
-        if not may_be_sending(cluster, source):  # until then another stop would prove no more
+        if not may_be_sending(cluster, resource, source):  # until then another stop would prove no more
             cluster.possible_arrivals.append((resource, source, node))
         return
     stopped_itself = last.task == "stop" and _is_done(last) and is_unordered(last)
@@ -183,12 +183,16 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
         cluster.possible_arrivals.append((resource, last.migrate_source.lower(), node))
 
 
-def may_be_sending(cluster: Cluster, source: str) -> bool:
+def may_be_sending(cluster: Cluster, resource: Resource, source: str) -> bool:
     """Say whether a node is lost and can't be fenced now, so that nothing can wait for the end of its migrations."""
     node = cluster.node_by_name.get(source)
     if node is None or node.online:
         return False
-    return node.unclean and not can_fence(cluster, node) if cluster.options.fencing_enabled else node.expected_up
+    if cluster.options.fencing_enabled:
+        return node.unclean and not can_fence(cluster, node)
+    # One that was lost while it was emptied is not expected any more, and has not stopped the resource either.
+    there = _entries(cluster, resource, source)
+    return node.expected_up or (bool(there) and not _says_stopped(_last_word(there)))
 
 
 def settle_possible_arrivals(cluster: Cluster) -> None:
@@ -225,9 +229,7 @@ def _note_unproven(cluster: Cluster, resource: Resource, journey: _Journey) -> N
     target = journey.target
     if journey.answered or target is None or not target.online or not journey.target_is_known:
         return
-    last = _last_word(journey.there)
-    stopped = _found_nothing(last) or (last.task == "stop" and _is_done(last))
-    if stopped and any(each.status != _PENDING for each in journey.since):
+    if _says_stopped(_last_word(journey.there)) and any(each.status != _PENDING for each in journey.since):
         cluster.possible_arrivals.append((resource, journey.source.name_lower, target))
 
 
@@ -339,6 +341,10 @@ def _is_early_stop(entry: HistoryEntry) -> bool:
 
 def _is_done(entry: HistoryEntry) -> bool:
     return entry.rc == 0 and entry.status == 0
+
+
+def _says_stopped(entry: HistoryEntry) -> bool:
+    return _found_nothing(entry) or (entry.task == "stop" and _is_done(entry))
 
 
 def _is_being_stopped(entry: HistoryEntry) -> bool:

@@ -121,3 +121,9 @@ def test_an_arrival_that_failed_is_stopped_although_its_failure_has_expired() ->
 def test_without_fencing_a_stop_is_early_while_the_source_is_lost() -> None:
     target = "monitor 7 migrate_source=n1 migrate_target=n2\noption stonith-enabled=false"
     assert on_target(quorum="no", state="lost", last="start", target=target) == {"stop": "n1"}
+
+
+@pytest.mark.parametrize(("last", "named"), [("start", "n1"), ("stop", None)])
+def test_without_fencing_a_source_that_was_to_leave_may_be_sending_until_it_has_stopped(last, named) -> None:
+    target = "monitor 7 migrate_source=n1 migrate_target=n2\noption stonith-enabled=false"
+    assert on_target(quorum="no", state="offline", last=last, target=target) == {"stop": named}
