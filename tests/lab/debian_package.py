@@ -2,6 +2,7 @@
 
 import fcntl
 import hashlib
+import platform
 import shutil
 import subprocess
 import sys
@@ -74,6 +75,30 @@ def kept(name: str, make: Callable[[Path], None]) -> Path:
         for unused in [each for each in by_use if each.name != RELEASED][:-KEPT_MAX]:
             shutil.rmtree(unused)
         return next((KEPT / name).glob("*.deb"))
+
+
+def fetch(directory: Path, *names: str, backports: bool = False) -> None:
+    """Put Debian's packages, and what they miss on this machine, into a new directory. Skips without a mirror."""
+    with tempfile.TemporaryDirectory() as work:
+        apt = ["apt-get", "-qq", "-o", f"Dir::Cache={work}", "-o", "Debug::NoLocking=1"]
+        commands = []
+        if backports:
+            release = platform.freedesktop_os_release()["VERSION_CODENAME"]
+            ask = ["apt-get", "indextargets", "--format", "$(REPO_URI)", f"Release: {release}", "Component: main"]
+            mirror = subprocess.run(ask, capture_output=True, text=True, check=True).stdout.partition("\n")[0]
+            sources, lists = Path(tempfile.mkdtemp(dir=work)), tempfile.mkdtemp(dir=work)
+            (sources / "both.list").write_text(f"deb {mirror} {release} main\ndeb {mirror} {release}-backports main\n")
+            apt += ["-o", f"Dir::Etc::SourceParts={sources}", "-o", f"Dir::State::Lists={lists}"]
+            commands.append([*apt, "update"])
+            apt += ["--target-release", f"{release}-backports"]
+        commands.append([*apt, "install", "--download-only", "--reinstall", "--no-install-recommends", *names])
+        for command in commands:
+            done = subprocess.run(command, capture_output=True, text=True, check=False)
+            if done.returncode:
+                pytest.skip(f"{', '.join(names)} can't be fetched: {done.stderr}")
+        directory.mkdir()
+        for package in Path(work, "archives").glob("*.deb"):
+            shutil.move(package, directory)
 
 
 def _digest() -> str:

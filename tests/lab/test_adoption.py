@@ -81,6 +81,7 @@ UNITS = {
 }
 AS_BOOTH = "crm_ticket -t 'T' -g --force -S owner -v17 -S expires -v2000000000 -S term -v3"
 """How booth grants a ticket."""
+BOOTH_ADDRESS = "172.16.20.81"
 PROCESSES = "cat /run/daemon.pid /run/nginx.pid /run/redis/redis-server.pid"
 
 
@@ -172,3 +173,33 @@ def test_a_cluster_of_pacemaker_comes_over_whole_and_goes_back_under_a_client() 
             come_over(site)
             assert site.do(PROCESSES, serving) == before
         outlives_a_power_cut_and_a_reboot(site, "web")
+
+
+@pytest.mark.long(seconds=90, watches=WATCHES)
+@pytest.mark.skipif(not Path("/usr/sbin/boothd").exists(), reason="needs Debian's booth-pacemaker")
+def test_booth_runs_on_while_its_site_comes_over() -> None:
+    booth = primitive("booth-ip", "ocf:heartbeat:IPaddr2", ip=BOOTH_ADDRESS, cidr_netmask="16")
+    booth += primitive("booth", "ocf:pacemaker:booth-site")
+    served = primitive("address", "ocf:heartbeat:IPaddr2", ip=ADDRESS, cidr_netmask="16")
+    served += primitive("web", "systemd:nginx")
+    with machines() as site:
+        arbitrator = site.lab.client
+        arbitrator.boot()
+        text = f'site = {BOOTH_ADDRESS}\narbitrator = {arbitrator.address}\nticket = "T"\nexpire = 30\ntimeout = 1\n'
+        for node in (*site.lab.nodes.values(), arbitrator):
+            node.run(["tee", "/etc/booth/booth.conf"], stdin=text)
+            node.run(["sysctl", "-q", "net.ipv6.conf.all.disable_ipv6=1"])  # see test_booth.py
+        arbitrator.run(["boothd", "daemon"])
+        groups = f'<group id="site">{booth}</group><group id="all">{served}</group>'
+        start_pacemaker(site, groups, '<rsc_ticket id="t" rsc="all" ticket="T"/>')
+        daemon = site.do("pidof boothd", holder := site.wait_running("booth"))
+        site.do(f"booth grant -w -s {BOOTH_ADDRESS} T")
+        site.wait_running("web")
+        with page_is_never_away(site):
+            come_over(site)
+            expires = site.do("crm_ticket -t T -G expires --quiet")
+            site.wait("booth renews the ticket", lambda: site.do("crm_ticket -t T -G expires --quiet") != expires)
+        assert site.do("pidof boothd", holder) == daemon
+        site.do(f"booth revoke -w -s {BOOTH_ADDRESS} T")
+        site.wait("the service stops with the ticket", lambda: not site.where("web"))
+        assert "Failed" not in site.do("crm_mon -1")

@@ -53,10 +53,6 @@ UNITS = {
     "multi-user.target.d/other.conf": "[Unit]\nWants=other.service\n",
     "dbus.service.d/note.conf": f"[Service]\nExecStopPost={note('bus', 'gone')}\n",
     "systemd-logind.service": None,
-    # As systemd has it from version 254 on, without the last step.
-    "userspace-down.target": (
-        "[Unit]\nDefaultDependencies=no\nRequires=shutdown.target final.target\nAfter=shutdown.target final.target\n"
-    ),
 }
 INIT_SCRIPT = """\
 #!/bin/sh
@@ -78,6 +74,30 @@ primitive address ocf:heartbeat:IPaddr2 params ip={ADDRESS} cidr_netmask=16 op m
 group site {" ".join(IN_ORDER)} address
 rsc_defaults resource-stickiness=100
 op_defaults timeout=60s
+"""
+AS_UPDATES = """\
+cd /lab/updates
+for package in *.deb; do
+    dpkg-deb --raw-extract "$package" files; sed -i 's/^Version: .*/&+later/' files/DEBIAN/control
+    dpkg-deb -Znone --build files "$package"; rm -r files
+    { dpkg-deb --field "$package"; echo "Filename: ./$package"; echo "Size: $(stat -c %s "$package")"
+      echo "SHA256: $(sha256sum <"$package" | cut -d' ' -f1)"; echo; } >>Packages
+done
+"""
+"""Makes an archive of packages, each with a later version."""
+UPDATES_COME_BY_THEMSELVES = """\
+rm -f /etc/apt/sources.list /etc/apt/sources.list.d/* /etc/apt/apt.conf.d/docker-*
+echo 'deb [trusted=yes] file:/lab/updates ./' >/etc/apt/sources.list
+dpkg --force-unsafe-io --install /lab/updaters/*.deb
+echo '$nrconf{restart} = "a";' >/etc/needrestart/conf.d/always.conf
+cat >/etc/apt/apt.conf.d/90updates <<END
+APT::Periodic::Update-Package-Lists "always";
+APT::Periodic::Unattended-Upgrade "always";
+APT::Sandbox::User "root";
+Dpkg::Options { "--force-unsafe-io"; };
+Unattended-Upgrade::Origins-Pattern { "origin=*"; };
+Unattended-Upgrade::MinimalSteps "false";
+END
 """
 
 
@@ -150,8 +170,10 @@ def power_button(site: Site, node: str) -> None:
 
 def soft_reboot(site: Site, node: str) -> None:
     """All units stop and start again; kernel, process 1 and /run stay."""
-    site.do("systemctl --job-mode=replace-irreversibly start userspace-down.target", node)
-    site.do("systemctl start multi-user.target", node)
+    began = "systemctl show basic.target -p ActiveEnterTimestampMonotonic --value"
+    before = int(site.do(began, node))
+    site.do("systemctl soft-reboot", node)
+    site.wait("it has begun anew", lambda: (now := site.ask(began, node).strip()).isdigit() and int(now) > before)
 
 
 def restart(site: Site, node: str) -> None:
@@ -178,8 +200,42 @@ def test_nodes_of_init_and_join_go_down_in_order_in_every_way() -> None:
         give_script(site)
         site.configure(CONFIGURATION)
         update_and_go_down(watch)
-        for act in (power_button, soft_reboot, restart, stop_by_pcs):
+        for act in (power_button, restart, stop_by_pcs):
             watch.moves(act)
+
+
+@pytest.mark.long(seconds=90, watches=WATCHED)
+def test_nodes_go_down_in_order_by_a_soft_reboot() -> None:
+    # What the lab has mounted is a machine's one disk, and stays. The next systemd gets no arguments.
+    kept = {"mount.d/kept.conf": "[Unit]\nDefaultDependencies=no\n"}
+    with machines(2, units={**UNITS, **kept}) as site, watched(site) as watch:
+        site.everywhere("systemctl set-default multi-user.target")
+        if "soft-reboot" not in site.do("systemctl --help"):  # it came with systemd 254
+            debian_package.fetch(site.lab.directory / "newer", "systemd", backports=True)
+            site.everywhere("dpkg --force-unsafe-io --auto-deconfigure --install /lab/newer/*.deb")
+        give_script(site)
+        site.install()
+        site.form()
+        site.configure(CONFIGURATION)
+        assert {watch.moves(soft_reboot), watch.moves(soft_reboot)} == set(site.names)
+
+
+@pytest.mark.long(seconds=120, watches=WATCHED)
+def test_an_unattended_update_moves_nothing_and_disables_no_node() -> None:
+    others = ("heartbeat", "pacemaker", "corosync", "pcs")
+    with cluster(2, packages=["pcs"], units=UNITS) as site, watched(site) as watch:
+        debian_package.fetch(site.lab.directory / "updaters", "unattended-upgrades", "needrestart")
+        debian_package.fetch(site.lab.directory / "updates", *others)
+        shutil.copy(debian_package.current(), site.lab.directory / "updates")
+        site.do(AS_UPDATES)
+        site.everywhere(UPDATES_COME_BY_THEMSELVES)
+        give_script(site)
+        site.configure(CONFIGURATION)
+        with watch.nothing_moves():
+            site.everywhere("/usr/lib/apt/apt.systemd.daily")
+            versions = site.everywhere(f"dpkg-query --show pacekeeper {' '.join(others)}")
+        assert [each.count("+later") for each in versions] == [5, 5], site.do("cat /var/log/unattended-upgrades/*")
+        watch.moves(Site.reboot)
 
 
 @pytest.mark.long(seconds=180, watches=(*WATCHED, "crmsh/adopting/"))
