@@ -12,6 +12,7 @@ from crmsh.simulation.explanation import explain
 from crmsh.simulation.plans import plans, subject_of
 from crmsh.simulation.summary import Summary, summarize
 from crmsh.simulation.text import TextWriter
+from crmsh.status.reader import outline_of
 from ipc import exit_codes
 from pengine.collector import paused_collector
 from pengine.local_zone import zone_here
@@ -31,6 +32,7 @@ class Decision:
     def __init__(self, kept: KeptInput, *, complete: bool = False) -> None:
         """`complete`: also what needs not be done, for explanations."""
         root, _ = read_document(str(kept.path), read_input(kept))
+        self._root = root
         try:
             with paused_collector():
                 # What the cluster that kept it could not run, it left alone.
@@ -60,7 +62,7 @@ class Decision:
         """As crm_simulate shows it: the status before and what was to be done and why; what nodes got for resources."""
         writer = TextWriter(quiet=False)
         if details:
-            writer.current_status(self._cluster, None)
+            writer.current_status(outline_of(self._root, self._cluster), None)
             writer.summary(self.summary)
         if scores:
             writer.scores(self._cluster, scores=True, utilization=False)

@@ -13,8 +13,12 @@ from crmsh.simulation.modifications import (
     ResultInjected,
     TicketModified,
 )
-from crmsh.simulation.status_text import counts, status_lines
 from crmsh.simulation.summary import Summary, summary_lines
+from crmsh.status.blocks import item_lines
+from crmsh.status.model import ClusterStatus
+from crmsh.status.node_text import node_blocks
+from crmsh.status.options import ShowOptions
+from crmsh.status.resource_text import resource_blocks
 from pengine.run.printed_text import Capacity, Notice, Use
 from pengine.run.score_rows import lines_of
 from pengine.run.working import Cluster
@@ -48,18 +52,18 @@ class TextWriter:
         if line and not self._quiet:
             self._lines.append(line)
 
-    def current_status(self, cluster: Cluster, details: Details | None) -> None:
+    def current_status(self, status: ClusterStatus, details: Details | None) -> None:
         """Show the status before anything is done."""
         if self._quiet:
             return
-        self._lines += _banner(cluster)
-        self._status("Current cluster status:", cluster, details, pending=True)
+        self._lines += _banner(status)
+        self._status("Current cluster status:", status, details, pending=True)
 
-    def revised_status(self, cluster: Cluster, details: Details | None) -> None:
+    def revised_status(self, status: ClusterStatus, details: Details | None) -> None:
         """Show the status afterwards."""
         if not self._quiet:
             self._begin("Revised Cluster Status:")
-            self._status("", cluster, details, pending=False)
+            self._status("", status, details, pending=False)
 
     def modifications(self, injections: Injections, done: list[Modification]) -> None:
         """Show what was put in."""
@@ -120,12 +124,19 @@ class TextWriter:
             self._lines.append("")
         self._lines.append(title)
 
-    def _status(self, title: str, cluster: Cluster, details: Details | None, *, pending: bool) -> None:
+    def _status(self, title: str, status: ClusterStatus, details: Details | None, *, pending: bool) -> None:
         if title:
             self._lines.append(title)
-        self._lines += status_lines(cluster, pending)
+        self._lines += status_lines(status, pending=pending)
         if details is not None:
             self._lines += details.lines()
+
+
+def status_lines(status: ClusterStatus, *, pending: bool) -> list[str]:
+    """Return the list of nodes, if there are any, and that of all resources, as `crm_mon` has them."""
+    options = ShowOptions(inactive=True, pending=pending)
+    blocks = [*(node_blocks(status, options) if status.nodes else ()), *resource_blocks(status, options)]
+    return "\n".join(f"  * {block.title}:\n{item_lines(block.items, 2)}" for block in blocks).splitlines()
 
 
 def event_lines(events: list[Event]) -> list[str]:
@@ -174,15 +185,15 @@ def _amounts_text(told: Capacity | Use) -> str:
     return f"pcmk__assign_resource: {told.resource} utilization on {told.node}:{amounts}"
 
 
-def _banner(cluster: Cluster) -> list[str]:
+def _banner(status: ClusterStatus) -> list[str]:
     lines: list[str] = []
-    if cluster.options.maintenance_mode:
+    if status.summary.maintenance_mode:
         lines += [
             "",
             "              *** Resource management is DISABLED ***",
             "  The cluster will not attempt to start, stop or recover services",
         ]
-    total, disabled, blocked = counts(cluster)
+    total, disabled, blocked = status.summary.resources, status.summary.disabled, status.summary.blocked
     if disabled or blocked:
         if lines:
             lines.append("")

@@ -7,6 +7,7 @@ from crmsh.ground.envelope import Tag
 from crmsh.simulation.details import Details
 from crmsh.simulation.modifications import Injections, Modification, NodeModified, ResultInjected, TicketModified
 from crmsh.simulation.summary import ResourceChange, Summary
+from crmsh.status.model import ClusterStatus
 from pengine.run.printed_text import Capacity, Use
 from pengine.run.score_rows import lines_of
 from pengine.run.working import Cluster
@@ -29,12 +30,12 @@ class XmlWriter:
     def clock(self, line: str) -> None:
         """Nothing: the time is told as text only."""
 
-    def current_status(self, cluster: Cluster, details: Details | None) -> None:
+    def current_status(self, status: ClusterStatus, details: Details | None) -> None:
         """Add the status before anything is done."""
         assert details is not None
         details.add_to(self._root.add("cluster_status"))
 
-    def revised_status(self, cluster: Cluster, details: Details | None) -> None:
+    def revised_status(self, status: ClusterStatus, details: Details | None) -> None:
         """Add the status afterwards."""
         assert details is not None
         details.add_to(self._root.add("revised_cluster_status"))

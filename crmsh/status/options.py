@@ -34,6 +34,8 @@ class ShowOptions(Struct):
     detail: bool = False
     description: bool = False
     timing: bool = False
+    pending: bool = True
+    """What is under way stands in the place of a resource's role."""
     headers: bool = True
     ban_prefix: str = ""
     only_nodes: tuple[str, ...] | None = None

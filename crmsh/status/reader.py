@@ -152,10 +152,9 @@ class StatusReader:
         if resource.kind in (GROUP, CLONE) or (resource.removed and not resource.found.running_on):
             return
         counts[0] += 1
-        if _target_role(resource).lower() == "stopped":
-            counts[1] += 1
-        elif resource.found.blocked:
-            counts[2] += 1
+        limit = resource.settings.target_role
+        counts[1] += limit == STOPPED or (limit == UNPROMOTED and resource.top().settings.promotable)
+        counts[2] += resource.found.blocked
 
     def _read_nodes(self) -> None:
         cluster = self._cluster
@@ -253,6 +252,8 @@ class StatusReader:
             probe_failures=self._probe_failures(resource),
         )
         view.internal = resource.settings.internal
+        if resource.definition.bundle is not None:
+            view.unique = resource.kind == BUNDLE and resource.settings.clone_node_max > 1
         if resource.not_run:
             view.not_run, view.managed = obstacles.why_not_run(resource), False
         if resource.kind == BUNDLE:
@@ -263,10 +264,10 @@ class StatusReader:
         else:
             view.children = [self._resource(child) for child in resource.children]
         if resource.kind == CLONE:
-            view.possible_nodes = [
-                self._nodes[node.index] for node in self._cluster.nodes
-                if resource.placement.allowed.scores[node.index] != ABSENT
-            ]  # fmt: skip
+            indexes = [node.index for node in self._cluster.nodes]
+            allowed = [index for index in indexes if resource.placement.allowed.scores[index] != ABSENT]
+            known = (index for index in indexes if index in resource.found.known_on)
+            view.possible_nodes = [self._nodes[index] for index in allowed or known]
         self._views[resource.id] = view
         return view
 
@@ -547,6 +548,11 @@ def glance_at(document: Document, cluster: Cluster, newest: int) -> ClusterStatu
     """
     told = notable_histories(document.root, cluster, newest)
     return StatusReader(document.root, cluster, cluster.now, told).read()
+
+
+def outline_of(root: Element, cluster: Cluster) -> ClusterStatus:
+    """Nodes and resources alone; the cluster may be decided about."""
+    return StatusReader(root, cluster, cluster.now, ()).read()
 
 
 def operations_of(document: Document, cluster: Cluster, resources: Collection[str]) -> ClusterStatus:

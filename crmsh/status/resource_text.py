@@ -19,17 +19,18 @@ def resource_line(
     if resource.failed:
         text += " FAILED" + (f" {resource.role}" if resource.role == "Promoted" else "")
     else:
-        text += f" {resource.pending or resource.role}"
+        text += f" {(options.pending and resource.pending) or resource.role}"
     listed = many and len(resource.nodes) > 1
-    if node is not None and not listed:
+    node = None if listed else node
+    if node is not None:
         text += f" {node.name}"
-    elif node is None and resource.lock_node:
+    elif resource.lock_node:
         text += f" {resource.lock_node}"
     if resource.role == "Stopped" and resource.probe_failures:
         where = node.name if node is not None else next(iter(resource.probe_failures))
         if where in resource.probe_failures:
             text += f" ({resource.probe_failures[where]}) "
-    flags = _flags(resource, node)
+    flags = _flags(resource, node, options)
     if flags:
         text += f" ({', '.join(flags)})"
     if resource.description and (options.description or len(resource.nodes) > 1):
@@ -39,13 +40,13 @@ def resource_line(
     return text
 
 
-def _flags(resource: ResourceView, node: NodeView | None) -> list[str]:
+def _flags(resource: ResourceView, node: NodeView | None, options: ShowOptions) -> list[str]:
     flags = []
     if node is not None and not node.online and node.unclean:
         flags.append("UNCLEAN")
     if resource.lock_node and (node is None or node.name == resource.lock_node):
         flags.append("LOCKED")
-    if resource.pending_task == "monitor":
+    if options.pending and resource.pending_task == "monitor":
         flags.append("Monitoring")
     if resource.disabled:
         flags.append("disabled")
@@ -180,7 +181,6 @@ def _clone_item(clone: ResourceView, options: ShowOptions) -> Item | None:
     items: list[Item] = []
     promoted: list[str] = []
     started: list[str] = []
-    stopped = 0
     for child in clone.children:
         if not shown_resource(options, child, whole):
             continue
@@ -191,18 +191,16 @@ def _clone_item(clone: ResourceView, options: ShowOptions) -> Item | None:
             item = resource_item(child, options)
             if item is not None:
                 items.append(item)
-        elif how == "stopped":
-            stopped += 1
         elif how in ("promoted", "started"):
             (promoted if how == "promoted" else started).append(child.running_on()[0].name)
-    _add_instance_lists(items, clone, options, promoted, started, stopped)
+    _add_instance_lists(items, clone, options, promoted, started)
     return Item(f"{text}:", items) if items else None
 
 
 def _bundle_item(bundle: ResourceView, options: ShowOptions) -> Item:
     """A bundle: a line for each replica; with detail, all parts of each."""
     several = len(bundle.children) > 1
-    flags = [flag for flag in _container_flags(bundle) if flag != "disabled"]
+    flags = ["unique"] * bundle.unique + [flag for flag in _container_flags(bundle) if flag != "disabled"]
     text = f"Container bundle{' set' if several else ''}: {bundle.id} [{bundle.image}]"
     text += "".join(f" ({flag})" for flag in flags)
     whole = named_itself(options, bundle)
@@ -235,17 +233,17 @@ def _replica_line(replica: ResourceView, options: ShowOptions) -> str:
 
 
 def _instance_display(child: ResourceView, clone: ResourceView, options: ShowOptions) -> str:
-    """How an instance is shown: full, promoted, started, stopped, or empty for not at all."""
+    """How an instance is shown: full, promoted, started, or empty for not at all."""
     partly = child.is_active(False)
     if options.detail:
         cannot_run = any(p.probe_failures for p in child.primitives())
         return "full" if partly or (not child.orphaned and (options.inactive or clone.unique or cannot_run)) else ""
     if clone.unique:
         return "full" if partly or options.inactive else ""
-    if any(p.pending_task and p.pending_task != "probe" for p in child.primitives()):
+    if options.pending and any(p.pending_task and p.pending_task != "probe" for p in child.primitives()):
         return "full"
     if not partly:
-        return "stopped" if not child.orphaned else ""
+        return ""
     parts = child.primitives()
     if any(p.orphaned or p.failed or not p.managed for p in parts):
         return "full"
@@ -258,12 +256,7 @@ def _instance_display(child: ResourceView, clone: ResourceView, options: ShowOpt
 
 
 def _add_instance_lists(
-    items: list[Item],
-    clone: ResourceView,
-    options: ShowOptions,
-    promoted: list[str],
-    started: list[str],
-    stopped: int,
+    items: list[Item], clone: ResourceView, options: ShowOptions, promoted: list[str], started: list[str]
 ) -> None:
     if promoted:
         items.append(Item(f"Promoted: [ {' '.join(sorted(promoted, key=natural))} ]"))
@@ -273,7 +266,8 @@ def _add_instance_lists(
             limited = clone.configured_target_role.lower() in ("unpromoted", "slave")
             title = f"Unpromoted (target-role:{clone.configured_target_role})" if limited else "Unpromoted"
         items.append(Item(f"{title}: [ {' '.join(sorted(started, key=natural))} ]"))
-    if not options.inactive or options.detail or clone.unique or not stopped:
+    all_listed = sum(not child.orphaned for child in clone.children) <= len(promoted) + len(started)
+    if not options.inactive or options.detail or clone.unique or all_listed:
         return
     busy = {node.name for node in clone.running_on()}
     by_state: dict[str, list[str]] = {}

@@ -132,7 +132,7 @@ def _resource(parent: Tag, resource: ResourceView, options: ShowOptions, whole: 
                 id=resource.id,
                 type=resource.launcher,
                 image=resource.image,
-                unique=False,
+                unique=resource.unique,
                 maintenance=resource.maintenance,
                 managed=resource.managed,
                 failed=resource.failed,

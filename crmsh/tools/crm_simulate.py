@@ -21,6 +21,7 @@ from crmsh.simulation.status_document import write_changes
 from crmsh.simulation.summary import summarize
 from crmsh.simulation.text import TextWriter
 from crmsh.simulation.xml_output import XmlWriter
+from crmsh.status.reader import outline_of
 from crmsh.tools.simulation_arguments import LIVE, TOOL, Arguments
 from crmsh.tools.simulation_files import Store, name_of, place_to_write_back, read, write_document, write_text
 from ipc import exit_codes
@@ -116,7 +117,7 @@ class _Simulation:
         """Write the answer and all files but the document at the end; return the exit status."""
         arguments, writer = self._arguments, self._writer
         writer.clock(self._clock)
-        writer.current_status(self._cluster, self._details())
+        writer.current_status(outline_of(self._root, self._cluster), self._details())
         self._change(self._root)
         if not arguments.decide:
             return exit_codes.OK
@@ -164,7 +165,7 @@ class _Simulation:
         if _keeps_document(self._call, self._arguments):
             write_changes(self._root, simulation.changes)
             details = self._details()
-        self._writer.revised_status(self._cluster_of(simulation.state), details)
+        self._writer.revised_status(outline_of(self._root, self._cluster_of(simulation.state)), details)
         if simulation.complete:
             return exit_codes.OK
         _tell(self._call, ["Transition failed: terminated", "An invalid transition was produced"])

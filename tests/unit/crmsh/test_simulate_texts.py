@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from crmsh.simulation.status_text import status_lines
+from crmsh.simulation.text import status_lines
+from crmsh.status.reader import outline_of
 from pengine.run.working import Cluster
 from pengine.scheduler import decide
 from pengine.status.cluster import read_cluster
@@ -18,7 +19,7 @@ def cluster_of(text: str) -> Cluster:
 
 
 def line_of(text: str, resource: str, *, show_pending: bool) -> str:
-    lines = status_lines(cluster_of(text), show_pending)
+    lines = status_lines(outline_of(build(text)[0], cluster_of(text)), pending=show_pending)
     return next(" ".join(line.split()) for line in lines if line.strip().startswith(f"* {resource}\t"))
 
 
