@@ -22,6 +22,7 @@ Faces:
 
     caller          what a command has from whoever calls it: arguments, environment, streams, preferences
     tools           one module for each command line tool
+    help            the pages of `crm help` that no table of commands gives
     levels, shell   the commands of `crm`; its prompt and completion
     warm            processes that have the tools in memory
 """

@@ -5,14 +5,12 @@ from __future__ import annotations
 from textwrap import wrap
 
 from crmsh.ground.errors import did_you_mean
+from crmsh.help.options import option_names, option_page
+from crmsh.help.texts import TOPICS, all_messages, line_page, message_pages, topic_page, topics_text
 from crmsh.language.grammar_help import usage_of
 from crmsh.language.keywords import OBJECT_WORDS, OTHER_WORDS
 from crmsh.levels.framework import Command, CommandError, Level, level_below
-from crmsh.levels.line_pages import PAGES as LINES
-from crmsh.levels.message_pages import all_messages, message_pages
-from crmsh.levels.option_pages import option_names, option_page
 from crmsh.levels.root import LEVEL as ROOT
-from crmsh.levels.topics import TOPICS, topics_text
 
 
 def command_help(level: Level, command: Command) -> str:
@@ -56,7 +54,7 @@ def help_for(level: Level, arguments: list[str]) -> str:
     if arguments == ["topics"]:
         return topics_text()
     if arguments[0] in TOPICS:
-        return TOPICS[arguments[0]]
+        return topic_page(arguments[0])
     if arguments == ["messages"]:
         return all_messages()
     for start in (level, ROOT):
@@ -68,7 +66,7 @@ def help_for(level: Level, arguments: list[str]) -> str:
             if command is not None:
                 return command_help(current, command)
             if current.is_object is not None and current.is_object(word):
-                return _object_help(word)
+                return object_help(word)
             current = level_below(current, word)
             if current is None:
                 break
@@ -81,7 +79,8 @@ def help_for(level: Level, arguments: list[str]) -> str:
     raise CommandError(f"there is no help for '{' '.join(arguments)}'{did_you_mean(arguments[-1], known)}")
 
 
-def _object_help(word: str) -> str:
+def object_help(word: str) -> str:
+    """The page of the lines that begin with a word."""
     keyword = OTHER_WORDS.get(word.lower(), word.lower())
-    more = LINES.get(keyword, "")
+    more = line_page(keyword)
     return usage_of(word) + (f"\n{more}" if more else "")

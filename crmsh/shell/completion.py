@@ -6,11 +6,11 @@ Configuration lines ask the grammar what it accepts; everything else is in the t
 from __future__ import annotations
 
 from crmsh.ground.failure import Failure
+from crmsh.help.texts import TOPICS
 from crmsh.language.grammar_help import USAGES
 from crmsh.language.words import Word, split_words
 from crmsh.levels.finding import EVERYWHERE, find
 from crmsh.levels.framework import Candidate, Command, Level, Session
-from crmsh.levels.topics import TOPICS
 from crmsh.shell.candidates import REQUIRED, source
 from crmsh.shell.object_completion import object_candidates
 

@@ -9,20 +9,25 @@ from importlib import import_module
 from pathlib import Path
 
 from crmsh.commands import TOOLS
+from crmsh.help.options import option_names, option_page
+from crmsh.help.texts import TOPICS, all_messages, topic_page
+from crmsh.language.keywords import OBJECT_WORDS
 from crmsh.levels.framework import Level, level_below
-from crmsh.levels.help import command_help
+from crmsh.levels.help import command_help, object_help
 from crmsh.levels.root import LEVEL as ROOT
-from crmsh.levels.topics import TOPICS
 from ipc.version import VERSION
 
 PLACES = TOOLS | {"crm_simulate": "crmsh.tools.crm_simulate:main"}  # which, unlike the command, returns
 
 
 def shell_page() -> str:
-    """The page of `crm`: its options, then every command of every level, then the topics of its help."""
+    """The page of `crm`: its options, then all that its help has."""
     parts = [_head("crm", "the cluster's shell"), _plain("OPTIONS", _help_of("crmsh.shell.crm:main"))]
     parts += [_level(level) for level in levels_below(ROOT)]
-    parts += [_plain(topic.upper(), text) for topic, text in TOPICS.items()]
+    parts += [_plain(topic.upper(), topic_page(topic)) for topic in TOPICS]
+    parts += [_plain(f"OBJECT {word.upper()}", object_help(word)) for word in OBJECT_WORDS]
+    parts.append(_plain("OPTIONS OF CLUSTERS, RESOURCES AND OPERATIONS", "\n".join(map(option_page, option_names()))))
+    parts.append(_plain("MESSAGES", all_messages()))
     return "".join(parts)
 
 

@@ -6,17 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.language.keywords import is_object_word
+from crmsh.help.options import option_names
+from crmsh.help.texts import TOPICS, line_page, messages, topic_page
+from crmsh.language.keywords import OBJECT_WORDS, is_object_word
 from crmsh.language.parse import parse_line
 from crmsh.language.words import split_words
 from crmsh.levels.finding import find
 from crmsh.levels.framework import Command, CommandError, Level
 from crmsh.levels.help import command_help, help_for
-from crmsh.levels.line_pages import PAGES as LINES
-from crmsh.levels.message_pages import MESSAGES
-from crmsh.levels.option_pages import option_names
 from crmsh.levels.root import LEVEL
-from crmsh.levels.topics import TOPICS
 from crmsh.shell.manual import levels_below
 from tests.unit.crmsh.samples import EMPTY
 from tests.unit.crmsh.shell import run
@@ -36,7 +34,7 @@ def test_the_example_of_a_command_is_one_that_it_takes(level: Level, command: Co
 
 @pytest.mark.parametrize("topic", TOPICS)
 def test_what_a_topic_tells_to_type_means_something(topic: str) -> None:
-    typed = [line.strip().partition("   ")[0] for line in TOPICS[topic].splitlines() if line.startswith("    ")]
+    typed = [line.strip().partition("   ")[0] for line in topic_page(topic).splitlines() if line.startswith("    ")]
     for line in typed:
         words = line.split()
         if words[0] == "crm":
@@ -61,7 +59,7 @@ primitive pdu-b stonith:fence_apc ip=192.0.2.104 username=a
 """What the examples speak of."""
 
 
-@pytest.mark.parametrize("keyword", LINES)
+@pytest.mark.parametrize("keyword", [word for word in OBJECT_WORDS if line_page(word)])
 def test_the_examples_of_a_kind_of_line_are_taken_as_they_stand(keyword: str, tmp_path: Path) -> None:
     cib = tmp_path / "cib.xml"
     nodes = "".join(f'<node id="{number}" uname="n{number}"/>' for number in (1, 2, 3))
@@ -92,7 +90,7 @@ def test_a_message_leads_to_what_to_do_about_it() -> None:
         help_for(LEVEL, ["nonsense"])
 
 
-@pytest.mark.parametrize("part", MESSAGES)
+@pytest.mark.parametrize("part", messages())
 def test_each_message_that_is_explained_is_one_that_is_printed(part: str) -> None:
     sources = (path for package in ("crmsh", "crmd", "cib", "heartbeat") for path in (ROOT / package).rglob("*.py"))
-    assert any(part in path.read_text() for path in sources if path.name != "message_pages.py")
+    assert any(part in path.read_text() for path in sources)

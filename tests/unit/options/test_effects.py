@@ -6,7 +6,7 @@ from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
 from cib.catalogue.resource_meta import CLONE_META, DEVICE_META, GROUP_META, RESOURCE_META
 from crmsh.configuration.cluster_options import options_text
-from crmsh.levels.option_pages import option_page
+from crmsh.help.options import option_page
 from crmsh.tools import crm_resource
 from docs.make_options import PAGE
 from tests.unit.options.carried_out import CARRIED_OUT
