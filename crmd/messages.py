@@ -12,7 +12,7 @@ from cib.access.part import Part
 from cib.requests import Request as CibRequest
 from heartbeat.file_changes import FileChange, FilesTaken
 from heartbeat.messages import Status
-from stonith.messages import DeviceAnswer
+from stonith.messages import DeviceAnswer, FencingState
 
 
 class QueryCib(msgspec.Struct, frozen=True, tag=True):
@@ -375,7 +375,7 @@ class FenceRecord(msgspec.Struct, frozen=True):
 
     target: str
     action: str
-    state: Literal["pending", "success", "failed"]
+    state: FencingState
     origin: str
     executed_by: str
     device: str

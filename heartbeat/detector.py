@@ -105,7 +105,7 @@ class Detector:
         old = peer.heartbeat.sender
         if peer.alive:
             self._lost[old.name] = (old, now)
-            if peer.heartbeat.status != "leaving":
+            if not peer.heartbeat.is_goodbye:
                 text = f"{old.name} began a new life before its silence was noticed; the old one is lost"
                 effects.append(Note("notice", "peer.restarted", text, {"peer": old.name, "old": old.generation}))
         return [*effects, *self._appear(heartbeat, now)]
@@ -145,7 +145,7 @@ class Detector:
             return False, [self._timer(name, peer.heard_at)]
         self._die(peer, now)
         silent_ms = now - peer.heard_at
-        if peer.heartbeat.status == "leaving":
+        if peer.heartbeat.is_goodbye:
             return True, [Note("info", "peer.gone", f"{name} is gone, as it said", {"peer": name})]
         text = f"{name} is lost: nothing was heard from it for {silent_ms} ms"
         return True, [
@@ -173,7 +173,7 @@ class Detector:
 
     def _hold(self, heartbeat: Heartbeat) -> None:
         self._heard[heartbeat.sender.name] = heartbeat
-        if heartbeat.status == "leaving":
+        if heartbeat.is_goodbye:
             self._goodbyes[heartbeat.sender.name] = heartbeat.sender
 
     def _die(self, peer: _Peer, now: Milliseconds) -> None:

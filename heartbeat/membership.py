@@ -200,7 +200,7 @@ class Membership:
     def _is_fit(self, member: Member, now: Milliseconds) -> bool:
         assert self._view is not None
         heartbeat = self._detector.heard.get(member.name)
-        if heartbeat is None or heartbeat.sender != member or heartbeat.status == "leaving":
+        if heartbeat is None or heartbeat.sender != member or heartbeat.is_goodbye:
             return False
         if self._me not in heartbeat.hears and now >= self._settled_at:
             return False
@@ -265,7 +265,7 @@ class Membership:
                 late=self._detector.is_late(name, now),
             )
             for name, heartbeat in sorted(self._detector.heard.items())
-            if heartbeat.status != "leaving"
+            if not heartbeat.is_goodbye
             and (heartbeat.ready or heartbeat.view is not None)
             and (among is None or heartbeat.sender in among)
         ]
@@ -370,7 +370,7 @@ class Membership:
 
     def _is_here(self, member: Member) -> bool:
         heartbeat = self._detector.heard.get(member.name)
-        return heartbeat is not None and heartbeat.sender == member and heartbeat.status != "leaving"
+        return heartbeat is not None and heartbeat.sender == member and not heartbeat.is_goodbye
 
     def _is_worse(self, propose: Propose, now: Milliseconds) -> bool:
         if self._view is None:

@@ -73,6 +73,11 @@ class Heartbeat(msgspec.Struct, frozen=True, tag="h", array_like=True):
     newest: int = 1
     """The versions of the protocol that the sender speaks (`heartbeat.versions`)."""
 
+    @property
+    def is_goodbye(self) -> bool:
+        """Whether the sender has stopped what it ran, and leaves."""
+        return self.status == "leaving"
+
 
 class Propose(msgspec.Struct, frozen=True, tag="p", array_like=True):
     """First phase: the coordinator asks the members to vote for this view."""

@@ -202,6 +202,26 @@ class Finished(msgspec.Struct, frozen=True, tag=True):
     traits: AgentTraits | None = None
     """None: the operation needs none, or the agent's meta-data could not be had in time."""
 
+    def answered(self, *codes: int) -> bool:
+        """Whether the agent itself ended with one of these; beside another status the code is not its word."""
+        return self.status is OperationStatus.DONE and self.exit_code in codes
+
+    @property
+    def succeeded(self) -> bool:
+        """Whether the agent did what was asked."""
+        return self.answered(OcfExit.OK)
+
+    @property
+    def says_stopped(self) -> bool:
+        """Whether the resource is known not to be active after it."""
+        action = self.operation.action
+        return (action == "stop" and self.succeeded) or (action == "monitor" and self.answered(OcfExit.NOT_RUNNING))
+
+    @property
+    def was_cancelled(self) -> bool:
+        """Whether nothing was executed."""
+        return self.status is OperationStatus.CANCELLED
+
 
 class Accepted(msgspec.Struct, frozen=True, tag=True):
     """The order is queued under this call id."""

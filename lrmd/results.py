@@ -124,7 +124,7 @@ def warning(result: Finished, agent: AgentName) -> Note | None:
         return Note("warning", "agent.no_status", f"{name}: {NO_STATUS}", {"resource": name})
     if result.status in (OperationStatus.CANCELLED, OperationStatus.NOT_INSTALLED) or not result.output:
         return None
-    if result.status is OperationStatus.DONE and result.exit_code in _NO_FAILURES:
+    if result.answered(*_NO_FAILURES):
         return None
     said = " | ".join(printable(line).strip() for line in result.output.splitlines()[-_SAID_LINES:] if line.strip())
     text = f"{name}: {result.operation.action} failed ({result.exit_code}); {agent} said: {said}"

@@ -37,6 +37,7 @@ from stonith.messages import (
     MANUAL,
     WATCHDOG,
     FenceRecord,
+    FencingState,
     ForwardRequest,
     ForwardResult,
     ResetYourself,
@@ -274,7 +275,7 @@ class Fencer:
         number = self._last_job
         wall = self._wall()
         record = FenceRecord(
-            key=self._key(number), target=target, action=action, state="pending", origin=self._node,
+            key=self._key(number), target=target, action=action, state=FencingState.PENDING, origin=self._node,
             client=client, executed_by="", device="", asked_at=wall, completed_at=WallSeconds(0), why=why,
         )  # fmt: skip
         keys = [waiter.key] if isinstance(waiter, RemoteWaiter) else []
@@ -616,7 +617,7 @@ class Fencer:
         self._last_job += 1
         self._history.keep(
             FenceRecord(
-                key=self._key(self._last_job), target=event.target, action="off", state="success",
+                key=self._key(self._last_job), target=event.target, action="off", state=FencingState.SUCCESS,
                 origin=self._node, client=event.client, executed_by=self._node, device=MANUAL, asked_at=wall,
                 completed_at=wall, reason="a person confirmed that it is down", life=life,
             )
@@ -640,7 +641,7 @@ class Fencer:
         if job.local and (not any(ended) or self._history.has(job.record.key)):
             self._history.keep(
                 replace(
-                    job.record, state="success" if ok else "failed", executed_by=by, device=device,
+                    job.record, state=FencingState.ended(well=ok), executed_by=by, device=device,
                     completed_at=self._wall(), reason=reason, life=job.life if ok else 0,
                 )
             )  # fmt: skip

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 from ipc.units import WallSeconds
 from stonith.device import is_same_node
 from stonith.events import FencedAlive, FencerEffect, RecordChanged, SendFencer
-from stonith.messages import MANUAL, FenceRecord, ShareRecords
+from stonith.messages import MANUAL, FenceRecord, FencingState, ShareRecords
 
 MAX_RECORDS = 200
 """Older ones are dropped; a cluster that fences more often than that has other troubles."""
@@ -41,7 +41,7 @@ class History:
         """Another member says this; `going_on`: the keys of what this node is about to do or to have done."""
         self._forget(said.cleaned)
         for record in said.records:
-            if record.origin == self._node and record.state == "pending" and record.key not in going_on:
+            if record.origin == self._node and not record.state.is_over and record.key not in going_on:
                 # An earlier life of this controller asked and can't tell the outcome any more.
                 self._give_up(record, "the controller that asked was restarted", now)
             else:
@@ -61,16 +61,16 @@ class History:
         If it failed, that one may still ask others, unless it is gone.
         """
         record = self._records.get(key)
-        if record is None or record.state != "pending" or (not ok and record.origin in self._members):
+        if record is None or record.state.is_over or (not ok and record.origin in self._members):
             return False
         done = replace(record, executed_by=by, device=device, completed_at=now, reason=reason)
-        self.keep(replace(done, state="success" if ok else "failed", life=life if ok else 0))
+        self.keep(replace(done, state=FencingState.ended(well=ok), life=life if ok else 0))
         return True
 
     def lose(self, member: str, now: WallSeconds) -> None:
         """A member is gone: of what it asked for nobody will report the end, unless another one is at it."""
         for record in self.records():
-            if record.state != "pending" or member not in (record.origin, record.executed_by):
+            if record.state.is_over or member not in (record.origin, record.executed_by):
                 continue
             if record.origin not in self._members and record.executed_by not in self._members:
                 self._give_up(record, f"{member} left the cluster", now)
@@ -99,13 +99,13 @@ class History:
         keys = tuple(
             record.key
             for record in self.records()
-            if record.state != "pending" and (not target or is_same_node(record.target, target))
+            if record.state.is_over and (not target or is_same_node(record.target, target))
         )
         self._forget(keys)
         self._out.append(SendFencer((), ShareRecords((), keys)))
 
     def _give_up(self, record: FenceRecord, reason: str, now: WallSeconds) -> None:
-        self.keep(replace(record, state="failed", completed_at=now, reason=reason))
+        self.keep(replace(record, state=FencingState.FAILED, completed_at=now, reason=reason))
 
     def _forget(self, keys: tuple[str, ...]) -> None:
         for key in keys:
@@ -119,7 +119,7 @@ class History:
         if record.key in self._cleaned:
             return False
         known = self._records.get(record.key)
-        if known == record or (known is not None and known.state != "pending"):
+        if known == record or (known is not None and known.state.is_over):
             return False
         self._records[record.key] = record
         while len(self._records) > MAX_RECORDS:
@@ -134,7 +134,7 @@ class History:
         Whoever reads that was not reset: the device switches another machine, cuts off disks alone, or a person was
         wrong while no link worked. The others believe it, and start what runs here.
         """
-        over = record.state == "success" and record.action != "on" and is_same_node(record.target, self._node)
+        over = record.state.has_fenced(record.action) and is_same_node(record.target, self._node)
         if over and record.life and record.life == self._life:
             by = "a person" if record.device == MANUAL else f"{record.device} on {record.executed_by}"
             self._out.append(FencedAlive(f"{by} says that this node was fenced, and it was not"))

@@ -1,6 +1,6 @@
 """The history of fencing, and what the fencers of different nodes tell each other."""
 
-from typing import Literal
+from enum import StrEnum
 
 import msgspec
 
@@ -15,6 +15,49 @@ MANUAL = "manual"
 """The device that a record names when a person confirmed that the node is down."""
 
 
+class FencingState(StrEnum):
+    """How far a fencing has come, and what follows from that. Nobody else compares these."""
+
+    FAILED = "failed"
+    PENDING = "pending"
+    SUCCESS = "success"
+
+    @classmethod
+    def ended(cls, *, well: bool) -> "FencingState":
+        """That of one that is over."""
+        return cls.SUCCESS if well else cls.FAILED
+
+    @property
+    def is_over(self) -> bool:
+        """Whether nothing more comes of it."""
+        return self is not FencingState.PENDING
+
+    @property
+    def succeeded(self) -> bool:
+        """Whether its action was done."""
+        return self is FencingState.SUCCESS
+
+    @property
+    def failed(self) -> bool:
+        """Whether it was tried in vain, which somebody has to look into."""
+        return self is FencingState.FAILED
+
+    def has_fenced(self, action: str) -> bool:
+        """Whether a node went down by it: `on` lets one in."""
+        return self.succeeded and action != "on"
+
+    @property
+    def verb(self) -> str:
+        """What stands between a node and `fenced` in a sentence."""
+        match self:
+            case FencingState.FAILED:
+                return "could not be"
+            case FencingState.PENDING:
+                return "is being"
+            case FencingState.SUCCESS:
+                return "was"
+
+
 class FenceRecord(msgspec.Struct, frozen=True):
     """One fencing action: asked for, going on, or over."""
 
@@ -22,7 +65,7 @@ class FenceRecord(msgspec.Struct, frozen=True):
     """Unique for every request of every life of the origin's controller; a record replaces an older one of its key."""
     target: str
     action: FenceAction
-    state: Literal["pending", "success", "failed"]
+    state: FencingState
     origin: str
     """The node that asked."""
     client: str

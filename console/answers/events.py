@@ -28,8 +28,8 @@ def events(status: ClusterStatus, resource: str = "", limit: int = 0) -> list[Ev
     found = [
         Event(
             operation.last_change, history.resource, node.name, operation.task, operation.interval_ms,
-            operation.rc_text if operation.status == "Done" else operation.status,
-            operation.status != "Done" or operation.rc not in _expected(operation.task), operation.exec_ms,
+            operation.rc_text if operation.is_done else operation.status,
+            not operation.is_done or operation.rc not in _expected(operation.task), operation.exec_ms,
             reasons.get((node.name, history.resource, operation.call), ""),
         )
         for node, histories in status.history

@@ -13,13 +13,11 @@ from console.answers.resources import Row, failures_by_resource, row_of
 from console.picture import Picture
 from crmd.recorded.fencing_link import devices_of
 from crmsh.status.model import ClusterStatus, FencingView, NodeView, ResourceView
-from crmsh.status.words import node_state
 from stonith.device import Device, Level, is_same_node
 from stonith.hosts import in_static_list, static_names
 from stonith.messages import CLUSTER, MANUAL
 from stonith.topology import UnreadableLevel, levels_for
 
-_PENDING, _FENCED, _FAILED = "pending", "success", "failed"
 HISTORY_MAX = 50
 
 
@@ -118,7 +116,7 @@ def _lost(picture: Picture, node: NodeView, reached_by: tuple[str, ...]) -> Lost
     live = picture.reading.live is not None
     return Lost(
         node.name,
-        node_state(node),
+        node.state,
         node.online,
         tuple(_waiting(picture, node.name)),
         tuple(_attempt(record) for record in _since_last_success(status, node.name)),
@@ -148,23 +146,19 @@ def _attempt(record: FencingView) -> Attempt:
     what = "switched on" if record.action == "on" else "fenced"
     if record.device == MANUAL:
         text = f"somebody said that {record.target} is off"
-    elif record.state == _PENDING:
-        text = f"{record.target} is being {what}{by}"
-    elif record.state == _FENCED:
-        text = f"{record.target} was {what}{by}"
     else:
-        text = f"{record.target} could not be {what}{by}"
+        text = f"{record.target} {record.state.verb} {what}{by}"
     wanted = record.why or (f"wanted by {record.client} on {record.origin}" if record.client != CLUSTER else "")
     at = record.when or record.asked
-    return Attempt(record.target, at, record.state, text, record.reason if record.state == _FAILED else "", wanted)
+    return Attempt(record.target, at, record.state.value, text, record.reason if record.state.failed else "", wanted)
 
 
 def _reach(node: NodeView, devices: list[Device], levels: tuple[Level, ...]) -> Reach:
     try:
         mine = levels_for(node.name, levels)
     except UnreadableLevel as error:
-        return Reach(node.name, node_state(node), (), has_levels=True, trouble=str(error))
+        return Reach(node.name, node.state, (), has_levels=True, trouble=str(error))
     if mine is not None:
-        return Reach(node.name, node_state(node), tuple(level.devices for level in mine), has_levels=True)
+        return Reach(node.name, node.state, tuple(level.devices for level in mine), has_levels=True)
     found = [each.id for each in devices if in_static_list(each, node.name) or not static_names(each)]
-    return Reach(node.name, node_state(node), tuple((name,) for name in found), has_levels=False)
+    return Reach(node.name, node.state, tuple((name,) for name in found), has_levels=False)

@@ -14,7 +14,6 @@ from crmsh.ground.failure import Failure
 from crmsh.language.secret_values import shown
 from crmsh.status.finding import RISK, WELL, WRONG
 from crmsh.status.model import ClusterStatus, NodeView
-from crmsh.status.words import node_state
 from ipc import exit_codes
 from stonith.device import Device
 from stonith.hosts import in_static_list, static_names
@@ -122,7 +121,7 @@ def _node(status: ClusterStatus, view: NodeView) -> Node:
         for history in histories if history.fail_count > 0
     ]  # fmt: skip
     return Node(
-        view.name, view.kind, node_state(view), _level(view), view.coordinator, view.health_colour,
+        view.name, view.kind, view.state, _level(view), view.coordinator, view.health_colour,
         sum(not each.internal for each in view.running), tuple(failed),
     )  # fmt: skip
 

@@ -10,7 +10,6 @@ from msgspec import Struct
 from console.picture import Picture
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import Failure
-from crmsh.status.words import node_state
 from ipc import exit_codes
 
 BEGIN, MOVING, EMPTY, AWAY, LOST = "begin", "moving", "empty", "away", "lost"
@@ -44,4 +43,4 @@ def patching(picture: Picture, name: str) -> Patching:
         step = BEGIN
     else:
         step = MOVING if there else EMPTY
-    return Patching(view.name, node_state(view), step, there)
+    return Patching(view.name, view.state, step, there)

@@ -17,7 +17,6 @@ from crmsh.simulation.reach import out_of_reach
 from crmsh.simulation.status_copy import StatusCopy
 from crmsh.status.finding import RISK, WELL, WRONG
 from crmsh.status.model import ClusterStatus, ResourceView
-from crmsh.status.words import node_state
 from ipc import exit_codes
 
 ROUNDS_MAX = 10
@@ -185,8 +184,8 @@ def _where(view: ResourceView) -> str:
 
 
 def _nodes(now: ClusterStatus, then: ClusterStatus) -> Iterator[Place]:
-    later = {view.name: node_state(view) for view in then.nodes}
+    later = {view.name: view.state for view in then.nodes}
     for view in now.nodes:
-        before, after = node_state(view), later.get(view.name, "unknown")
+        before, after = view.state, later.get(view.name, "unknown")
         if before != after:
             yield Place(view.name, before, after)

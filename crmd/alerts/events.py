@@ -34,7 +34,7 @@ def node_event(node: str, node_id: str, state: Literal["member", "lost"]) -> Ale
 
 def fencing_event(record: FenceRecord) -> AlertEvent:
     """A fencing ended."""
-    good = record.state == "success"
+    good = record.state.succeeded
     outcome = "OK" if good else f"Error ({record.reason})" if record.reason else "Error"
     text = (
         f"Operation {record.action} of {record.target} by {record.executed_by or 'the cluster'} "

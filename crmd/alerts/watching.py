@@ -86,7 +86,7 @@ class Watch:
             yield event
 
     def _fenced(self, record: FenceRecord) -> Iterator[AlertEvent]:
-        if record.state == "pending":
+        if not record.state.is_over:
             self._fencing.add(record.key)
             return
         # A node that comes is given the whole history; what was over by then others have told.

@@ -98,7 +98,7 @@ def failure_value(result: Finished, offsets: FailureOffsets) -> str:
         return ""
     if operation.action == "monitor" and operation.interval_ms == 0:
         return ""
-    if operation.action in NOT_KEPT or result.status is OperationStatus.CANCELLED:
+    if operation.action in NOT_KEPT or result.was_cancelled:
         return ""
     task = recorded_task(operation.action, int(result.status))
     offset = {"start": offsets.start, "stop": offsets.stop}.get(task, "1")

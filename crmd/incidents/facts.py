@@ -116,17 +116,17 @@ class Listener:
             yield Occasion(at, f"{node} joined")
 
     def _of_fencing(self, record: FenceRecord, at: int) -> Iterator[Fact]:
-        if record.state == "pending":
+        if not record.state.is_over:
             self._fencing.add(record.key)
             return
         is_new = record.key in self._fencing or abs(record.completed_at * 1000 - at) < 2000
         self._fencing.discard(record.key)
         if not is_new or record.action == "on":
             return
-        if record.state == "failed":
+        if record.state.failed:
             text = f"attempt to fence {record.target} failed ({record.reason or 'no reason was told'})"
         elif record.device == MANUAL:
             text = f"{record.target} confirmed to be off by {record.client}"
         else:
             text = f"{record.target} fenced{'' if record.why else f' for {record.client}'}"
-        yield Fenced(at, record.target, text, record.state == "success")
+        yield Fenced(at, record.target, text, record.state.succeeded)

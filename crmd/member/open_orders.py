@@ -22,9 +22,7 @@ from lrmd.messages import (
     Finished,
     Forget,
     Forgotten,
-    OcfExit,
     Operation,
-    OperationStatus,
     OrderStamp,
     Refused,
     ResourceTable,
@@ -102,13 +100,12 @@ class OpenOrders:
         own = entry is not None and entry.kind == "local"
         operation = result.operation
         self._adopted.pop(operation.transition_key, None)
-        if result.status is OperationStatus.CANCELLED:
+        if result.was_cancelled:
             if not own:
                 self._answer(entry.key if entry is not None else operation.transition_key, "done")
             return Ending.ANSWERED
         if operation.action in NOT_KEPT:
-            good = result.exit_code == OcfExit.OK and result.status is OperationStatus.DONE
-            self._answer(operation.transition_key, "done" if good else "failed")
+            self._answer(operation.transition_key, "done" if result.succeeded else "failed")
             return Ending.ANSWERED
         return Ending.OWN if own and not operation.interval_ms else Ending.HISTORY
 

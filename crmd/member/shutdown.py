@@ -18,7 +18,7 @@ from crmd.outbox import Outbox
 from crmd.timers import Timer, Whose
 from heartbeat.messages import Reset
 from lrmd.actions import announces_migration
-from lrmd.messages import AgentName, Finished, OcfExit, Operation, OperationStatus, OrderStamp, ResourceTable
+from lrmd.messages import AgentName, Finished, OcfExit, Operation, OrderStamp, ResourceTable
 
 LEAVE_TIMER = Timer(Whose.LEAVING, "wish")
 LOCAL_STOP_TIMER = Timer(Whose.LEAVING, "view")
@@ -76,31 +76,27 @@ class ActiveResources:
         self._note_role(result)
         operation = result.operation
         name = operation.resource
-        done = result.status is OperationStatus.DONE
         if operation.action in ("start", "stop"):
             self._stop_failed.pop(name, None)
-        stopped = (operation.action == "stop" and done and result.exit_code == OcfExit.OK) or (
-            operation.action == "monitor" and done and result.exit_code == OcfExit.NOT_RUNNING
-        )
-        if stopped and announces_migration(operation):
+        if result.says_stopped and announces_migration(operation):
             self._operations[name] = operation
-        elif stopped:
+        elif result.says_stopped:
             self._operations.pop(name, None)
         elif operation.action == "stop":
             self._stop_failed[name] = None
         elif operation.action in ("start", "promote", "demote", "migrate_from") or (
-            operation.action == "monitor" and done and result.exit_code in (OcfExit.OK, OcfExit.RUNNING_PROMOTED)
+            operation.action == "monitor" and result.answered(OcfExit.OK, OcfExit.RUNNING_PROMOTED)
         ):
             self._operations.setdefault(name, operation)
 
     def _note_role(self, result: Finished) -> None:
         name, code = result.operation.resource, result.exit_code
-        if result.status is OperationStatus.CANCELLED:
+        if result.was_cancelled:
             return  # nothing was executed: its exit code is no answer of the agent
         match result.operation.action:
             case "promote":
                 self._promoted.add(name)  # one that failed may have done it all the same
-            case "demote" | "stop" | "start" if result.status is OperationStatus.DONE and code == OcfExit.OK:
+            case "demote" | "stop" | "start" if result.succeeded:
                 self._promoted.discard(name)
             case "monitor" if code in (OcfExit.RUNNING_PROMOTED, OcfExit.FAILED_PROMOTED, OcfExit.DEGRADED_PROMOTED):
                 self._promoted.add(name)

@@ -48,7 +48,7 @@ def ended_by(cib: Histories, node: str, result: Finished) -> list[Request]:
     # The names in an announcement would outlast the result that is written over it.
     announced = [each for each in here if each.migrate_source and each.entry.endswith("_last_0")]
     requests = [_delete(cib, node, each) for each in announced if operation.action != _ARRIVAL]
-    stopped = operation.action == "stop" and _is_good(result)
+    stopped = operation.action == "stop" and result.succeeded
     if stopped:
         requests += _stopped(cib, node, [each for each in here if each.call_id < result.call_id])
     key = TransitionKey.parse(operation.transition_key)
@@ -113,7 +113,7 @@ def without_past_journeys(results: Sequence[Finished]) -> tuple[Finished, ...]:
     stopped = False
     for result in reversed(results):
         operation = result.operation
-        stopped = stopped or (operation.action == "stop" and _is_good(result))
+        stopped = stopped or (operation.action == "stop" and result.succeeded)
         if operation.action not in (_DEPARTURE, _ARRIVAL):
             kept.append(result)
             continue
@@ -122,7 +122,7 @@ def without_past_journeys(results: Sequence[Finished]) -> tuple[Finished, ...]:
         seen.add(operation.action)
         if not stopped or (operation.action == _DEPARTURE and ANNOUNCED not in operation.meta):
             kept.append(result)
-        elif not _is_good(result):
+        elif not result.succeeded:
             meta = {**operation.meta, f"{META}migrate_target": ""} if operation.action == _DEPARTURE else operation.meta
             kept.append(replace(result, operation=replace(operation, meta=meta)))
     return tuple(reversed(kept))
@@ -145,10 +145,6 @@ def _of_one_decision(one: HistoryEntryView, other: HistoryEntryView) -> bool:
     return (
         first is not None and second is not None and (first.uuid, first.transition) == (second.uuid, second.transition)
     )
-
-
-def _is_good(result: Finished) -> bool:
-    return result.status is OperationStatus.DONE and result.exit_code == OcfExit.OK
 
 
 def _went_well(entry: HistoryEntryView) -> bool:

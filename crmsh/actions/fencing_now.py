@@ -45,7 +45,7 @@ def _wait_for_another_view(client: Client, view: int) -> None:
 
 def _told_later(backend: Backend, target: str, since: int, wait_until_idle: Callable[[], None]) -> str:
     record = _record(backend.client(), target, since)
-    if record is not None and record.state == "success":
+    if record is not None and record.state.succeeded:
         return f"{target} was fenced ({record.action}) by {record.device}"
     if record is not None and record.origin != target:
         raise ActionError(exit_codes.ERROR, f"{target} was not reset: {record.reason}")
@@ -61,7 +61,7 @@ def _record(client: Client, target: str, since: int) -> FenceRecord | None:
     until = time.monotonic() + _OUTCOME_S
     while time.monotonic() < until:
         for record in client.fence_history(target):
-            if record.state != "pending" and record.completed_at >= since:
+            if record.state.is_over and record.completed_at >= since:
                 return record
         time.sleep(_LOOK_S)
     return None

@@ -78,7 +78,7 @@ def ask_all_devices(
         )
     answers: dict[str, tuple[DeviceAnswer, ...]] = {}
     unasked: dict[str, str] = {}
-    fenced = [each for each in client.fence_history() if each.state == "success"] if last else []
+    fenced = [each for each in client.fence_history() if each.state.succeeded] if last else []
     for member in client.state().members:
         tell(member)
         try:

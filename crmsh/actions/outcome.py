@@ -50,9 +50,7 @@ def outcome(backend: Backend, before: Before, promised: Collection[str] = ()) ->
     lost = {each.name for each in then.nodes if each.unclean}
     fencings = [each for each in fencings if each.target not in lost]
     mishaps = [_in_words(each) for each in failed if not each.interval_ms]
-    for each in reversed(fencings):
-        how = {"success": "was fenced", "failed": "could not be fenced"}.get(each.state, "is being fenced")
-        mishaps.append(f"{each.target} {how}: {each.why}")
+    mishaps += (f"{each.target} {each.state.verb} fenced: {each.why}" for each in reversed(fencings))
     earlier = {each.name: _gist(each) for each in then.services}
     touched = {each.resource.partition(":")[0] for each in failed}
     broken = [each for each in now.services if any(part.name in promised and not part.nodes for part in each.parts)]

@@ -34,7 +34,7 @@ def _operation(operation: UnderWayView, now: int) -> str:
 
 def _fencings(records: list[FencingView], now: int) -> Iterator[str]:
     for record in records:
-        if record.state != "pending":
+        if record.state.is_over:
             continue
         what = "switched on" if record.action == "on" else "fenced"
         by = f" by {record.device}" if record.device else ""

@@ -10,6 +10,7 @@ from crmsh.status.fencing_attempts import Attempts, failed_attempts
 from crmsh.status.model import ClusterStatus, FailureView, FencingView, HistoryView, OperationView
 from crmsh.status.node_text import node_name
 from crmsh.status.options import ShowOptions, shown_history, shown_node
+from stonith.messages import FencingState
 
 
 def attribute_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
@@ -137,20 +138,19 @@ def failure_detail(failure: FailureView) -> str:
 
 def fencing_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
     """Fencing actions."""
-    wanted = {
-        "failed": options.shows("fencing-failed"),
-        "pending": options.shows("fencing-pending"),
-        "success": options.shows("fencing-succeeded"),
-    }
-    records = [record for record in status.fencing if wanted.get(record.state, False)]
+    records = [record for record in status.fencing if options.shows(_section_of(record.state))]
     if options.shows("fencing-succeeded"):
         return [Block("Fencing History", [Item(fencing_line(record)) for record in records])]
     failed = failed_attempts(status.fencing) if options.shows("fencing-failed") else []
-    pending = [Item(fencing_line(record)) for record in records if record.state == "pending"]
+    pending = [Item(fencing_line(record)) for record in records if not record.state.is_over]
     return [
         Block("Failed Fencing Actions", [Item(_attempts_line(attempts)) for attempts in failed]),
         Block("Pending Fencing Actions", pending),
     ]
+
+
+def _section_of(state: FencingState) -> str:
+    return "fencing-failed" if state.failed else "fencing-succeeded" if state.is_over else "fencing-pending"
 
 
 def _attempts_line(attempts: Attempts) -> str:
@@ -165,12 +165,12 @@ def fencing_line(record: FencingView) -> str:
     """A fencing action as a sentence."""
     verb = {"off": "turning off", "on": "turning on"}.get(record.action, record.action)
     origin = f"client={record.client}, origin={record.origin}"
-    if record.state == "pending":
+    if not record.state.is_over:
         return f"{verb} of {record.target} pending: {origin}"
-    result = "successful" if record.state == "success" else "failed"
+    result = "successful" if record.state.succeeded else record.state.value
     reason = f" ({record.reason})" if record.reason else ""
     by = f"delegate={record.executed_by}, " if record.executed_by else ""
-    done = "completed" if record.state == "success" else "failed"
+    done = "completed" if record.state.succeeded else record.state.value
     return f"{verb} of {record.target} {result}{reason}: {by}{origin}, {done}='{when(record.when)}'"
 
 

@@ -26,9 +26,9 @@ def failed_attempts(records: list[FencingView]) -> list[Attempts]:
     fenced: set[str] = set()
     for record in records:
         target = record.target.lower()
-        if record.state == "success" and record.action != "on":
+        if record.has_fenced:
             fenced.add(target)
-        if record.state != "failed":
+        if not record.state.failed:
             continue
         known = found.get((target, record.action))
         if known is None:

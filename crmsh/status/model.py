@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from enum import StrEnum
+
 from msgspec import Struct, field
 
+from crmsh.status.codes import status_text
 from pengine.explain.service_values import Service
+from stonith.messages import FencingState
 
 UNKNOWN = "unknown"
 """What a status shows where the CIB does not say it."""
@@ -47,6 +51,28 @@ class Summary(Struct):
     """The number of the state that all this is of: the version of the CIB, as `0.12.34`."""
 
 
+class NodeState(StrEnum):
+    """What a node is, as a status says it."""
+
+    ONLINE = "online"
+    OFFLINE = "OFFLINE"
+    PENDING = "pending"
+    STANDBY = "standby"
+    STANDBY_ACTIVE = "standby (with active resources)"
+    STANDBY_ON_FAIL = "standby (on-fail)"
+    STANDBY_OFFLINE = "OFFLINE (standby)"
+    MAINTENANCE = "maintenance"
+    MAINTENANCE_OFFLINE = "OFFLINE (maintenance)"
+    UNCLEAN_ONLINE = "UNCLEAN (online)"
+    UNCLEAN_PENDING = "UNCLEAN (pending)"
+    UNCLEAN_OFFLINE = "UNCLEAN (offline)"
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether nothing is to be said but that it is there or not: such nodes share a line."""
+        return self in (NodeState.ONLINE, NodeState.OFFLINE)
+
+
 class NodeView(Struct, eq=False):
     """A node. `kind`: cluster, remote or guest; `host` is where a guest's container runs."""
 
@@ -76,6 +102,25 @@ class NodeView(Struct, eq=False):
     def label(self) -> str:
         """Node, RemoteNode or GuestNode."""
         return {"remote": "RemoteNode", "guest": "GuestNode"}.get(self.kind, "Node")
+
+    @property
+    def state(self) -> NodeState:
+        """Of all that holds for a node, what matters most."""
+        if self.unclean:
+            if self.online:
+                return NodeState.UNCLEAN_ONLINE
+            return NodeState.UNCLEAN_PENDING if self.pending else NodeState.UNCLEAN_OFFLINE
+        if self.pending:
+            return NodeState.PENDING
+        if self.standby_on_fail and self.online:
+            return NodeState.STANDBY_ON_FAIL
+        if self.standby:
+            if not self.online:
+                return NodeState.STANDBY_OFFLINE
+            return NodeState.STANDBY_ACTIVE if self.running else NodeState.STANDBY
+        if self.maintenance:
+            return NodeState.MAINTENANCE if self.online else NodeState.MAINTENANCE_OFFLINE
+        return NodeState.ONLINE if self.online else NodeState.OFFLINE
 
 
 class AttributeView(Struct):
@@ -181,6 +226,11 @@ class OperationView(Struct):
     exec_ms: int | None
     queue_ms: int | None
 
+    @property
+    def is_done(self) -> bool:
+        """Whether its agent ended by itself, so that `rc` is its word."""
+        return self.status == status_text(0)
+
 
 class HistoryView(Struct):
     """What a node's history has of one resource."""
@@ -238,7 +288,7 @@ class FencingView(Struct):
 
     target: str
     action: str
-    state: str
+    state: FencingState
     origin: str
     executed_by: str
     client: str
@@ -253,7 +303,7 @@ class FencingView(Struct):
     @property
     def has_fenced(self) -> bool:
         """Whether a node went down by it."""
-        return self.state == "success" and self.action != "on"
+        return self.state.has_fenced(self.action)
 
 
 class UnderWayView(Struct):

@@ -8,7 +8,6 @@ from crmsh.status.blocks import Block, Item
 from crmsh.status.model import ClusterStatus, NodeView
 from crmsh.status.options import ShowOptions, shown_node, shown_resource
 from crmsh.status.resource_text import brief_items, resource_line
-from crmsh.status.words import node_state
 
 
 def node_name(node: NodeView, detail: bool) -> str:
@@ -21,7 +20,7 @@ def node_name(node: NodeView, detail: bool) -> str:
 
 def _node_line(node: NodeView, options: ShowOptions) -> str:
     health = {"red": " (health is RED)", "yellow": " (health is YELLOW)"}.get(node.health_colour, "")
-    text = f"{node.label} {node_name(node, options.detail)}: {node_state(node)}{health}"
+    text = f"{node.label} {node_name(node, options.detail)}: {node.state}{health}"
     if options.detail and node.feature_set and node.online:
         text += f", feature set {node.feature_set}"
     return text
@@ -38,8 +37,7 @@ def node_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
     items: list[Item] = []
     lists: dict[tuple[bool, str], list[str]] = {}
     for node in nodes:
-        state = node_state(node)
-        if options.detail or state not in ("online", "OFFLINE") or node.health_colour != "green":
+        if options.detail or not node.state.is_plain or node.health_colour != "green":
             items.append(Item(_node_line(node, options)))
         elif node.online or node.kind != "guest":
             lists.setdefault((node.online, node.kind), []).append(node.name)

@@ -11,7 +11,6 @@ from msgspec import to_builtins as plain
 from crmsh.status.model import ClusterStatus, NodeView, ResourceView
 from crmsh.status.options import ShowOptions, shown_node, shown_resource
 from crmsh.status.text import render_text
-from crmsh.status.words import node_state
 
 
 def render_json(status: ClusterStatus, options: ShowOptions) -> str:
@@ -50,7 +49,7 @@ def _node(node: NodeView) -> dict[str, object]:
         for name in ("name", "id", "kind", "online", "standby", "maintenance", "pending", "unclean", "shutdown",
                      "coordinator", "health_colour", "feature_set")
     }  # fmt: skip
-    body["state"] = node_state(node)
+    body["state"] = node.state
     body["running"] = [resource.id for resource in node.running]
     body["attributes"] = {attribute.name: attribute.value for attribute in node.attributes}
     return body

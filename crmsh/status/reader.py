@@ -31,7 +31,6 @@ from crmsh.status.model import (
     UnderWayView,
 )
 from crmsh.status.notable import notable_histories
-from crmsh.status.words import PENDING_STATES
 from ipc.on_demand import on_demand
 from pengine.document.name_values import evaluate
 from pengine.document.state import ClusterState, HistoryEntry, LocationDefinition, ResourceHistory
@@ -55,6 +54,15 @@ else:
 _KINDS = {GROUP: "group", CLONE: "clone", BUNDLE: "bundle"}
 _DESCRIBED = ("primitive", "group", "clone", "bundle")
 _INVALID_PARAMETER, _NOT_INSTALLED, _STATUS_NOT_INSTALLED = 2, 5, 7
+_PENDING_STATES = {
+    "start": "Starting",
+    "stop": "Stopping",
+    "migrate_to": "Migrating",
+    "migrate_from": "Migrating",
+    "promote": "Promoting",
+    "demote": "Demoting",
+}
+"""What a resource is doing, by the operation that has no result yet."""
 _PINGING = ("ping", "pingd")
 _HIDDEN_ATTRIBUTES = ("fail-count-", "last-failure-", "shutdown", "terminate", "standby", "#")
 
@@ -233,7 +241,7 @@ class StatusReader:
             role=ROLE_NAMES[role if role else STOPPED],
             target_role=resource.meta.get("target-role", ""),
             configured_target_role=_target_role(resource),
-            pending=PENDING_STATES.get(resource.found.pending_task or "", ""),
+            pending=_PENDING_STATES.get(resource.found.pending_task or "", ""),
             pending_task=resource.found.pending_task or "",
             orphaned=resource.removed,
             blocked=resource.found.blocked,

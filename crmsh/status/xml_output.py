@@ -263,7 +263,7 @@ def _fencing(root: Tag, status: ClusterStatus) -> None:
     for record in status.fencing:
         tag.add(
             "fence_event", action=record.action, target=record.target, client=record.client, origin=record.origin,
-            status=record.state, delegate=record.executed_by or None,
+            status=record.state.value, delegate=record.executed_by or None,
             completed=when(record.when) if record.when else None,
         )  # fmt: skip
 

@@ -106,7 +106,7 @@ def watch(backend: Backend, render: Render, out: TextIO) -> int:
                     data, advice = document.data(backend), list(document.advice)
                 if news:
                     fencing = fencing_views(backend.client().fence_history())
-                under_way = b'op-status="-1"' in data or any(record.state == "pending" for record in fencing)
+                under_way = b'op-status="-1"' in data or any(not record.state.is_over for record in fencing)
                 draw(render(data, LiveParts(advice, fencing)), out)
                 left.wait(REDRAW_EVERY_S)
     except KeyboardInterrupt:

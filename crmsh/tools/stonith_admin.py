@@ -142,7 +142,7 @@ def _fence(call: Call, key: str) -> int:
     if given.has("tolerance"):
         since = time.time() - seconds(given.get("tolerance"), "--tolerance")
         if any(
-            record.action == action and record.state == "success" and record.completed_at >= since
+            record.action == action and record.state.succeeded and record.completed_at >= since
             for record in client.fence_history(target)
         ):
             call.say(f"{target} was fenced ({action}) less than {given.get('tolerance')} ago\n")
@@ -264,7 +264,7 @@ def _clean_up(call: Call) -> int:
     if not call.given.has("quiet"):
         call.say(f"cleaning up fencing-history{f' for node {target}' if target else ''}\n")
     left = open_backend().client().clean_fence_history(target)
-    if any(record.state != "pending" for record in left):
+    if any(record.state.is_over for record in left):
         raise Failure(exit_codes.ERROR, "the controller of this node is of an older release, which can't clean it up")
     return exit_codes.OK
 
@@ -289,7 +289,7 @@ def _history_xml(call: Call, target: str, records: list[FencingView]) -> None:
     for record in records:
         below.add(
             "fence_event", action=record.action, target=record.target, client=record.client,
-            origin=record.origin, status=record.state, extended__status=record.state,
+            origin=record.origin, status=record.state.value, extended__status=record.state.value,
             delegate=record.executed_by or None, completed=when(record.when) if record.when else None,
         )  # fmt: skip
 

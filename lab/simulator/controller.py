@@ -234,7 +234,7 @@ class ControllerProcess(Process):
                 self.machine.note(self, effect)
                 self.machine.cluster.invariants.private.noted(self, effect)
             case FencingRecorded(record):
-                if record.executed_by == WATCHDOG and record.state == "success":
+                if record.executed_by == WATCHDOG and record.state.succeeded:
                     self.machine.cluster.trusts_reset(record.target, record.life)
             case StopWorker() | KeepInput() | DoErrand():
                 pass

@@ -188,7 +188,7 @@ class MessagingProcess(Supervisor):
         packet = effect.packet
         cluster = self.machine.cluster
         cluster.invariants.membership.sent(self.machine.name, self.pid, packet, self.machine.disk.heartbeat)
-        if isinstance(packet, Heartbeat) and packet.status == "leaving":
+        if isinstance(packet, Heartbeat) and packet.is_goodbye:
             # From this word on the others may start what ran here.
             cluster.invariants.resources.left(packet.sender, self.machine.resources.active)
         self._to_all(packet, effect.to)

@@ -17,6 +17,7 @@ from crmd.messages import FenceRecord
 from crmsh.ground.remedy import Remedy, remedy
 from crmsh.status.served import read_served
 from pengine.wire import Seen
+from stonith.messages import FencingState
 from tests.unit.console.browsing import Browser
 from tests.unit.console.clusters import LOST, SICK, WELL, cluster, node, operation
 from tests.unit.console.living import House, house
@@ -81,7 +82,7 @@ def test_a_fencing_that_fails_makes_it_red_and_leads_there(tmp_path: Path) -> No
         tmp_path,
         LOST,
         play,
-        FenceRecord("n2", "reboot", "failed", "n1", "n1", "power", "crmd", now, "the switch refuses"),
+        FenceRecord("n2", "reboot", FencingState.FAILED, "n1", "n1", "power", "crmd", now, "the switch refuses"),
     )
 
 

@@ -15,6 +15,7 @@ from console.keeper.messages import LoggedIn
 from console.keeper.people import WORD_S
 from console.web.stream import events_of
 from crmd.messages import FenceRecord
+from stonith.messages import FencingState
 from tests.unit.console.browsing import looks_again
 from tests.unit.console.clusters import LOST, SICK, WELL, cluster, node, operation
 from tests.unit.console.living import HOST, house, user_line
@@ -182,7 +183,9 @@ def test_a_fencing_that_fails_is_told_though_the_document_stays(
     async def play() -> None:
         async with house(tmp_path, LOST, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
-            failed = FenceRecord("n2", "reboot", "failed", "n1", "n1", "power", "crmd", 1, "power: no power today")
+            failed = FenceRecord(
+                "n2", "reboot", FencingState.FAILED, "n1", "n1", "power", "crmd", 1, "power: no power today"
+            )
             here.controller.fencings = (failed,)
             if is_amid_a_question:
                 sight, _ = vars(here.subjects)["_sights"]["alice"]

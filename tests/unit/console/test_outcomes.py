@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from crmd.messages import FenceRecord
+from stonith.messages import FencingState
 from tests.unit.console import deeds
 from tests.unit.console.clusters import WELL, cluster, node, operation
 from tests.unit.console.living import Controller, House
@@ -35,7 +36,9 @@ def ends_with(monkeypatch: pytest.MonkeyPatch, status: str, *fencings: FenceReco
 )
 def test_a_stop_that_cost_a_node_is_not_done(tmp_path: Path, monkeypatch, order: str, title: str) -> None:
     why, then = "stop of job failed there: target is busy", int(time.time()) + 600
-    fenced = FenceRecord("n2", "reboot", "success", "n1", "n1", "power", "crmd", then, asked_at=then, why=why)
+    fenced = FenceRecord(
+        "n2", "reboot", FencingState.SUCCESS, "n1", "n1", "power", "crmd", then, asked_at=then, why=why
+    )
     started = [("job", operation("job", "start"))] * (title != "Stop job")
     ends_with(monkeypatch, node(1, POWER, ("web", operation("web", "start")), *started) + OFF, fenced)
 
@@ -87,7 +90,7 @@ def test_a_restart_says_where_it_will_start(tmp_path: Path) -> None:
 
 def test_a_node_that_is_off_is_switched_on_after_it_was_said_why_it_is(tmp_path: Path) -> None:
     now = int(time.time())
-    fenced = FenceRecord("n2", "off", "success", "n1", "n1", "power", "crmd", now, why="stop of job failed")
+    fenced = FenceRecord("n2", "off", FencingState.SUCCESS, "n1", "n1", "power", "crmd", now, why="stop of job failed")
 
     async def play(here: House, person: Person) -> None:
         assert "Switch it on" not in await person.opens("/nodes/n1")

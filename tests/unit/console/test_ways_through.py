@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from crmd.messages import ConfirmFenced, FenceRecord
+from stonith.messages import FencingState
 from tests.unit.console.clusters import AT, LOST, WELL
 from tests.unit.console.living import House
 from tests.unit.console.test_emergencies import Person, at_night
@@ -23,7 +24,7 @@ def test_all_that_one_has_to_know_of_a_lost_node_is_on_one_page(tmp_path: Path) 
         assert [type(order) for order in here.controller.orders] == [ConfirmFenced]
         assert "Nobody waits for a node to be fenced." in await person.opens("/fencing")
 
-    tried = FenceRecord("n2", "reboot", "failed", "n1", "n1", "power", "crmd", AT + 100, "no route to host")
+    tried = FenceRecord("n2", "reboot", FencingState.FAILED, "n1", "n1", "power", "crmd", AT + 100, "no route to host")
     at_night(tmp_path, LOST, play, tried)
 
 

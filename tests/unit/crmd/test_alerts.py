@@ -14,7 +14,7 @@ from crmd.alerts.watching import Watch
 from crmd.events import CibPatched, ExecutorGone, FencingRecorded, FromExecutor, FromHeartbeat
 from heartbeat.messages import NO_QUORUM, Member, View, ViewInstalled, ViewLost
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
-from stonith.messages import FenceRecord
+from stonith.messages import FenceRecord, FencingState
 
 NODES = '<nodes><node id="1" uname="n1"/><node id="2" uname="n2"/></nodes>'
 AT = datetime(2026, 3, 1, 9, 5, 7, 42_500, timezone(timedelta(hours=1)))
@@ -45,7 +45,7 @@ def finished(
 
 
 def record(state: str, key: str = "k", completed: int = 0, reason: str = "") -> FenceRecord:
-    return FenceRecord(key, "n2", "reboot", state, "n1", "crmd", "n1", "power", 90, completed, reason)
+    return FenceRecord(key, "n2", "reboot", FencingState(state), "n1", "crmd", "n1", "power", 90, completed, reason)
 
 
 def view(*members: tuple[str, int]) -> FromHeartbeat:

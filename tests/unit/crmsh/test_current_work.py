@@ -16,6 +16,7 @@ from crmsh.backend import FileBackend
 from crmsh.status.current_work import sentences
 from crmsh.status.reader import read_status
 from crmsh.tools import crm_mon
+from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
 
 OPERATIONS = '<operations><op id="web-s" name="start" interval="0" timeout="60s"/></operations>'
@@ -44,7 +45,7 @@ class Asked:
 
     def fence_history(self) -> tuple[FenceRecord, ...]:
         asked = int(time.time()) - 8
-        return (FenceRecord("beta", "off", "pending", "alpha", "alpha", "ipmi", "crmd", 0, asked_at=asked),)
+        return (FenceRecord("beta", "off", FencingState.PENDING, "alpha", "alpha", "ipmi", "crmd", 0, asked_at=asked),)
 
 
 class Running(FileBackend):

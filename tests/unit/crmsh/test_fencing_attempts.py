@@ -9,12 +9,13 @@ from crmsh.status.health import findings
 from crmsh.status.model import FencingView
 from crmsh.status.options import ShowOptions
 from crmsh.status.reader import read_status
+from stonith.messages import FencingState
 
 CIB = b"""<cib><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"""
 
 
 def action(state: str, when: int, target: str = "beta", kind: str = "reboot") -> FencingView:
-    return FencingView(target, kind, state, "alpha", "alpha", "crmd", "ipmi", "", when)
+    return FencingView(target, kind, FencingState(state), "alpha", "alpha", "crmd", "ipmi", "", when)
 
 
 def told(*records: FencingView) -> tuple[list[str], list[str]]:

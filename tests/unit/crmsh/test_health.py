@@ -11,6 +11,7 @@ from crmsh.status.live_parts import LiveParts
 from crmsh.status.model import FencingView
 from crmsh.status.reader import read_status
 from crmsh.status.standing_still import names_to_explain
+from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
 
 STATE = """<cib><configuration><crm_config/><nodes><node id="1" uname="alpha"/></nodes><resources>
@@ -82,7 +83,7 @@ def test_nothing_is_said_to_be_well_that_is_not() -> None:
 
 
 def fenced(when: int, why: str = "stop of db failed there: it hangs") -> FencingView:
-    return FencingView("alpha", "reboot", "success", "beta", "beta", "crmd", "ipmi", "", when, why=why)
+    return FencingView("alpha", "reboot", FencingState.SUCCESS, "beta", "beta", "crmd", "ipmi", "", when, why=why)
 
 
 def test_why_a_node_was_fenced_is_told_for_a_day_after_it_is_back() -> None:

@@ -13,6 +13,7 @@ from crmsh.status.health import findings
 from crmsh.status.model import FencingView
 from crmsh.status.reader import read_status
 from crmsh.tools import crm_node, crm_resource
+from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
@@ -74,7 +75,9 @@ def test_a_node_that_only_the_status_knows_is_removed(cib: Path, monkeypatch: py
 
 def test_health_says_nothing_of_the_fencing_of_a_node_that_was_removed() -> None:
     status = read_status(TWO_NODES.encode())
-    status.fencing = [FencingView(name, "off", "failed", "alpha", "", "crmd", "", "", 5) for name in ("Beta", "gone")]
+    status.fencing = [
+        FencingView(name, "off", FencingState.FAILED, "alpha", "", "crmd", "", "", 5) for name in ("Beta", "gone")
+    ]
     told = [each.text for each in findings(status, [], []) if each.text.startswith("fencing of")]
     assert told == ["fencing of Beta has failed (no reason was told)"]
 

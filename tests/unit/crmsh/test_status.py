@@ -16,6 +16,7 @@ from crmsh.status.reader import read_status
 from crmsh.status.resource_text import natural
 from crmsh.tools import crm_mon
 from crmsh.tools.crm_mon import coloured
+from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
 
 
@@ -109,7 +110,7 @@ def test_an_unreadable_cib_is_an_error_with_pacemakers_exit_code(tmp_path: Path)
 
 
 def test_fencing_and_failures_read_as_sentences() -> None:
-    record = FencingView("beta", "reboot", "success", "alpha", "alpha", "crmd", "ipmi", "", 1767600000)
+    record = FencingView("beta", "reboot", FencingState.SUCCESS, "alpha", "alpha", "crmd", "ipmi", "", 1767600000)
     assert fencing_line(record).startswith(
         "reboot of beta successful: delegate=alpha, client=crmd, origin=alpha, completed='"
     )

@@ -18,7 +18,7 @@ from stonith.events import (
     SendFencer,
 )
 from stonith.fencer import Fencer
-from stonith.messages import FenceRecord, ForwardRequest, ForwardResult, ShareRecords
+from stonith.messages import FenceRecord, FencingState, ForwardRequest, ForwardResult, ShareRecords
 from tests.unit.stonith.bench import NO_REBOOT, WALL, Bench, Largest, static
 
 
@@ -336,7 +336,7 @@ def record(origin: str, key: str = "k") -> FenceRecord:
         key=key,
         target="n2",
         action="off",
-        state="pending",
+        state=FencingState.PENDING,
         origin=origin,
         client="crmd",
         executed_by="",
