@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cib.access.marks import Mark, Marks
+from cib.catalogue.objects import OBJECTS
 from cib.document import Document
 from cib.grammar.integrity import REFERENCE_ATTRIBUTES, REFERENCES_BY_ID
 from cib.tree.xml import Element, elements, finder, name_of
@@ -28,16 +29,8 @@ _referring = finder(
     + "]"
 )
 """Finds what may name other elements; most elements don't, and there are many."""
-_MEMBERS = {
-    "tag": ("obj_ref", 1),
-    "resource_set": ("resource_ref", 1),
-    "rsc_location": ("resource_ref", 1),
-    "rsc_ticket": ("resource_ref", 1),
-    "rsc_colocation": ("resource_ref", 2),
-    "rsc_order": ("resource_ref", 2),
-    "group": ("primitive", 1),
-    "clone": ("primitive", 1),
-    "master": ("primitive", 1),
+_MEMBERS = {tag: (kind.members, kind.least) for tag, kind in OBJECTS.items() if kind.members} | {
+    "resource_set": ("resource_ref", 1)
 }
 """What elements are there for that may have these in them, and how many it takes."""
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TypeAlias
 
+from cib.catalogue.objects import OBJECTS
 from cib.tree.schema_versions import NONE, Version, version_of
 from cib.values.attribute_names import VERSION_ATTRIBUTES
 from cib.values.element import Element, name_of
@@ -21,11 +22,7 @@ _FREE_IDS = frozenset({"node", "obj_ref", "acl_target"})
 REFERENCES_BY_ID = frozenset({"resource_ref", "role", "role_ref"})
 """Elements whose id names another element."""
 REFERENCE_ATTRIBUTES: dict[str, tuple[str, ...]] = {
-    "primitive": ("template",),
-    "rsc_location": ("rsc",),
-    "rsc_colocation": ("rsc", "with-rsc"),
-    "rsc_order": ("first", "then"),
-    "rsc_ticket": ("rsc",),
+    **{tag: kind.refers_by for tag, kind in OBJECTS.items() if kind.refers_by},
     "acl_permission": ("reference",),
     "read": ("ref",),
     "write": ("ref",),

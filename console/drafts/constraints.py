@@ -9,8 +9,8 @@ from console.drafts.fields import Field, Part, field_of
 from crmsh.language.objects import Colocation, ConfigurationObject, Location, Order
 from crmsh.language.parse import parse_line
 from crmsh.language.resource_sets import KINDS
+from crmsh.language.translation import write
 from crmsh.language.words import quote
-from crmsh.language.write import Writer
 
 Constraint = Location | Colocation | Order
 _SCORE = Setting("score", "score", "INFINITY", "how much it counts", "INFINITY: always, -INFINITY: never.")
@@ -50,9 +50,9 @@ def _resources(thing: Colocation | Order) -> str:
     if not (thing.members or thing.sets):
         return ""
     if isinstance(thing, Order):
-        line = Writer().write(Order("x", members=thing.members, sets=thing.sets))
+        line = write(Order("x", members=thing.members, sets=thing.sets))
         return line.removeprefix("order x ")
-    line = Writer().write(Colocation("x", "0", thing.members, thing.sets))
+    line = write(Colocation("x", "0", thing.members, thing.sets))
     return line.removeprefix("colocation x 0: ")
 
 

@@ -32,7 +32,7 @@ from crmsh.language.objects import (
     Properties,
     RawXml,
 )
-from crmsh.language.write import Writer
+from crmsh.language.translation import write
 from ipc import exit_codes
 
 SETS = ("property", "rsc_defaults", "op_defaults")
@@ -118,7 +118,7 @@ def lines(copy: WorkingCopy, subject: Opened) -> str:
         return whole_text(copy)
     if subject.element is not None:
         return lines_of(copy, [subject.element])
-    return f"{Writer().write(subject.thing).strip()}\n" if subject.thing is not None else ""
+    return f"{write(subject.thing).strip()}\n" if subject.thing is not None else ""
 
 
 def xml(subject: Opened) -> str:

@@ -27,7 +27,8 @@ from crmsh.language.objects import (
     Primitive,
     Properties,
 )
-from crmsh.language.read import NotExpressible, read
+from crmsh.language.read import NotExpressible
+from crmsh.language.translation import read
 
 Known = Callable[[Agent], AgentMetadata | None]
 """What an agent says about itself."""

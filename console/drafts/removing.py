@@ -7,7 +7,8 @@ from crmsh.configuration.many_objects import replace_objects
 from crmsh.configuration.remarks import remarks_of
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.objects import ConfigurationObject, RawXml
-from crmsh.language.read import NotExpressible, read
+from crmsh.language.read import NotExpressible
+from crmsh.language.translation import read
 
 
 def remove(copy: WorkingCopy, name: str) -> None:

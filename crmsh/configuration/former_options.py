@@ -8,7 +8,7 @@ from cib.tree.schema_versions import is_former
 from cib.tree.xml import Element, children, clone, find_by_id, parent_of, shell_of, tag_of
 from cib.upgrade.to_3 import upgrade_to_3
 from crmsh.configuration.sections import configuration_in
-from crmsh.language.build import DEFAULT_SET_IDS
+from crmsh.language.kinds.cluster import DEFAULT_SET_IDS
 
 _FAILURE_STICKINESS = "default-resource-failure-stickiness"
 

@@ -5,18 +5,18 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from cib.catalogue.objects import DEFAULTS, OBJECTS
 from cib.tree.xml import Element, children, clone, descendants, find_by_id, parse_xml, strip_text, tag_of
 from crmsh.configuration.sections import RESOURCES, a_kind, section_for
 from crmsh.ground.errors import LanguageError, did_you_mean
 from crmsh.language.objects import RawXml
-from crmsh.language.read import NotExpressible, read
+from crmsh.language.read import NotExpressible
+from crmsh.language.translation import read
 
 if TYPE_CHECKING:
     from crmsh.configuration.working_copy import WorkingCopy
 
-_KINDS = ("primitive", "group", "clone", "master", "bundle", "template", "node", "rsc_location", "rsc_colocation",
-          "rsc_order", "rsc_ticket", "cluster_property_set", "acl_role", "acl_target", "acl_group", "acl_user", "tag",
-          "alert", "fencing-topology", "rsc_defaults", "op_defaults")  # fmt: skip
+_KINDS = (*OBJECTS, *DEFAULTS)
 
 
 def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:

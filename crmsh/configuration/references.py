@@ -6,6 +6,7 @@ import re
 
 from msgspec import Struct
 
+from cib.catalogue.objects import CONSTRAINTS, OBJECTS
 from cib.grammar.integrity import REFERENCE_ATTRIBUTES
 from cib.tree.elements import Tree
 from cib.tree.xml import REFERENCES, Element, children, descendants, new_element, parent_of, tag_of
@@ -158,7 +159,7 @@ def simplify(document: Tree, element: Element) -> bool:
     """Two members that are left of sets become a plain constraint; True where fewer are left than it needs."""
     sets = [child for child in children(element) if child.tag == "resource_set"]
     members = [child for content in sets for child in children(content)]
-    if element.tag in ("rsc_location", "rsc_ticket"):
+    if element.tag in CONSTRAINTS and OBJECTS[tag_of(element)].least == 1:
         return not members
     if len(members) < 2:
         return True

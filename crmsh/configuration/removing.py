@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from cib.catalogue.objects import CONSTRAINTS
 from cib.tree.xml import Element, children, parent_of, tag_of
 from crmsh.configuration.references import drop_references
 from crmsh.configuration.remarks import set_remarks
@@ -37,7 +38,7 @@ def remove_object(copy: WorkingCopy, element: Element, force: bool) -> None:
     copy.document.remove(element)
     if tag == "fencing-topology":
         return
-    if tag in RESOURCES or tag in ("rsc_location", "rsc_colocation", "rsc_order", "rsc_ticket", "tag", "template"):
+    if tag in (*RESOURCES, *CONSTRAINTS, "tag", "template"):
         copy.notices += drop_references(copy.document, name)
     if parent is not None and parent.tag in CONTAINERS:
         _drop_if_empty(copy, parent)

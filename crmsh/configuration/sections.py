@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from cib.catalogue.objects import DEFAULTS, OBJECTS, section_of
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, children, descendants, new_element, parent_of, tag_of
-from crmsh.configuration.element_sections import SECTION_OF
 
 SECTION_ORDER = (
     "crm_config",
@@ -22,35 +22,9 @@ SECTION_ORDER = (
 CONTAINERS = ("group", "clone", "master", "bundle")
 RESOURCES = ("primitive", *CONTAINERS)
 
-KIND_OF = {
-    "node": "node",
-    "template": "rsc_template",
-    "primitive": "primitive",
-    "bundle": "bundle",
-    "group": "group",
-    "master": "ms",
-    "clone": "clone",
-    "tag": "tag",
-    "rsc_location": "location",
-    "rsc_colocation": "colocation",
-    "rsc_order": "order",
-    "rsc_ticket": "rsc_ticket",
-    "fencing-topology": "fencing_topology",
-    "cluster_property_set": "property",
-    "acl_role": "role",
-    "acl_target": "acl_target",
-    "acl_group": "acl_group",
-    "acl_user": "user",
-    "alert": "alert",
-}
+KIND_OF = {tag: kind.keyword for tag, kind in OBJECTS.items()}
 """Element to the word that begins its line."""
-
-_SHOW_ORDER = (
-    ("node",), ("rsc_template",), ("primitive",), ("bundle",), ("group",), ("ms",), ("clone",), ("tag",),
-    ("location", "colocation", "order"), ("rsc_ticket",), ("fencing_topology",), ("property",), ("rsc_defaults",),
-    ("op_defaults",), ("role",), ("acl_target", "acl_group", "user"), ("alert",),
-)  # fmt: skip
-_RANK = {kind: rank for rank, kinds in enumerate(_SHOW_ORDER) for kind in kinds}
+_RANK = {kind.keyword: kind.rank for kind in OBJECTS.values()} | DEFAULTS
 
 
 def kind_of(element: Element) -> str:
@@ -78,7 +52,7 @@ def object_id(element: Element) -> str:
 
 def show_rank(element: Element) -> int:
     """The place of an object's kind in what `show` prints."""
-    return _RANK.get(kind_of(element), len(_SHOW_ORDER))
+    return _RANK.get(kind_of(element), max(_RANK.values()) + 1)
 
 
 def configuration_in(cib: Element) -> Element:
@@ -92,7 +66,7 @@ def section_for(document: Tree, element_tag: str, keyword: str = "") -> Element:
     root = configuration_in(document.root)
     if parent_of(root) is None:
         document.insert(document.root, root)
-    name = SECTION_OF.get(element_tag) or keyword
+    name = section_of(element_tag) or keyword
     assert name in SECTION_ORDER, f"no section for {element_tag}"
     for section in children(root):
         if section.tag == name:

@@ -21,8 +21,9 @@ from crmsh.configuration.sections import configuration_in, kind_of, object_id, o
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError, did_you_mean
 from crmsh.language.objects import RawXml
-from crmsh.language.read import NotExpressible, read
+from crmsh.language.read import NotExpressible
 from crmsh.language.secret_values import PATTERNS, without_secrets
+from crmsh.language.translation import read, write
 from crmsh.language.write import PLAIN, Style, Writer
 
 
@@ -97,7 +98,7 @@ def text_of(
         except NotExpressible:
             out += remarks_above(element)
             thing = RawXml(to_text(_in_its_section(without_secrets(element, obscure), element)))
-        out.append(writer.write(thing))
+        out.append(write(thing, writer))
     return "".join(f"{line}\n" for line in out)
 
 

@@ -37,8 +37,11 @@ from crmsh.configuration.sections import (
 )
 from crmsh.configuration.values import find_value
 from crmsh.ground.errors import LanguageError, did_you_mean
-from crmsh.language.build import DEFAULT_SET_IDS, Context, OpenReference, build, in_former_access, operation_element
+from crmsh.language.build import Context, OpenReference
 from crmsh.language.doubts import doubts
+from crmsh.language.kinds.access import in_former_access
+from crmsh.language.kinds.cluster import DEFAULT_SET_IDS
+from crmsh.language.kinds.resources import operation_element
 from crmsh.language.objects import (
     AclTarget,
     AttributeSet,
@@ -60,6 +63,7 @@ from crmsh.language.objects import (
     User,
 )
 from crmsh.language.parse import parse_line
+from crmsh.language.translation import build
 
 _NAMING_RESOURCES = (Container, Bundle, Location, Colocation, Order, Ticket, Tag, RawXml)
 

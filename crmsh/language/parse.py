@@ -14,8 +14,9 @@ from crmsh.language.grammar_tables import kept_in, load_tables
 from crmsh.language.keywords import KEYWORDS, OBJECT_WORDS, OTHER_WORDS
 from crmsh.language.objects import ConfigurationObject, RawXml
 from crmsh.language.parser import END, Parser, Tables, UnexpectedWord
+from crmsh.language.resource_sets import TransformError
 from crmsh.language.syntax_tree import Token
-from crmsh.language.transform import TransformError, to_object
+from crmsh.language.translation import to_object
 from crmsh.language.words import UnbalancedQuote, Word, split_words
 
 

@@ -9,6 +9,7 @@ from crmsh.ground.errors import did_you_mean
 from crmsh.ground.options import named_values
 from crmsh.ground.whole_files import write_whole
 from crmsh.language.objects import ConfigurationObject
+from crmsh.language.translation import write
 from crmsh.language.write import Writer
 from crmsh.levels import configure
 from crmsh.levels.framework import Candidate, Command, CommandError, Level, Session, commands
@@ -71,7 +72,7 @@ def _objects(session: Session, path: Path) -> list[ConfigurationObject]:
 def show(session: Session, arguments: list[str]) -> None:
     """The configuration that comes of it."""
     writer = Writer(session.style, frozenset(), session.obscured, tuple(session.copy.node_names()))
-    session.out("\n".join(writer.write(thing) for thing in _objects(session, _file(session, arguments))))
+    session.out("\n".join(write(thing, writer) for thing in _objects(session, _file(session, arguments))))
 
 
 def apply(session: Session, arguments: list[str]) -> None:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from crmsh.ground.failure import Failure
 from crmsh.help.texts import TOPICS
-from crmsh.language.grammar_help import USAGES
+from crmsh.language.keywords import USAGES
 from crmsh.language.words import Word, split_words
 from crmsh.levels.finding import EVERYWHERE, find
 from crmsh.levels.framework import Candidate, Command, Level, Session

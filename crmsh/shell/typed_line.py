@@ -11,8 +11,7 @@ from crmsh.configuration.sections import RESOURCES
 from crmsh.ground.errors import LanguageError, did_you_mean
 from crmsh.ground.failure import Failure
 from crmsh.language.doubts import doubts
-from crmsh.language.grammar_help import USAGES
-from crmsh.language.keywords import OBJECT_WORDS, OTHER_WORDS
+from crmsh.language.keywords import OBJECT_WORDS, OTHER_WORDS, USAGES
 from crmsh.language.parse import parse_words
 from crmsh.language.words import UnbalancedQuote, Word, split_words
 from crmsh.levels.finding import Found, find

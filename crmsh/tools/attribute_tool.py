@@ -23,7 +23,7 @@ from crmsh.configuration.sections import section_for
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import UsageError
-from crmsh.language.build import DEFAULT_SET_IDS
+from crmsh.language.kinds.cluster import DEFAULT_SET_IDS
 from crmsh.tools.attribute_request import MISSING, Wanted, tell_value
 from ipc import exit_codes
 

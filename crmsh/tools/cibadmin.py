@@ -7,6 +7,7 @@ import sys
 from msgspec.structs import replace
 
 from cib.access.lists import EXEMPT, Subject
+from cib.catalogue.objects import section_of
 from cib.document import Document
 from cib.editing.transaction import read_transaction
 from cib.errors import CibError
@@ -20,7 +21,6 @@ from crmsh.access_view import FORMS, show_access
 from crmsh.backend import Backend, query_node
 from crmsh.caller.frame import Call, Tool, run, standard_input
 from crmsh.caller.opening import open_backend
-from crmsh.configuration.element_sections import SECTION_OF
 from crmsh.ground.durations import seconds
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import BackendError, Failure
@@ -282,7 +282,7 @@ def _section_of(xml: bytes) -> str:
         tag = tag_of(parse_xml(xml))
     except MalformedXml as error:
         raise Failure(exit_codes.CONFIG, f"Couldn't parse the input: {error}") from None
-    return tag if tag in SECTIONS else SECTION_OF.get(tag, "")
+    return tag if tag in SECTIONS else section_of(tag)
 
 
 def _input(given: Parsed, command: str) -> bytes:

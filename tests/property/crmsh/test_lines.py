@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from crmsh.backend import FileBackend
-from crmsh.language.grammar_help import USAGES
+from crmsh.language.keywords import USAGES
 from crmsh.levels import unexpected
 from crmsh.levels.dispatch import leave_all, run_line
 from crmsh.levels.framework import Leave, Level, Session

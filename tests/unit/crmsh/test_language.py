@@ -13,8 +13,8 @@ from crmsh.ground.errors import LanguageError
 from crmsh.language.grammar_tables import load_tables
 from crmsh.language.parse import expectation, parse_line
 from crmsh.language.parser import Parser
+from crmsh.language.translation import write
 from crmsh.language.words import UnbalancedQuote, quote, split_words
-from crmsh.language.write import Writer
 from tests.unit.crmsh.samples import EMPTY
 
 ROUND_TRIP = (
@@ -176,6 +176,6 @@ def test_the_parse_tables_are_kept_for_the_next_run_and_not_read_where_others_co
 )
 def test_of_a_name_that_stands_twice_the_last_counts(line: str, kept: str) -> None:
     name = kept.partition("=")[0]
-    written = Writer().write(parse_line(line))
+    written = write(parse_line(line))
     assert kept in written
     assert written.count(f"{name}=") == 1

@@ -1,0 +1,32 @@
+"""What there is to know of one kind of line."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Generic, TypeVar
+
+from msgspec import Struct
+
+from cib.tree.xml import Element
+from crmsh.language.build import Context
+from crmsh.language.syntax_tree import Tree
+from crmsh.language.write import Writer
+
+Thing = TypeVar("Thing")
+
+
+class Kind(Struct, Generic[Thing], frozen=True):
+    """From a line to its object to its element, and back."""
+
+    type: type[Thing]
+    symbols: tuple[str, ...]
+    """Its start symbols in the grammar."""
+    tags: tuple[str, ...]
+    """Its elements."""
+    parse: Callable[[str, Tree], Thing]
+    """Gets the word that began the line. Raises TransformError."""
+    build: Callable[[Thing, Context], Element]
+    read: Callable[[Element], Thing]
+    """Raises NotExpressible."""
+    write: Callable[[Writer, Thing], list[str]]
+    """Its first line, and those that continue it."""
