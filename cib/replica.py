@@ -201,12 +201,12 @@ class Replica:
         self._in_step = False
         if role.role == "dc":
             self._early.clear()
-            return self._take_office(role, now)
+            return self._become_sequencer(role, now)
         if role.role == "none":
             return []
         return self._follow(now)
 
-    def _take_office(self, role: RoleChanged, now: Milliseconds) -> list[Effect]:
+    def _become_sequencer(self, role: RoleChanged, now: Milliseconds) -> list[Effect]:
         self._in_step = True
         self._outbox.go_past(self._holding.last_write_of(self._settings.node))
         self._sequencer = Sequencer(self._settings, self._holding, self._keeper, role)

@@ -1,10 +1,11 @@
 """The controller of a node. All of them keep the CIB alike, and one, the DC, has the cluster do its work.
 
-`controller.Controller` is the core: events in, effects out. It is made of parts, each of which can be built alone. Each
-puts what it asks for into an outbox (`outbox`), and the controller gives that to the part or the process that does it.
+`controller.Controller` is the core: events in, effects out. It has two owners: `local_member`, which is always there,
+and `dc_term`, for as long as this node is DC. Both are made of parts, each of which can be built alone. Each puts what
+it asks for into an outbox (`outbox`), and the controller gives that to the part or the process that does it.
 
     what happened                   who deals with it
-    a view came, a node left        views, member.membership, then dc.register
+    a view came, a node left        local_member, member.membership, then dc.register
     a DC is to be chosen            member.election; member.allegiance says whom this node obeys
     the DC's orders, their results  member.node_side, then dc.results
     something is to be done         dc.execution, dc.fencing_orders
@@ -12,8 +13,7 @@ puts what it asks for into an outbox (`outbox`), and the controller gives that t
     a private attribute changes     serving.private_requests, dc.private_changes, member.private_attributes
     the CIB changed                 cib_side
     this node is to stop            leaving, member.shutdown
-    the DC's term begins or ends    office
-    the state to be shown           reports
+    the DC's term begins or ends    dc_term
     a timer fired                   timers says whose it is
 
 Its rooms, lower ones first:

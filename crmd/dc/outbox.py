@@ -1,4 +1,4 @@
-"""What only the parts of the DC ask for, and why they write. `crmd.office` performs it after each event."""
+"""What only the parts of the DC ask for, and why they write. `crmd.dc_term` performs it after each event."""
 
 from __future__ import annotations
 

@@ -144,7 +144,7 @@ class MemberSide:
         )
         self._outbox.say(sender, Refuse(term, newest))
 
-    def take_office(self, term: Term) -> bool:
+    def accept_oneself(self, term: Term) -> bool:
         """This node is DC itself; False if another DC of that round was accepted."""
         if self._allegiance.offered(term) is not Verdict.ACCEPT:
             return False

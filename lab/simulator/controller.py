@@ -111,20 +111,20 @@ class ControllerProcess(Process):
 
     def has_seen(self, node: str) -> bool:
         """Whether a node was in a view of this controller."""
-        return self.core._membership.last_seen(node) > 0  # noqa: SLF001
+        return self.core._member.membership.last_seen(node) > 0  # noqa: SLF001
 
     def lives(self) -> dict[str, int]:
         """The members of its view, each with its generation."""
-        view = self.core._membership.view  # noqa: SLF001
+        view = self.core._member.membership.view  # noqa: SLF001
         return {member.name: member.generation for member in view.members} if view is not None else {}
 
     def term(self) -> Term:
         """That of the DC which it has accepted."""
-        return self.core._member.term  # noqa: SLF001
+        return self.core._member.follower.term  # noqa: SLF001
 
     def private(self, node: str) -> dict[str, str]:
         """The private attributes of a node, as it has them."""
-        return self.core._member.private.of(node)  # noqa: SLF001
+        return self.core._member.follower.private.of(node)  # noqa: SLF001
 
     def is_dc(self) -> bool:
         """Whether it acts as DC."""

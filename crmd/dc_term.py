@@ -1,7 +1,6 @@
-"""The office of the DC at this node: taken and given up with its terms, and what a term asks for, carried out.
+"""This node as the DC, for one term: it is made when the election is won, and dropped with all that it had asked for.
 
-The work of a term is in `crmd.dc`. Here is what outlives terms, and the way from there to the other parts: what was
-asked for when a term ended is never done.
+What a DC does is in `crmd.dc`. Here is the way between that and the member which this node always is.
 """
 
 from __future__ import annotations
@@ -9,11 +8,12 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.replica_messages import Outcome
 from cib.typed.changes import classify
-from crmd.cib_side import CibSide, DcWrite, OthersChanged, dc_role
+from crmd.cib_side import DcWrite, OthersChanged, dc_role
 from crmd.dc.abort import abort_for
 from crmd.dc.adopted import FOREIGN_TIMER
 from crmd.dc.coordinator import (
@@ -28,6 +28,7 @@ from crmd.dc.coordinator import (
 )
 from crmd.dc.dampening import DAMPEN_TIMER
 from crmd.dc.duel import head_start_ms
+from crmd.dc.emptying import holds_back
 from crmd.dc.execution import PATIENCE_TIMER, Execution
 from crmd.dc.fencing_orders import FENCE_RETRY_TIMER, FENCED_HERE_TIMER
 from crmd.dc.file_changes import FILES_TIMER
@@ -47,14 +48,12 @@ from crmd.dc.outbox import (
 )
 from crmd.dc.resets import Resets
 from crmd.dc.results import ARRIVED_TIMER
-from crmd.dc.tool_requests import runs, told_of_fencing
+from crmd.dc.tool_requests import runs
 from crmd.dc.transition import ACTION_TIMER
 from crmd.events import ControllerSettings, Schedule, StopWorker
-from crmd.member.election import Election
-from crmd.member.fence_side import Asked, FenceSide, FencingOver
-from crmd.member.member_side import MemberSide
-from crmd.member.membership import Membership
-from crmd.messages import Failed, UpdateAttribute
+from crmd.local_member import LocalMember
+from crmd.member.fence_side import Asked, FencingOver
+from crmd.messages import ClusterState, Failed, UpdateAttribute
 from crmd.outbox import Common, Outbox, take
 from crmd.peer_messages import (
     NO_TERM,
@@ -70,132 +69,96 @@ from crmd.peer_messages import (
     Term,
     VotersCommitted,
 )
-from crmd.recorded.cib_view import CibView
 from crmd.states import RECORDED, State
 from crmd.timers import Timer
-from heartbeat.messages import Member, unheard
+from heartbeat.messages import Member, Quorum, unheard
 from ipc import exit_codes
 from ipc.patience import STRETCH_MAX
 from ipc.units import Milliseconds
 
-ToOffice = JoinRequest | CibHere | JoinConfirm | OrderDone | Results | Forward | ForwardAnswer | FilesAnswer
+ToDc = JoinRequest | CibHere | JoinConfirm | OrderDone | Results | Forward | ForwardAnswer | FilesAnswer
 
 AWAKE_MS = 3000
 """For the answer of a member that has stood still."""
 
 
-class Office:
-    """Invariant: `dc` is there exactly in the states in which this node is DC."""
+class Handover(Struct, frozen=True):
+    """What a term of this controller leaves to its next one."""
+
+    last_transition: int
+    last_request: int = 0
+    """The number of the last question to the policy engine."""
+    term: Term = NO_TERM
+    known: dict[str, Member] = {}
+    """Whose state it had recorded."""
+
+
+class DcTerm:
+    """Invariant: there is one exactly in the states in which this node is DC."""
 
     def __init__(
-        self,
-        outbox: Outbox[Happened],
-        settings: ControllerSettings,
-        started: Milliseconds,
-        membership: Membership,
-        election: Election,
-        member: MemberSide,
-        cib: CibView,
-        cib_side: CibSide,
-        fence_side: FenceSide,
+        self, outbox: Outbox[Happened], settings: ControllerSettings, member: LocalMember, term: Term, before: Handover
     ) -> None:
+        self.term = term
         self._outbox = outbox
-        self._settings = settings
         self._me = settings.node
-        self._started = started
-        self._membership = membership
-        self._election = election
         self._member = member
-        self._cib = cib
-        self._cib_side = cib_side
-        self._fence_side = fence_side
-        self.dc: Coordinator | None = None
-        """The present term's."""
+        self._membership = member.membership
+        self._cib = member.cib
+        self._before = before
         self._asked = DcOutbox()
         self._open: deque[DcEffect | Common] = deque()
         """Taken from there and not yet done."""
-        self._offset_ms = 0
-        self._last_term = NO_TERM
-        """This node's last term as DC, and whose state it had recorded."""
-        self._last_known: dict[str, Member] = {}
-        self._transitions = settings.last_transition
-        self._last_request = 0
-        """The number of the last question to the policy engine; it grows over all terms of this controller."""
-        self._told_voters: tuple[Term, tuple[str, ...], tuple[str, ...]] | None = None
-        """The term in which members were told last who has a vote, which members, and what."""
+        self._told_voters: tuple[tuple[str, ...], tuple[str, ...]] | None = None
+        """Which members were told last who has a vote, and what."""
+        self._life = Member(self._me, member.membership.lives[self._me])
+        self.coordinator = self._new_coordinator(settings)
 
-    def set_wall_offset(self, offset_ms: int) -> None:
-        """Wall clock minus monotonic clock."""
-        self._offset_ms = offset_ms
-        if self.dc is not None:
-            self.dc.set_wall_offset(offset_ms)
-
-    # terms
-
-    def enter(self, now: Milliseconds, *, stopping: bool) -> None:
-        """This node won the election: begin a term and offer the members to join."""
-        members = self._membership
-        assert members.view is not None
-        term = Term(members.view.number, self._election.round, self._me)
-        continuing = self._member.served == self._last_term != NO_TERM
-        if not self._member.take_office(term):
-            # Another DC of this very round was accepted before the votes were counted.
-            self._election.next_round("two winners in one round", now)
-            return
-        me = Member(self._me, members.lives[self._me])
-        dc = self.dc = self._new_term(term, me)
-        self._outbox.note(
-            "notice", "dc.elected", f"{self._me} is DC of view {term.view}, round {term.round}", dc=self._me
+    def _new_coordinator(self, settings: ControllerSettings) -> Coordinator:
+        outbox, term, me, cib = self._asked, self.term, self._life, self._cib
+        resets = Resets(self._membership.last_seen)
+        cluster = self._membership.settings
+        # A member may stand still for nearly deadtime, and has to have a chance to answer after that.
+        settings = replace(settings, join_bound_ms=max(settings.join_bound_ms, cluster.deadtime_ms + AWAKE_MS))
+        join = Join(
+            outbox,
+            term,
+            me,
+            settings.incarnation,
+            join_bound_ms=settings.join_bound_ms,
+            # The member's own messaging layer says when that time is used up.
+            restart_bound_ms=STRETCH_MAX * cluster.crmd_restart_bound_ms + cluster.deadtime_ms,
         )
-        known = self._last_known if continuing else {}
-        own = self._member.request(term, None, stopping) if known.get(self._me) == me else None
-        dc.begin(
+        number = self._before.last_transition
+        execution = Execution(outbox, term, self._me, settings.uuid, cib, number, resets, join.joined, join.all_know)
+        private = self._member.follower.private
+        return Coordinator(outbox, term, me, settings, cib, execution, join, resets, private, self._before.last_request)
+
+    # its beginning and its end
+
+    def begin(self, now: Milliseconds, *, continuing: bool) -> None:
+        """Offer the members to join. `continuing`: no other DC was served since the term before."""
+        members, follower, term = self._membership, self._member.follower, self.term
+        assert members.view is not None
+        text = f"{self._me} is DC of view {term.view}, round {term.round}"
+        self._outbox.note("notice", "dc.elected", text, dc=self._me)
+        known = self._before.known if continuing else {}
+        own = follower.request(term, None, self._member.is_leaving) if known.get(self._me) == self._life else None
+        self.coordinator.begin(
             members.view.members,
             members.peers,
             own,
             members.quorum,
             known,
-            self._last_term,
+            self._before.term,
             members.left,
-            max(self.stop_grace(), self._start_of_others()),
+            max(self._stop_grace(), self._start_of_others()),
             now,
         )
         if own is None:
-            self._member.wait_for_table(term)
+            follower.wait_for_table(term)
 
-    def _new_term(self, term: Term, me: Member) -> Coordinator:
-        outbox = self._asked = DcOutbox()
-        resets = Resets(self._membership.last_seen)
-        cluster = self._membership.settings
-        # A member may stand still for nearly deadtime, and has to have a chance to answer after that.
-        answer_ms = max(self._settings.join_bound_ms, cluster.deadtime_ms + AWAKE_MS)
-        settings = replace(self._settings, join_bound_ms=answer_ms)
-        join = Join(
-            outbox,
-            term,
-            me,
-            self._settings.incarnation,
-            join_bound_ms=settings.join_bound_ms,
-            # The member's own messaging layer says when that time is used up.
-            restart_bound_ms=STRETCH_MAX * cluster.crmd_restart_bound_ms + cluster.deadtime_ms,
-        )
-        execution = Execution(
-            outbox,
-            term,
-            self._me,
-            self._settings.uuid,
-            self._cib,
-            self._transitions,
-            resets,
-            join.joined,
-            join.all_know,
-        )
-        private = self._member.private
-        dc = Coordinator(outbox, term, me, settings, self._cib, execution, join, resets, private, self._last_request)
-        dc.set_wall_offset(self._offset_ms)
-        return dc
-
-    def stop_grace(self) -> Hold:
+    def _stop_grace(self) -> Hold:
         """For how long lost nodes are left alone, so that they can stop what they run."""
         return Hold(self._membership.hold_until, "of stop-grace")
 
@@ -206,19 +169,15 @@ class Office:
         """
         seen = (*self._membership.lives, *self._membership.left)
         unseen = [name for name in self._cib.voters if name not in seen]
-        until = self._started + self._cib.options().dc_deadtime_ms if unseen else 0
+        until = self._member.started + self._cib.options().dc_deadtime_ms if unseen else 0
         return Hold(Milliseconds(until), f"for {', '.join(unseen)} to come up (dc-deadtime)")
 
-    def resign(self) -> None:
+    def end(self) -> Handover:
         """Give up what only a DC does."""
-        dc, self.dc = self.dc, None
-        if dc is None:
-            return
+        dc = self.coordinator
         self._refuse_fencings(dc)
-        self._open.clear()
-        self._last_term, self._last_known = dc.term, dc.recorded_members()
-        self._transitions, self._last_request = dc.execution.number, dc.last_request
         self._outbox.put(StopWorker())
+        return Handover(dc.execution.number, dc.last_request, self.term, dc.recorded_members())
 
     def _refuse_fencings(self, dc: Coordinator) -> None:
         """Members ask the next DC for what this one has not begun, except to fence: that might be done twice."""
@@ -235,22 +194,20 @@ class Office:
 
         One at a time: it may end the term, and with that what else was asked for.
         """
-        if self.dc is None:
-            return False
         if not self._open:
             self._open.extend(take(self._asked))
         if not self._open:
             return False
-        self._perform(self.dc, self._open.popleft(), now)
+        self._perform(self.coordinator, self._open.popleft(), now)
         return True
 
     def _perform(self, dc: Coordinator, effect: DcEffect | Common, now: Milliseconds) -> None:
         match effect:
             case Write(purpose, requests, force):
                 dc.write_begins(purpose)
-                self._cib_side.write(DcWrite(dc.term, purpose), requests, now, force=force)
+                self._member.cib_side.write(DcWrite(dc.term, purpose), requests, now, force=force)
             case AskSchedule(request, busy):
-                point = self._cib_side.point
+                point = self._member.cib_side.point
                 self._outbox.put(Schedule(request, self._cib.wall, point.version, point.digest, busy))
             case FenceTarget(number, target, action, timeout_ms, delay_ms, why):
                 spare_ms = 0 if action == "on" or delay_ms else self._head_start_ms(target)
@@ -258,15 +215,15 @@ class Office:
                 if action != "on" and target not in self._membership.names:
                     why = unheard(target, told) or why
                 asked = Asked(dc.term, number, why=why)
-                self._fence_side.request(asked, target, action, timeout_ms, delay_ms, now, spare_ms)
+                self._member.fence_side.request(asked, target, action, timeout_ms, delay_ms, now, spare_ms)
             case FenceForTool():
                 self._fence_for_tool(dc, effect, now)
             case AskOwnTable():
-                self._member.wait_for_table(dc.term)
+                self._member.follower.wait_for_table(dc.term)
             case TakeRole(members):
                 self._take_role(dc, members, now)
             case AdoptCib(document, point, settled):
-                self._cib_side.adopt(document, point, settled, now)
+                self._member.cib_side.adopt(document, point, settled, now)
             case _:
                 self._outbox.put(effect)
 
@@ -282,10 +239,10 @@ class Office:
     def _fence_for_tool(self, dc: Coordinator, effect: FenceForTool, now: Milliseconds) -> None:
         asked = Asked(dc.term, effect.number, effect.origin, effect.asker)
         if effect.confirmed:
-            self._fence_side.confirm(asked, effect.target, now)
+            self._member.fence_side.confirm(asked, effect.target, now)
             return
-        self._fence_side.request(asked, effect.target, effect.action, effect.timeout_ms, 0, now)
-        for name in self._fence_side.resets:
+        self._member.fence_side.request(asked, effect.target, effect.action, effect.timeout_ms, 0, now)
+        for name in self._member.fence_side.resets:
             if name.lower() == effect.target.lower():
                 dc.register.reset_by_tool(name, now)
 
@@ -293,15 +250,13 @@ class Office:
         votes = self._cib.voters
         told = sum(name in votes for name in dc.answered)
         role = dc_role(dc.term, members, votes, self._membership.quorum, answered_majority=2 * told > len(votes))
-        self._cib_side.role(role, now)
+        self._member.cib_side.role(role, now)
 
     # what the DC hears
 
-    def heard(self, sender: str, message: ToOffice, state: State, now: Milliseconds) -> None:
-        """A member told the DC something; it concerns nobody if this node is none."""
-        dc = self.dc
-        if dc is None:
-            return
+    def heard(self, sender: str, message: ToDc, state: State, now: Milliseconds) -> None:
+        """A member told the DC something."""
+        dc = self.coordinator
         match message:
             case JoinRequest():
                 self._requested(dc, sender, message, state, now)
@@ -329,33 +284,26 @@ class Office:
     def _requested(self, dc: Coordinator, sender: str, request: JoinRequest, state: State, now: Milliseconds) -> None:
         if dc.is_outranked_by(request):
             reason = f"{sender} has a newer configuration than the one that was agreed on"
-            self._election.next_round(reason, now)
+            self._member.election.next_round(reason, now)
         elif (beyond := dc.outranking_round(request)) is not None:
             reason = f"{sender} has taken orders of a DC of round {beyond}"
-            self._election.next_round(reason, now, beyond)
+            self._member.election.next_round(reason, now, beyond)
         else:
             dc.requested(sender, request, state, now)
 
     def written(self, writer: DcWrite, outcome: Outcome, now: Milliseconds) -> None:
         """A write that a DC here asked for ended."""
-        if self.dc is not None and self.dc.term == writer.term:
-            self.dc.written(writer.purpose, not outcome.rc, outcome.text, now)
+        if self.term == writer.term:
+            self.coordinator.written(writer.purpose, not outcome.rc, outcome.text, now)
 
     def others_changed(self, change: OthersChanged, now: Milliseconds) -> None:
         """Somebody else changed the CIB: what was decided may be out of date."""
-        if self.dc is None:
-            return
-        if abort := abort_for(self.dc.private.others_changed(classify(change.patch, self._cib.document))):
-            self.dc.execution.abort(abort.reason, now, abort.priority, abort.due)
+        if abort := abort_for(self.coordinator.private.others_changed(classify(change.patch, self._cib.document))):
+            self.coordinator.execution.abort(abort.reason, now, abort.priority, abort.due)
 
     def fencing_over(self, over: FencingOver, now: Milliseconds) -> None:
-        """The fencer answered. It is heeded if this term asked; a tool is told in any case, since the loss of the node
-        that it wanted fenced ends the term."""
-        dc, asked, done = self.dc, over.asked, over.done
-        if dc is None or asked.term != dc.term:
-            if asked.origin:
-                self._outbox.say(asked.origin, ForwardAnswer(asked.number, told_of_fencing(done)))
-            return
+        """The fencer answered what this term had asked."""
+        dc, asked, done = self.coordinator, over.asked, over.done
         if asked.origin:
             dc.clients.fenced(asked.origin, asked.number, done, now)
         else:
@@ -363,34 +311,41 @@ class Office:
 
     def adopted(self, now: Milliseconds, *, ok: bool) -> None:
         """The chosen CIB is this node's now, or can't be read."""
-        if self.dc is None:
-            return
         if ok:
-            self.dc.adopted(now)
+            self.coordinator.adopted(now)
         else:
-            self.dc.fetch_failed("it cannot be read")
+            self.coordinator.fetch_failed("it cannot be read")
 
     def tell_voters(self, nodes: tuple[str, ...]) -> None:
         """Tell the members who has a vote; once, since every change of the configuration says so again."""
-        if self.dc is None:
-            return
-        told = (self.dc.term, self.dc.taking_part(), nodes)
+        told = (self.coordinator.taking_part(), nodes)
         if told != self._told_voters:
             self._told_voters = told
-            self._outbox.say("", VotersCommitted(self.dc.term, nodes))
+            self._outbox.say("", VotersCommitted(self.term, nodes))
 
-    def all_know(self, ability: str) -> bool:
-        """Whether all members have an ability, as the DC says, wherever it is."""
-        if self.dc is not None:
-            return self.dc.join.all_know(ability)
-        status = self._member.status
-        return self._member.serving and status is not None and ability in status.all_know
+    def quorum_changed(self, quorum: Quorum, state: State, now: Milliseconds) -> None:
+        """The same view has quorum now, or has lost it."""
+        self.coordinator.quorum(quorum, state, self._stop_grace(), now)
+        self.coordinator.take_role()
+
+    def emptying(self, nodes: tuple[str, ...], now: Milliseconds) -> None:
+        """These nodes left the view and still stop what they ran (`crmd.dc.emptying`)."""
+        if nodes and not self._cib.options().stonith_enabled:
+            self.coordinator.execution.abort(f"{', '.join(nodes)} must become empty first", now)
+
+    def advance(self, state: State, cluster_state: Callable[[], ClusterState], now: Milliseconds) -> None:
+        """Do what can be done in this state."""
+        dc = self.coordinator
+        if not holds_back(self._membership.emptying, state, fencing=self._cib.options().stonith_enabled):
+            dc.advance(state, now)
+        if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE):
+            dc.clients.serve(now)
+        if dc.clients.waiting and dc.idle(state):
+            dc.clients.idle(cluster_state())
 
     def expired(self, timer: Timer, state: State, advice: Callable[[], tuple[str, ...]], now: Milliseconds) -> None:
         """A timer of the DC's fired; `advice` is for its sign of life."""
-        dc = self.dc
-        if dc is None:
-            return
+        dc = self.coordinator
         kind = timer.of()
         if kind == BEAT_TIMER:
             dc.beat(state, advice(), now)

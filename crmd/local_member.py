@@ -1,0 +1,374 @@
+"""This node as a member of its cluster, whoever is DC: its view, its replica, its executor, its fencer and its tools.
+
+It owns the parts that last as long as the controller, and keeps the order in which they hear of a change. Of a DC on
+this node it knows no more than of one elsewhere.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import assert_never
+
+import msgspec
+
+from cib.replica import Replica
+from crmd.cib_side import (
+    CibEffect,
+    CibSide,
+    member_role,
+)
+from crmd.dc.outbox import Happened
+from crmd.events import (
+    Answer,
+    ClientAsked,
+    ControllerSettings,
+    DoErrand,
+    ToHeartbeat,
+)
+from crmd.leaving import Leaving
+from crmd.member.election import (
+    Election,
+    ElectionEffect,
+    Standing,
+)
+from crmd.member.fence_side import FenceSide, FencingOver
+from crmd.member.fencing_checks import FencingChecks
+from crmd.member.files_side import FilesSide
+from crmd.member.member_side import OFFER_TIMER, LetGo, MemberSide
+from crmd.member.membership import Membership, in_words
+from crmd.member.node_side import NodeEffect, NodeSide
+from crmd.member.shutdown import LEAVE_TIMER, LOCAL_STOP_TIMER
+from crmd.messages import (
+    CheckFencing,
+    Errand,
+    Failed,
+    FenceHistory,
+    QueryNode,
+    QueryPrivate,
+    UpdateAttribute,
+)
+from crmd.outbox import Outbox
+from crmd.peer_messages import (
+    FENCING_CHECKS,
+    NO_TERM,
+    CancelOrder,
+    CibHere,
+    DcStatus,
+    FetchCib,
+    FilesOrder,
+    ForgetOrder,
+    Forward,
+    ForwardAnswer,
+    JoinAck,
+    LeaveOrder,
+    OfFencer,
+    OfReplica,
+    Order,
+    PrivateChanged,
+    Recorded,
+    Vote,
+)
+from crmd.recorded.cib_view import CibView
+from crmd.serving.private_requests import PRIVATE_TIMER, PrivateRequests
+from crmd.serving.requests import Clients, WriteForTool
+from crmd.states import Input, State
+from crmd.timers import Timer, Whose
+from heartbeat.messages import (
+    PeerState,
+    Quorum,
+    Reset,
+    SelfReset,
+    ViewInstalled,
+    Welcome,
+)
+from ipc import exit_codes
+from ipc.note import Level
+from ipc.units import Milliseconds
+from lrmd.messages import Ran
+from stonith.events import OwnReset
+from stonith.fencer import Fencer
+
+
+class PeerChanged(msgspec.Struct, frozen=True, tag=True):
+    """Effect: the election has heard of a member's controller, now the DC has to."""
+
+    node: str
+    state: PeerState
+
+
+PartEffect = ElectionEffect | NodeEffect | CibEffect | FencingOver | LetGo | WriteForTool | Happened | PeerChanged
+"""What one part says to another."""
+
+ToMember = (
+    Vote | FetchCib | JoinAck | DcStatus | PrivateChanged | Order | CancelOrder | ForgetOrder | LeaveOrder | FilesOrder
+    | Recorded | OfReplica | OfFencer
+)  # fmt: skip
+
+
+class LocalMember:
+    """Its parts are the controller's and the DC's to call, too."""
+
+    def __init__(
+        self,
+        outbox: Outbox[PartEffect],
+        settings: ControllerSettings,
+        replica: Replica,
+        fencer: Fencer,
+        now: Milliseconds,
+        all_know: Callable[[str], bool],
+        is_recorded: Callable[[], bool],
+    ) -> None:
+        """Only the DC can say whether all members have an ability, and whether the CIB has what they told."""
+        me = self._me = settings.node
+        self._outbox = outbox
+        self._all_know = all_know
+        self.started = now
+        self.cib = cib = CibView(replica)
+        self.membership = membership = Membership()
+        self.cib_side = CibSide(outbox, replica, cib)
+        self.election = Election(outbox, me, settings.incarnation, now, settings.vote_bound_ms)
+        self.node = node = NodeSide(outbox, me, settings.resend_ms)
+        self.follower = follower = MemberSide(outbox, me, settings.incarnation, node, cib, settings.beat_ms)
+        self.fence_side = FenceSide(outbox, fencer, cib, node.open_orders)
+        self.fencing_checks = FencingChecks(outbox, me, cib, membership, node.open_orders)
+        self.files = FilesSide(outbox)
+        self.clients = Clients(
+            outbox, me, settings.incarnation, cib, membership, node.open_orders, all_know, is_recorded
+        )
+        self.private = PrivateRequests(outbox, me, cib, membership, follower, self.clients)
+        self.leaving = Leaving(outbox, settings, membership, node, follower, cib, self.cib_side, all_know)
+
+    @property
+    def is_leaving(self) -> bool:
+        """Whether this node is to stop."""
+        return bool(self.leaving.reason)
+
+    def go_on(self, now: Milliseconds) -> None:
+        """Do what has waited for something that may have come about."""
+        self.follower.tell_of_fencing(self.fence_side.known(self.membership.lives))
+        self.fencing_checks.give_way(self.follower.fencing.resets)
+        self.private.go_on(now)
+        self.clients.go_on()
+
+    # views
+
+    def welcomed(self, message: Welcome, state: State, now: Milliseconds) -> None:
+        """A messaging layer is there, perhaps a new one, and says where things stand."""
+        self.follower.takes_files = message.takes_files
+        self.cib.voters = message.nodes
+        self.membership.welcomed(message)
+        self.fence_side.configure(now)
+        if message.view is not None:
+            # A controller that was killed may have waited until those that were lost have stopped what they run.
+            view = ViewInstalled(message.view, message.quorum, message.down, message.lost, message.lost_at)
+            self.installed(view, now)
+        elif self.membership.view is not None or state is State.STARTING:
+            self.lost("this node has not joined a view yet", now)
+
+    def installed(self, message: ViewInstalled, now: Milliseconds) -> None:
+        """A new view: nodes came, left or were lost. What goes on here is the cluster's matter again."""
+        view = message.view
+        self.membership.installed(message, now, fencing=self.cib.options().stonith_enabled)
+        known = (pair for pair in self.follower.deaf if not set(pair) <= set(view.names))
+        self.follower.deaf = (*(pair for pair in known if set(pair).isdisjoint(message.lost)), *message.deaf)
+        self._outbox.note("notice", "view", in_words(message), view=view.number, quorate=message.quorum.quorate)
+        self.node.local_stop.cancel()
+        self._outbox.cancel(LOCAL_STOP_TIMER)
+        self.fence_side.members(view.names, self.membership.lives, now)
+        self._tell_own_resets(now)
+        self._outbox.put(Happened(Input.VIEW))
+        self._reset_if_cut_off(message)
+
+    def _reset_if_cut_off(self, message: ViewInstalled) -> None:
+        """`no-quorum-policy=fence`: each member does it to itself, since a part that is cut off may reach no device.
+
+        Not a node that never had quorum, which would be reset at each boot; nor where the others said goodbye, and so
+        take over nothing; nor one of two, which may be without quorum only until an arbiter has answered.
+        """
+        options, quorum = self.cib.options(), message.quorum
+        wanted = options.no_quorum_policy == "fence" and options.stonith_enabled and not options.maintenance_mode
+        if wanted and self.follower.met_quorum and message.lost and not quorum.quorate and quorum.expected > 2:
+            self._outbox.put(ToHeartbeat(Reset("this node has lost quorum, and no-quorum-policy is fence")))
+
+    def lost(self, reason: str, now: Milliseconds) -> None:
+        """This node is in no view any more; what runs here goes on for a while, as far as that is safe."""
+        options = self.cib.options()
+        self._out(reason, now)
+        if options.no_quorum_policy in ("ignore", "freeze") or options.maintenance_mode:
+            return
+        # Without fencing the others recover after deadtime, so it must stop at once. With fencing they wait until this
+        # node is down, so that a view that comes back soon saves a restart of everything.
+        if options.stonith_enabled and (grace_ms := self.membership.settings.deadtime_ms):
+            self._outbox.timer(LOCAL_STOP_TIMER, now + grace_ms)
+        else:
+            self.node.local_stop.begin(reason)
+
+    def messaging_died(self, now: Milliseconds) -> None:
+        """Nobody speaks for this node any more: everything here has to stop."""
+        self.files.messaging_died()
+        self.leaving.forget()
+        reason = "the messaging layer died"
+        self._out(reason, now)
+        self.node.local_stop.begin(reason)
+
+    def _out(self, reason: str, now: Milliseconds) -> None:
+        level: Level = "warning" if self.membership.view is not None else "info"
+        self.membership.lost()
+        self._tell_own_resets(now)
+        self.election.standing = Standing(is_dc=False, served=0)
+        self.election.leave()
+        self._outbox.note(level, "view.lost", f"this node is in no view: {reason}")
+        self._outbox.put(Happened(Input.VIEW_LOST))
+
+    def quorum_changed(self, quorum: Quorum, now: Milliseconds) -> None:
+        """The same view has quorum now, or has lost it."""
+        self.membership.quorum_changed(quorum, now)
+        self._tell_own_resets(now)
+        self.follower.quorum_changed(quorate=quorum.quorate)
+
+    def own_resets(self, nodes: tuple[SelfReset, ...], now: Milliseconds) -> None:
+        """These nodes reset themselves when they are cut off."""
+        self.membership.own_resets = nodes
+        self._tell_own_resets(now)
+
+    def _tell_own_resets(self, now: Milliseconds) -> None:
+        of = self.membership.own_resets
+        self.fence_side.own_resets(
+            tuple(OwnReset(one.name, one.generation, one.after_ms, self.membership.without(one.name)) for one in of),
+            now,
+        )
+
+    def peer(self, node: str, state: PeerState, own: State, now: Milliseconds) -> None:
+        """A member's controller came, went away for a moment, or is gone."""
+        self.membership.peers[node] = state
+        if self.membership.view is not None and own is not State.STOPPING and node != self._me:
+            self.election.peer(node, state == "up", now)
+            # That may end the election, which comes first: a round begun now would be taken for the one that was won.
+            self._outbox.put(PeerChanged(node, state))
+        if state != "up":
+            self.clients.controller_away(node)
+
+    def dc_gone(self, peer: PeerChanged, now: Milliseconds) -> bool:
+        """Without its controller a DC is none: begin a round if it is that, and say so."""
+        if peer.state == "up" or peer.node != self.follower.term.dc:
+            return False
+        reason = f"the controller of the DC {peer.node} is {peer.state}"
+        self._outbox.note("notice", "dc.gone", reason, dc=peer.node)
+        self.election.next_round(reason, now)
+        return True
+
+    def paused(self, duration_ms: int, state: State, now: Milliseconds) -> None:
+        """Whatever it decided before may be out of date: a new round, before anything that came meanwhile."""
+        self._outbox.note("warning", "paused", f"this controller did not run for {duration_ms} ms")
+        # Nor does it claim to be DC: the others may have one by now.
+        if self.membership.view is not None and state is not State.STOPPING:
+            self.election.standing = Standing(is_dc=False, served=0)
+            self.election.next_round("paused", now)
+
+    def was_recorded(self) -> None:
+        """The CIB has the state of all members of this view."""
+        assert self.membership.view is not None
+        self.follower.recorded = self.membership.view.members
+
+    # the executor
+
+    def executor_gone(self, state: State, now: Milliseconds) -> None:
+        """lrmd ended."""
+        self.node.executor_gone(leaving=state is State.STOPPING)
+        self.fence_side.executor_lost(now)
+        self.fencing_checks.executor_gone()
+        self.clients.executor_gone()
+
+    def ran(self, answer: Ran, now: Milliseconds) -> None:
+        """An agent outside any history has ended: it concerns the part that had it run."""
+        if not self.fence_side.ran(answer, now) and not self.fencing_checks.ran(answer, now):
+            self.clients.ran(answer)
+
+    # tools
+
+    def asked(self, event: ClientAsked, now: Milliseconds) -> None:
+        """A tool on this node wants something."""
+        match event.request:
+            case FenceHistory() as wanted:
+                self._outbox.put(Answer(event.client, self.fence_side.history(wanted, event.user, now)))
+            case CheckFencing(id=number) if not self._all_know(FENCING_CHECKS):
+                text = "this takes a cluster whose members are all up, have joined, and are of a version that can do it"
+                self._outbox.put(Answer(event.client, Failed(number, exit_codes.UNAVAILABLE, text)))
+            case UpdateAttribute(lifetime="reboot") | QueryPrivate() as about_attributes:
+                self.private.asked(event, about_attributes, now)
+            case _:
+                self.clients.asked(event, now)
+
+    def forwarded(self, sender: str, message: Forward | ForwardAnswer, now: Milliseconds) -> bool:
+        """Take what a tool elsewhere asks of this very node, or the answer for one here; False: it is the DC's."""
+        match message:
+            case Forward(number, QueryNode() as request, user):
+                self._outbox.say(sender, self.clients.read(number, request, user))
+            case Forward(number, CheckFencing() as request):
+                self.fencing_checks.asked(sender, number, request, self.fence_side.resets, now)
+            case Forward(number, request, _, asker) if isinstance(request, Errand):
+                self._outbox.put(DoErrand(sender, number, request, asker))
+            case ForwardAnswer(number) if number >= 0:
+                self.clients.answered(message)
+                self.private.answered(sender, message)
+            case _:
+                return False
+        return True
+
+    # other members
+
+    def heard(self, sender: str, message: ToMember, now: Milliseconds) -> None:
+        """Take what any member gets, from the DC or from another."""
+        match message:
+            case Vote():
+                self.election.received(sender, message, now)
+            case FetchCib(term):
+                if term == self.follower.term:
+                    document = self.cib.document.to_compact_bytes()
+                    self._outbox.say(sender, CibHere(term, document, self.cib.point(), self.cib_side.settled))
+            case JoinAck(term, private):
+                if self.follower.acknowledged(term, private):
+                    self.cib_side.role(member_role(term, self.cib.voters, self.membership.quorum), now)
+            case DcStatus():
+                if self.follower.dc_status(sender, message, now) and self.follower.is_recorded:
+                    self.was_recorded()
+            case PrivateChanged():
+                self.follower.private_changed(message)
+            case Order() | CancelOrder() | ForgetOrder() | LeaveOrder():
+                self.follower.order(sender, message)
+            case FilesOrder(term):
+                if term == self.follower.term:
+                    self.files.ordered(message)
+            case Recorded(keys):
+                self.node.recorder.recorded(keys)
+            case OfReplica(inner):
+                self.cib_side.peer(sender, inner, now)
+            case OfFencer(inner):
+                self.fence_side.peer(sender, inner, now)
+            case _:
+                assert_never(message)
+
+    # time
+
+    def expired(self, timer: Timer, state: State, now: Milliseconds, *, is_dc: bool) -> None:
+        """A timer of one of its parts fired."""
+        match timer.whose:
+            case Whose.ELECTION:
+                self.election.expired(now)
+            case Whose.RECORDER:
+                self.node.recorder.expired(now)
+            case Whose.TOOLS if timer.of() == PRIVATE_TIMER:
+                self.private.expired(*timer.about)
+            case Whose.TOOLS:
+                self.clients.expired(*timer.about)
+            case Whose.LEAVING if timer == LEAVE_TIMER:
+                self.leaving.waited(now)
+            case Whose.LEAVING:
+                if self.membership.view is None:
+                    self.node.local_stop.begin("there is no view")
+            case Whose.MEMBER if timer == OFFER_TIMER:
+                if state is State.PENDING and self.follower.term == NO_TERM:
+                    self.election.next_round("the winner offers nothing", now)
+            case Whose.MEMBER:
+                if not is_dc and self.membership.view is not None:
+                    self.election.next_round(f"the DC {self.follower.term.dc} is silent", now)
