@@ -37,8 +37,8 @@ from console.engine import Engine
 from console.origin import Contact, Outlined, Reading
 from console.picture import Watcher
 from console.web.application import application
-from console.web.entrance import ENTER, OwnEntrance
-from console.web.guard import Guard
+from console.web.entrance import ENTER, OwnAuthenticator
+from console.web.guard import RequestGuard
 from crmd.messages import AskOutline, Outline
 from crmd.serving.outline import outline
 from crmsh.status.followed_document import FollowedDocument
@@ -141,8 +141,8 @@ def _measure(document: bytes) -> list[float]:
     cluster = Cluster(document)
     watcher = Watcher(cluster)
     words: list[str] = []
-    entrance = OwnEntrance(watcher, "bench", words.append)
-    browser = TestClient(Guard(application(Engine()), [_HOST], entrance), f"http://{_HOST}")
+    entrance = OwnAuthenticator(watcher, "bench", words.append)
+    browser = TestClient(RequestGuard(application(Engine()), [_HOST], entrance), f"http://{_HOST}")
     assert browser.get(f"{ENTER}{words[-1]}").status_code == 200
     first = (time.process_time() - begun) * 1000
     cluster.apply(cluster.failure())
@@ -183,8 +183,10 @@ def _first_page(told: Outline) -> tuple[float, float, float]:
         )
 
     begun, words = time.process_time(), list[str]()
-    entrance = OwnEntrance(Watcher(Cluster(told.xml), read), "bench", words.append)
-    page = TestClient(Guard(application(Engine()), [_HOST], entrance), f"http://{_HOST}").get(f"{ENTER}{words[-1]}")
+    entrance = OwnAuthenticator(Watcher(Cluster(told.xml), read), "bench", words.append)
+    page = TestClient(RequestGuard(application(Engine()), [_HOST], entrance), f"http://{_HOST}").get(
+        f"{ENTER}{words[-1]}"
+    )
     assert page.status_code == 200
     most_kb = Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0]
     return (time.process_time() - begun) * 1000, int(most_kb) / 1000, len(page.content) / 1000

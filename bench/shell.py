@@ -22,7 +22,7 @@ from bench.figures import cell, machine, say, table
 from bench.generated import cluster, without
 from bench.peer import TOOLS
 from crmsh.backend import FileBackend
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from lab.namespaces.node import COMMANDS
@@ -111,7 +111,7 @@ def _prompt(shell: str, environment: dict[str, str]) -> Call:
 def _completion(path: Path) -> str:
     """What one answer of Tab costs, for several lines."""
     path.write_text(cluster(1000, 3))
-    session = Session(FileBackend(str(path)), out_stream=io.StringIO(), err_stream=io.StringIO(), path=[LEVEL])
+    session = ShellSession(FileBackend(str(path)), out_stream=io.StringIO(), err_stream=io.StringIO(), path=[LEVEL])
     lines = []
     for line in LINES:
         complete_line(session, line)

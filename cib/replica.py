@@ -27,9 +27,9 @@ from cib.replica_messages import (
     Update,
 )
 from cib.replication.apart import (
-    ApplyPatch,
     DocumentRead,
     Examined,
+    PatchCopy,
     ReadDocument,
     TriedOut,
     is_about_configuration,
@@ -55,9 +55,9 @@ from cib.replication.events import (
 )
 from cib.replication.history import HistoryPoint, Stamp
 from cib.replication.holding import Holding, ReplicaSettings
-from cib.replication.keeper import RETRY_TIMER, Keeper
-from cib.replication.outbox import Outbox, Waiting
-from cib.replication.parts import Parts
+from cib.replication.keeper import RETRY_TIMER, Persister
+from cib.replication.outbox import OpenWrites, Waiting
+from cib.replication.parts import ConfigurationParts
 from cib.replication.sequencer import COMMIT_TIMER, GATHER_TIMER, GROUP_TIMER, Sequencer
 from ipc import exit_codes
 from ipc.note import Note
@@ -101,13 +101,13 @@ class Replica:
     ) -> None:
         """`kept`: the document came from this node's disk, and `point` stands beside it."""
         self._settings = settings
-        parts = Parts(document)
+        parts = ConfigurationParts(document)
         # A large configuration is looked at here, rather than in the first event that needs it.
         parts.digest()
         parts.is_valid()
         self._holding = Holding(parts, point, validator)
-        self._keeper = Keeper(point if kept else None, settings)
-        self._outbox = Outbox(settings.node, settings.incarnation, settings.deadline_ms)
+        self._keeper = Persister(point if kept else None, settings)
+        self._outbox = OpenWrites(settings.node, settings.incarnation, settings.deadline_ms)
         self._role = RoleChanged("none")
         self._sequencer: Sequencer | None = None
         self._in_step = False
@@ -297,10 +297,10 @@ class Replica:
         patch, holding = message.patch, self._holding
         if patch.size >= self._settings.try_from and is_about_configuration(patch) and self.document.is_regular:
             self._reading = _Reading(holding.next_token(), message, [])
-            return [ApplyPatch(self._reading.token, holding.parts.text(), holding.version.num_updates, patch)]
+            return [PatchCopy(self._reading.token, holding.parts.text(), holding.version.num_updates, patch)]
         return self._follow_update(message, None, now)
 
-    def _follow_update(self, message: Update, applied: Parts | None, now: Milliseconds) -> list[Effect]:
+    def _follow_update(self, message: Update, applied: ConfigurationParts | None, now: Milliseconds) -> list[Effect]:
         """Apply a patch, or take what it made of a copy."""
         try:
             self._holding.follow(message, self._role.members, applied)
@@ -386,7 +386,7 @@ class Replica:
             effects = self._take(reading.bringer, result.parts, now)
         return effects + self._hear(reading.later, now)
 
-    def _take(self, bringer: Snapshot | Adopt, parts: Parts, now: Milliseconds) -> list[Effect]:
+    def _take(self, bringer: Snapshot | Adopt, parts: ConfigurationParts, now: Milliseconds) -> list[Effect]:
         if isinstance(bringer, Snapshot):
             taken = self._holding.take(parts, bringer.point, bringer.settled)
             return [*taken, *self._now_in_step(self._holding.point, now)]

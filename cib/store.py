@@ -24,9 +24,18 @@ import msgspec
 
 from cib.disk.archives import ARCHIVE
 from cib.disk.files import Files
-from cib.disk.journal import JOURNAL, Entry, Journal
+from cib.disk.journal import JOURNAL, Journal, JournalEntry
 from cib.disk.moved_values import moved_values
-from cib.disk.start import Aside, Origin, Start, Unfinished, decide, decode_record, encode_record, unfinished
+from cib.disk.start import (
+    DivergentDocument,
+    DocumentOrigin,
+    Start,
+    UnstoredVersion,
+    decide,
+    decode_record,
+    encode_record,
+    unfinished,
+)
 from cib.document import Document, laid_out
 from cib.errors import CibError
 from cib.operations import Validator
@@ -125,14 +134,14 @@ class Store:
     @property
     def is_new(self) -> bool:
         """Whether this node never had a CIB: the classic configuration may be imported."""
-        return self.origin is Origin.EMPTY
+        return self.origin is DocumentOrigin.EMPTY
 
     def take_notes(self) -> list[Note]:
         """Return what is new for people since the last call."""
         notes, self.notes = self.notes, []
         return notes
 
-    def _finish(self, entry: Entry, behind: Unfinished) -> bool:
+    def _finish(self, entry: JournalEntry, behind: UnstoredVersion) -> bool:
         """Give the files what only the journal has. A cib.xml that is not ours stays: what becomes of it is decided."""
         self._current, self._contained = behind.base, behind.number
         try:
@@ -155,24 +164,24 @@ class Store:
         record does not know, or the good one that it does.
         """
         try:
-            if decision.origin is not Origin.EMPTY:
+            if decision.origin is not DocumentOrigin.EMPTY:
                 # A controller that was killed may have left names that can be seen and are not on the disk yet: nothing
                 # may be answered for or built on them before they are.
                 self._files.sync()
             if decision.aside is not None:
                 self._set_aside(decision.aside)
-            if decision.origin in (Origin.EDITED, Origin.ARCHIVE):
+            if decision.origin in (DocumentOrigin.EDITED, DocumentOrigin.ARCHIVE):
                 self._archive(decision.document)
                 self._replace(DOCUMENT, decision.document)
                 self._files.sync()
-            if decision.origin in (Origin.EDITED, Origin.IMPORTED):
+            if decision.origin in (DocumentOrigin.EDITED, DocumentOrigin.IMPORTED):
                 self._replace(RECORD, self._record(decision.point, None))
                 self._files.sync()
         except OSError as error:
             self._refused(error)
             return
         self._contained = self._journal.number
-        if decision.origin is not Origin.EMPTY:
+        if decision.origin is not DocumentOrigin.EMPTY:
             self._current = decision.point
             self._identity = self._files.identity(DOCUMENT)
             self.is_kept = True
@@ -207,7 +216,9 @@ class Store:
     def _carry_out(self, effect: StoreEffect, journal: bool) -> Persisted | None:
         if isinstance(effect, Persist):
             return self._persist(effect, journal)
-        self._set_aside(Aside(effect.document, effect.reason, str(effect.point.version)), effect.point.digest)
+        self._set_aside(
+            DivergentDocument(effect.document, effect.reason, str(effect.point.version)), effect.point.digest
+        )
         return None
 
     def divergences(self) -> tuple[KeptCib, ...]:
@@ -328,7 +339,7 @@ class Store:
             self._identity = None
             return
         # If the disk refuses even that, it is tried again before anything is written over it.
-        name = self._set_aside(Aside(found, "cib.xml was changed while the cluster was running"))
+        name = self._set_aside(DivergentDocument(found, "cib.xml was changed while the cluster was running"))
         # Whatever is there now, it is not the file that we wrote: write it anew.
         self._identity = None
         kept = self._files.directory / name
@@ -344,7 +355,7 @@ class Store:
         last = self._current.digest if self._current is not None else ""
         return digest != "" and digest in (last, self._attempted)
 
-    def _set_aside(self, aside: Aside, digest: str = "") -> str:
+    def _set_aside(self, aside: DivergentDocument, digest: str = "") -> str:
         numbers = _numbers(self._files, _KEPT)
         number = numbers[-1] + 1 if numbers else 1
         name = f"kept-{number}.xml"

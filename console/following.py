@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from cib.document import Document
 from console.engine import Engine
 from console.origin import Contact, Outlined, Reading
-from crmd.incidents.files import Account
+from crmd.incidents.files import NodeIncidents
 from crmd.incidents.records import Incident, merged
 from crmd.messages import (
     AskClusterState,
@@ -81,7 +81,7 @@ class Connector(Protocol):
         """Whether it was no fault that the last one has ended: whoever it was made for has logged out."""
 
 
-class Follower:
+class ClusterFeed:
     """Keeps up with a cluster for as long as `run` does. It is an `Origin`, which the engine reads."""
 
     backend = None
@@ -132,7 +132,7 @@ class Follower:
         state = f"{self._begun}-{self._shown}"
         return Contact(node, self._seen, is_lost, trouble, state, news, self._messaging, self._incidents)
 
-    async def account(self, node: str, since_ms: int) -> Account | str:
+    async def account(self, node: str, since_ms: int) -> NodeIncidents | str:
         """What a member has kept of incidents, or why that can't be had."""
         answer = await self._answer(lambda number: ReadIncidents(number, node, since_ms))
         assert not isinstance(answer, Disks)
@@ -295,7 +295,7 @@ class Follower:
         nodes = [] if self.is_part or state is None else list(dict.fromkeys((state.node, *state.members)))[:WITNESSES]
         since_ms = self._incidents[-1].began if len(self._incidents) == INCIDENTS_KEPT else now_ms - INCIDENTS_S * 1000
         accounts = await asyncio.gather(*(self.account(node, since_ms) for node in nodes))
-        seen = (one for each in accounts if isinstance(each, Account) for one in each.incidents[-INCIDENTS_KEPT:])
+        seen = (one for each in accounts if isinstance(each, NodeIncidents) for one in each.incidents[-INCIDENTS_KEPT:])
         before, self._incidents = self._incidents, tuple(reversed(merged(seen, now_ms)))[:INCIDENTS_KEPT]
         if before != self._incidents:
             await self._tell()

@@ -13,8 +13,8 @@ from console.engine import Engine
 from console.origin import opened
 from console.picture import Watcher
 from console.web.application import application
-from console.web.entrance import ENTER, OwnEntrance
-from console.web.guard import Guard
+from console.web.entrance import ENTER, OwnAuthenticator
+from console.web.guard import RequestGuard
 from console.web.server import configuration
 
 ADDRESS = "127.0.0.1"
@@ -32,8 +32,8 @@ def serve(path: Path, name: str, tell: Callable[[str], None]) -> None:
         health(watcher.picture())
         port = listening.getsockname()[1]
         # Cookies are those of a machine, not of a port: another console must not take the place of this one's.
-        entrance = OwnEntrance(
+        entrance = OwnAuthenticator(
             watcher, f"pacekeeper-{port}", lambda word: tell(f"http://{ADDRESS}:{port}{ENTER}{word}")
         )
         hosts = (f"{ADDRESS}:{port}", f"localhost:{port}")
-        Server(configuration(Guard(application(Engine()), hosts, entrance), _CONNECTIONS_MAX)).run([listening])
+        Server(configuration(RequestGuard(application(Engine()), hosts, entrance), _CONNECTIONS_MAX)).run([listening])

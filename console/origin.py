@@ -22,7 +22,7 @@ from crmsh.backend import Backend, FileBackend
 from crmsh.ground.failure import Failure
 from crmsh.ground.packing import read_file
 from crmsh.history.kept_inputs import kept_input, kept_inputs
-from crmsh.history.source import NodeFiles, Source, open_source
+from crmsh.history.source import HistorySource, NodeLogs, open_source
 from crmsh.status.live_parts import LiveParts
 from crmsh.status.news import News
 from heartbeat.messages import Status
@@ -61,7 +61,7 @@ class Reading(Struct, frozen=True):
     """What the policy engine reads in it, where that is kept up to date. Raises CibError."""
     decide: Callable[[int], Cluster] | None = None
     """What the cluster would do at a time, where little has changed since the last time. Raises CibError."""
-    source: Source | None = None
+    source: HistorySource | None = None
     """The report that it is out of; None: it is out of none."""
     part: Part | None = None
     """Access lists may hide something of it; None: they do not."""
@@ -93,7 +93,7 @@ class Contact(Struct, frozen=True):
 
 
 @contextmanager
-def opened(path: Path, name: str) -> Iterator[Origin]:
+def opened(path: Path, name: str) -> Iterator[Rereadable]:
     """What a path leads to: a report, packed or as a directory, or a document. Raises Failure."""
     if not path.is_dir() and not (path.is_file() and tarfile.is_tarfile(path)):
         yield FileOrigin(path, name)
@@ -105,7 +105,7 @@ def opened(path: Path, name: str) -> Iterator[Origin]:
         source.give_up()
 
 
-class Origin(Protocol):
+class Rereadable(Protocol):
     """What can be read again."""
 
     @property
@@ -131,7 +131,7 @@ class FileOrigin:
         self._stamp: tuple[int, int, int] | None = None
 
     def read(self, known: Reading | None) -> Reading:
-        """See `Origin`."""
+        """See `Rereadable`."""
         try:
             found = self._path.stat()
         except OSError as error:
@@ -149,11 +149,11 @@ class ReportOrigin:
     contact = None
     backend = None
 
-    def __init__(self, source: Source) -> None:
+    def __init__(self, source: HistorySource) -> None:
         self._source = source
 
     def read(self, known: Reading | None) -> Reading:
-        """See `Origin`. A report does not change."""
+        """See `Rereadable`. A report does not change."""
         if known is not None:
             return known
         found = [reading for node in self._source.nodes if (reading := self._of_node(node)) is not None]
@@ -161,7 +161,7 @@ class ReportOrigin:
             raise Failure(exit_codes.NO_SUCH, f"{self._source.name} has no configuration of any node")
         return replace(max(found, key=lambda reading: (reading.document.version, reading.at)), source=self._source)
 
-    def _of_node(self, node: NodeFiles) -> Reading | None:
+    def _of_node(self, node: NodeLogs) -> Reading | None:
         """The document that was in force on a node, else the last that was decided about there."""
         path = node.cib
         if path is None:

@@ -12,7 +12,7 @@ from cib.catalogue.runners import is_of_pacekeeper
 from cib.document import Document
 from cib.errors import CibError
 from cib.values.reports import Report
-from console.origin import Contact, Origin, Reading
+from console.origin import Contact, Reading, Rereadable
 from crmsh.actions.moving import leftovers
 from crmsh.backend import Backend
 from crmsh.configuration.verify import verify
@@ -23,7 +23,7 @@ from crmsh.ground.remedy import Remedy
 from crmsh.simulation.explanation import ways_out
 from crmsh.simulation.plans import plans
 from crmsh.simulation.standstill import standstills
-from crmsh.simulation.summary import Summary, summarize
+from crmsh.simulation.summary import TransitionSummary, summarize
 from crmsh.status.finding import Finding
 from crmsh.status.health import findings, findings_at_a_glance
 from crmsh.status.model import ClusterStatus
@@ -179,7 +179,7 @@ class Picture:
         return read_cluster(self._state, self.at, sanitized=self.reading.masked)
 
     @cached_property
-    def summary(self) -> Summary:
+    def summary(self) -> TransitionSummary:
         """What the cluster would do next, as values."""
         return summarize(vars(self).get("_decided") or self._decide(complete=False))
 
@@ -237,7 +237,9 @@ class Picture:
 class Watcher:
     """Keeps the picture of the newest reading."""
 
-    def __init__(self, origin: Origin, outline: Callable[[Reading | None], Reading | None] = lambda _: None) -> None:
+    def __init__(
+        self, origin: Rereadable, outline: Callable[[Reading | None], Reading | None] = lambda _: None
+    ) -> None:
         """`outline`: reads as the origin does, but less; it returns None where that would save nothing."""
         self._origin, self._outline = origin, outline
         self._picture: Picture | None = None
@@ -245,7 +247,7 @@ class Watcher:
 
     @property
     def backend(self) -> Backend | None:
-        """See `Origin`."""
+        """See `Rereadable`."""
         return self._origin.backend
 
     def overview(self) -> Picture:

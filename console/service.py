@@ -16,15 +16,15 @@ import msgspec
 from uvicorn import Server
 
 from console.engine import Engine
-from console.keeper.client import Keeper
+from console.keeper.client import PrivilegedClient
 from console.keeper.serving import Handed, Serving
 from console.web import pages
 from console.web.application import application
 from console.web.below_path import BelowPath
-from console.web.callers import Callers
+from console.web.callers import ConnectionLimits
 from console.web.door import let_callers_in
-from console.web.guard import Guard
-from console.web.login import Login
+from console.web.guard import RequestGuard
+from console.web.login import NodeAuthenticator
 from console.web.peers import Peers, show_nodes
 from console.web.server import configuration
 from console.web.subjects import Subjects
@@ -33,11 +33,11 @@ from crmd.remote_access.limits import block_of
 
 async def serve(handed: Handed, how: Serving) -> None:
     """Until the keeper is gone, or this process is ended."""
-    keeper, engine = Keeper(socket.socket(fileno=handed.channel)), Engine()
+    keeper, engine = PrivilegedClient(socket.socket(fileno=handed.channel)), Engine()
     listener = socket.socket(fileno=handed.port)
     peers = Peers(keeper, listener.getsockname()[1], how.addresses)
     subjects = Subjects(how.node, keeper, engine, peers)
-    guard = Guard(application(engine, handed.memory), (), Login(keeper, subjects))
+    guard = RequestGuard(application(engine, handed.memory), (), NodeAuthenticator(keeper, subjects))
     answering = BelowPath(guard, how.path) if how.path else guard
     config = configuration(answering, certificate=f"/proc/self/fd/{handed.certificate}", proxy=how.proxy)
     config.load()
@@ -50,7 +50,7 @@ async def serve(handed: Handed, how: Serving) -> None:
     server = Server(config)
     resting = asyncio.create_task(subjects.rest())
     serving = asyncio.create_task(server.serve([]))
-    callers = Callers([block_of(how.proxy)] if how.proxy else ())
+    callers = ConnectionLimits([block_of(how.proxy)] if how.proxy else ())
     taking = asyncio.create_task(let_callers_in(listener, server, callers))
     await asyncio.wait((serving, taking, asyncio.create_task(keeper.gone.wait())), return_when=asyncio.FIRST_COMPLETED)
     taking.cancel()

@@ -3,8 +3,8 @@
 import argparse
 import sys
 
-from cib.tree.xpath_cost import Guard
-from crmd.daemon.configuration_check import Unusable, preview, problems
+from cib.tree.xpath_cost import CostGuard
+from crmd.daemon.configuration_check import UnusableConfiguration, preview, problems
 from crmd.daemon.daemon import run
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
@@ -23,7 +23,7 @@ def main(arguments: list[str]) -> int:
         return _check(directories, options.node)
     if options.import_preview:
         return _preview(directories, options.node)
-    Guard.on = True
+    CostGuard.on = True
     return run(directories)
 
 
@@ -37,7 +37,7 @@ def _check(directories: NodeDirectories, node: str) -> int:
 def _preview(directories: NodeDirectories, node: str) -> int:
     try:
         lines, warnings = preview(directories, node)
-    except Unusable as error:
+    except UnusableConfiguration as error:
         for line in error.lines:
             sys.stderr.write(line + "\n")
         return exit_codes.CONFIG

@@ -13,7 +13,7 @@ from cib.document import Document
 from cib.patches.patch import Patch
 from cib.replica import Replica
 from cib.replica_messages import Decided, Outcome, ReplicaMessage, Settled
-from cib.replication.apart import ApartResult, ApplyPatch, Examine, ReadDocument, TryOut
+from cib.replication.apart import ApartResult, Examine, PatchCopy, ReadDocument, TryOut
 from cib.replication.events import (
     Adopt,
     Adopted,
@@ -116,7 +116,7 @@ class NodesCommitted(msgspec.Struct, frozen=True, tag=True):
 CibEffect = WriteEnded | OthersChanged | ConfigurationHere | ReplicaInStep | CibAdopted | NodesCommitted
 
 
-class CibSide:
+class LocalReplica:
     """Owns the replica and the book of open writes."""
 
     def __init__(self, outbox: Outbox[CibEffect], replica: Replica, cib: CibView) -> None:
@@ -215,7 +215,7 @@ class CibSide:
                 case SendTo(members, message):
                     if members:
                         self._outbox.put(Say(members, OfReplica(message)))
-                case Examine() | TryOut() | ReadDocument() | ApplyPatch():
+                case Examine() | TryOut() | ReadDocument() | PatchCopy():
                     self._outbox.put(WorkApart(effect))
                 case AdoptionEnded(ok):
                     heard.append(CibAdopted(ok))

@@ -34,7 +34,7 @@ from crmd.dc import emptying
 from crmd.dc.coordinator import Coordinator
 from crmd.dc.outbox import Happened
 from crmd.dc.tool_requests import told_of_fencing
-from crmd.dc_term import DcTerm, Handover
+from crmd.dc_term import DcTerm, EarlierTerms
 from crmd.events import (
     ClientAsked,
     ControllerSettings,
@@ -56,14 +56,14 @@ from crmd.events import (
     WorkedApart,
 )
 from crmd.local_member import LocalMember, PartEffect, PeerChanged
-from crmd.member.allegiance import Verdict
+from crmd.member.allegiance import OfferVerdict
 from crmd.member.election import (
+    Candidacy,
     ElectionEffect,
-    Lost,
+    LostElection,
     RoundBegan,
-    Standing,
     VotedLate,
-    Won,
+    WonElection,
 )
 from crmd.member.fence_side import FencingOver
 from crmd.member.member_side import OFFER_TIMER, LetGo
@@ -93,7 +93,7 @@ from crmd.peer_messages import (
     encode,
 )
 from crmd.serving.requests import WriteForTool
-from crmd.states import Action, Input, State, StateMachine
+from crmd.states import FsaAction, FsaInput, State, StateMachine
 from crmd.timers import Timers, Whose, timer_of
 from heartbeat.file_changes import FilesTaken
 from heartbeat.messages import (
@@ -134,7 +134,7 @@ class Controller:
         self._outbox: Outbox[PartEffect] = Outbox()
         self._member = LocalMember(self._outbox, settings, replica, fencer, now, self._all_know, self._is_recorded)
         self._dc: DcTerm | None = None
-        self._handover = Handover(settings.last_transition)
+        self._handover = EarlierTerms(settings.last_transition)
         self._told: ClusterState | None = None
 
     # the door
@@ -150,7 +150,7 @@ class Controller:
         if member.fence_side.own_end:
             member.leaving.fenced_alive(member.fence_side.own_end)
         if member.leaving.due and self.state is not State.STOPPING:
-            self._input(Input.LEAVE)
+            self._input(FsaInput.LEAVE)
         member.leaving.tell_waits(gone=self.state is State.STOPPING)
         if (state := self.cluster_state()) != self._told:
             self._told = state
@@ -293,7 +293,7 @@ class Controller:
             follower.wait_for_table(self._dc.term)
         elif follower.serving:
             follower.join_again()
-            self._input(Input.OFFER)
+            self._input(FsaInput.OFFER)
 
     def _from_heartbeat(self, message: HeartbeatToController) -> None:
         now, member, dc = self._now, self._member, self._dc
@@ -386,7 +386,7 @@ class Controller:
                     self._say((self.dc,), message)
             case Happened(happened):
                 self._input(happened)
-            case RoundBegan() | Won() | Lost() | VotedLate():
+            case RoundBegan() | WonElection() | LostElection() | VotedLate():
                 self._of_election(effect)
             case TableHere(table):
                 member.follower.table_here(table, member.is_leaving)
@@ -420,12 +420,12 @@ class Controller:
         match effect:
             case RoundBegan(round_, reason):
                 self._outbox.note("info", "election.round", f"election round {round_}: {reason}", round=round_)
-                self._input(Input.ELECTION)
-            case Won():
-                self._input(Input.WON)
-            case Lost(_, winner):
+                self._input(FsaInput.ELECTION)
+            case WonElection():
+                self._input(FsaInput.WON)
+            case LostElection(_, winner):
                 self._outbox.note("info", "election.lost", f"{winner} is to be DC", dc=winner)
-                self._input(Input.LOST)
+                self._input(FsaInput.LOST)
             case VotedLate(node, incarnation):
                 if self._dc is not None:
                     self._dc.coordinator.voted_late(node, incarnation, self.state, self._now)
@@ -454,7 +454,7 @@ class Controller:
                     dc.coordinator.execution.fencings.devices_changed()
             case ReplicaInStep(view, round_):
                 if dc is None and member.follower.in_step(view, round_):
-                    self._input(Input.JOINED)
+                    self._input(FsaInput.JOINED)
             case CibAdopted(ok):
                 if dc is not None:
                     dc.adopted(now, ok=ok)
@@ -474,7 +474,7 @@ class Controller:
 
     # the state machine
 
-    def _input(self, happened: Input) -> None:
+    def _input(self, happened: FsaInput) -> None:
         before = self.state
         entry = self._machine.take(happened)
         if entry.state is not before:
@@ -485,62 +485,62 @@ class Controller:
         if self._dc is not None and entry.state is not before:
             self._dc.coordinator.tell(self.state, self.cluster_state().advice)
 
-    def _act(self, action: Action) -> None:
+    def _act(self, action: FsaAction) -> None:
         now, member = self._now, self._member
         membership, follower, election = member.membership, member.follower, member.election
         match action:
-            case Action.VOTE:
+            case FsaAction.VOTE:
                 view = membership.view
                 assert view is not None
                 follower.private.view(view.members)
                 election.view(view.number, view.names, membership.controllers_up(), now)
-            case Action.RESIGN:
+            case FsaAction.RESIGN:
                 if self._dc is not None:
                     dc, self._dc = self._dc, None
                     self._handover = dc.end()
                 self._outbox.cancel(*self._timers.of(Whose.DC))
-            case Action.FORGET_DC:
+            case FsaAction.FORGET_DC:
                 follower.forget_dc()
                 member.clients.no_dc()
                 member.cib_side.role(RoleChanged("none"), now)
-            case Action.OFFER:
+            case FsaAction.OFFER:
                 self._begin_term()
-            case Action.WAIT_FOR_OFFER:
-                election.standing = Standing(is_dc=False, served=0)
+            case FsaAction.WAIT_FOR_OFFER:
+                election.standing = Candidacy(is_dc=False, served=0)
                 self._outbox.timer(OFFER_TIMER, now + self._settings.join_bound_ms)
-            case Action.REQUEST:
-                election.standing = Standing(is_dc=False, served=0)
+            case FsaAction.REQUEST:
+                election.standing = Candidacy(is_dc=False, served=0)
                 member.cib_side.role(RoleChanged("none"), now)
                 member.clients.no_dc()
                 self._carry_out()
                 follower.answer_offer(member.is_leaving, now)
-            case Action.SERVE:
+            case FsaAction.SERVE:
                 follower.serve(quorate=membership.quorum.quorate)
                 member.clients.new_dc(follower.term.dc)
-            case Action.FINALIZE:
+            case FsaAction.FINALIZE:
                 self._coordinator.finalize(now)
-            case Action.RECORD:
+            case FsaAction.RECORD:
                 follower.serve_oneself(quorate=membership.quorum.quorate)
                 # Only now: a winner that nobody has confirmed has nothing that would speak for it.
-                election.standing = Standing(is_dc=True, served=len(self._coordinator.taking_part()))
+                election.standing = Candidacy(is_dc=True, served=len(self._coordinator.taking_part()))
                 self._coordinator.record(now)
                 member.was_recorded()
                 if membership.own_resets:
                     self._coordinator.nodes_reset_themselves(now)
                 member.clients.new_dc(self._me)
-            case Action.COMPUTE:
+            case FsaAction.COMPUTE:
                 self._coordinator.compute()
-            case Action.EXECUTE:
+            case FsaAction.EXECUTE:
                 self._coordinator.execute()
-            case Action.REST:
+            case FsaAction.REST:
                 self._coordinator.rest(now)
-            case Action.DEPART:
+            case FsaAction.DEPART:
                 # A round that began now, by a timer that was set before, would concern nobody.
                 election.leave()
                 self._outbox.cancel(LEAVE_TIMER)
                 number = membership.view.number if membership.view is not None else 0
                 self._outbox.put(ToHeartbeat(StopReady(member.leaving.left_running, number)))
-            case Action.INTEGRATE:
+            case FsaAction.INTEGRATE:
                 pass
             case _:
                 assert_never(action)
@@ -616,10 +616,10 @@ class Controller:
             # Its round begins first: that ends what this node had to do with an earlier DC, offers included.
             election.accept(offer.term.round, self._now)
             self._carry_out()
-        if follower.judge_offer(sender, offer) is Verdict.REFUSE:
+        if follower.judge_offer(sender, offer) is OfferVerdict.REFUSE:
             if self._dc is not None and offer.term.round == self._dc.term.round:
                 election.next_round("two DCs in one round", self._now)
             return
         election.accept(offer.term.round, self._now)
         self._carry_out()
-        self._input(Input.OFFER)
+        self._input(FsaInput.OFFER)

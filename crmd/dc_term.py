@@ -50,7 +50,7 @@ from crmd.dc.resets import Resets
 from crmd.dc.results import ARRIVED_TIMER
 from crmd.dc.tool_requests import runs
 from crmd.dc.transition import ACTION_TIMER
-from crmd.events import ControllerSettings, Schedule, StopWorker
+from crmd.events import ControllerSettings, StopWorker, ToPolicyEngine
 from crmd.local_member import LocalMember
 from crmd.member.fence_side import Asked, FencingOver
 from crmd.messages import ClusterState, Failed, UpdateAttribute
@@ -82,7 +82,7 @@ AWAKE_MS = 3000
 """For the answer of a member that has stood still."""
 
 
-class Handover(Struct, frozen=True):
+class EarlierTerms(Struct, frozen=True):
     """What a term of this controller leaves to its next one."""
 
     last_transition: int
@@ -97,7 +97,12 @@ class DcTerm:
     """Invariant: there is one exactly in the states in which this node is DC."""
 
     def __init__(
-        self, outbox: Outbox[Happened], settings: ControllerSettings, member: LocalMember, term: Term, before: Handover
+        self,
+        outbox: Outbox[Happened],
+        settings: ControllerSettings,
+        member: LocalMember,
+        term: Term,
+        before: EarlierTerms,
     ) -> None:
         self.term = term
         self._outbox = outbox
@@ -172,12 +177,12 @@ class DcTerm:
         until = self._member.started + self._cib.options().dc_deadtime_ms if unseen else 0
         return Hold(Milliseconds(until), f"for {', '.join(unseen)} to come up (dc-deadtime)")
 
-    def end(self) -> Handover:
+    def end(self) -> EarlierTerms:
         """Give up what only a DC does."""
         dc = self.coordinator
         self._refuse_fencings(dc)
         self._outbox.put(StopWorker())
-        return Handover(dc.execution.number, dc.last_request, self.term, dc.recorded_members())
+        return EarlierTerms(dc.execution.number, dc.last_request, self.term, dc.recorded_members())
 
     def _refuse_fencings(self, dc: Coordinator) -> None:
         """Members ask the next DC for what this one has not begun, except to fence: that might be done twice."""
@@ -208,7 +213,7 @@ class DcTerm:
                 self._member.cib_side.write(DcWrite(dc.term, purpose), requests, now, force=force)
             case AskSchedule(request, busy):
                 point = self._member.cib_side.point
-                self._outbox.put(Schedule(request, self._cib.wall, point.version, point.digest, busy))
+                self._outbox.put(ToPolicyEngine(request, self._cib.wall, point.version, point.digest, busy))
             case FenceTarget(number, target, action, timeout_ms, delay_ms, why):
                 spare_ms = 0 if action == "on" or delay_ms else self._head_start_ms(target)
                 told = (pair for each in dc.join.members if each.request is not None for pair in each.request.deaf)

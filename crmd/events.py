@@ -1,7 +1,7 @@
 """What the controller is told (events) and what it asks its shell for (effects).
 
-The shell performs the effects of one `handle` in order. `CibPatched` and `CibReplaced` come before a `Schedule` that
-builds on them, `ToStore` before the messages that say that something is kept.
+The shell performs the effects of one `handle` in order. `CibPatched` and `CibReplaced` come before a `ToPolicyEngine`
+that builds on them, `ToStore` before the messages that say that something is kept.
 """
 
 from __future__ import annotations
@@ -170,7 +170,7 @@ class CibReplaced(msgspec.Struct, frozen=True, tag=True):
     version: tuple[int, int, int]
 
 
-class Schedule(msgspec.Struct, frozen=True, tag=True):
+class ToPolicyEngine(msgspec.Struct, frozen=True, tag=True):
     """Ask the policy engine with the document as it is now; start a worker if there is none.
 
     Answered with Scheduled or ScheduleFailed of the same `request`. `at` is the wall clock in seconds that the rules
@@ -189,7 +189,7 @@ class StopWorker(msgspec.Struct, frozen=True, tag=True):
     """This node is not DC any more: the policy engine's worker may go (or stay warm without being fed)."""
 
 
-class Answer(msgspec.Struct, frozen=True, tag=True):
+class ToClient(msgspec.Struct, frozen=True, tag=True):
     """Send this to the client."""
 
     client: int
@@ -233,9 +233,9 @@ Effect = (
     | DoErrand
     | CibPatched
     | CibReplaced
-    | Schedule
+    | ToPolicyEngine
     | StopWorker
-    | Answer
+    | ToClient
     | StateChanged
     | KeepInput
     | FencingRecorded

@@ -11,11 +11,11 @@ from typing import Never
 
 from cib.typed.managed import unmanaged
 from cib.values.attribute_names import base_name, promotion_score_name
-from crmd.cib_side import CibSide, MarkWrite, NodeWrite
+from crmd.cib_side import LocalReplica, MarkWrite, NodeWrite
 from crmd.events import ControllerSettings, ToHeartbeat
-from crmd.member.member_side import LetGo, MemberSide
-from crmd.member.membership import Membership
-from crmd.member.node_side import NodeSide
+from crmd.member.member_side import Follower, LetGo
+from crmd.member.membership import KnownMembership
+from crmd.member.node_side import LocalExecutor
 from crmd.member.shutdown import LEAVE_TIMER, EverythingStopped
 from crmd.outbox import Outbox
 from crmd.peer_messages import LEFT_RUNNING, OrderDone
@@ -32,11 +32,11 @@ class Leaving:
         self,
         outbox: Outbox[Never],
         settings: ControllerSettings,
-        membership: Membership,
-        node: NodeSide,
-        member: MemberSide,
+        membership: KnownMembership,
+        node: LocalExecutor,
+        member: Follower,
         cib: CibView,
-        cib_side: CibSide,
+        cib_side: LocalReplica,
         all_know: Callable[[str], bool],
     ) -> None:
         """`all_know` says whether all members have an ability."""

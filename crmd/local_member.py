@@ -14,29 +14,29 @@ import msgspec
 from cib.replica import Replica
 from crmd.cib_side import (
     CibEffect,
-    CibSide,
+    LocalReplica,
     member_role,
 )
 from crmd.dc.outbox import Happened
 from crmd.events import (
-    Answer,
     ClientAsked,
     ControllerSettings,
     DoErrand,
+    ToClient,
     ToHeartbeat,
 )
 from crmd.leaving import Leaving
 from crmd.member.election import (
+    Candidacy,
     Election,
     ElectionEffect,
-    Standing,
 )
-from crmd.member.fence_side import FenceSide, FencingOver
+from crmd.member.fence_side import FencingOver, LocalFencer
 from crmd.member.fencing_checks import FencingChecks
-from crmd.member.files_side import FilesSide
-from crmd.member.member_side import OFFER_TIMER, LetGo, MemberSide
-from crmd.member.membership import Membership, in_words
-from crmd.member.node_side import NodeEffect, NodeSide
+from crmd.member.files_side import LocalFiles
+from crmd.member.member_side import OFFER_TIMER, Follower, LetGo
+from crmd.member.membership import KnownMembership, in_words
+from crmd.member.node_side import LocalExecutor, NodeEffect
 from crmd.member.shutdown import LEAVE_TIMER, LOCAL_STOP_TIMER
 from crmd.messages import (
     CheckFencing,
@@ -70,8 +70,8 @@ from crmd.peer_messages import (
 )
 from crmd.recorded.cib_view import CibView
 from crmd.serving.private_requests import PRIVATE_TIMER, PrivateRequests
-from crmd.serving.requests import Clients, WriteForTool
-from crmd.states import Input, State
+from crmd.serving.requests import ToolRequests, WriteForTool
+from crmd.states import FsaInput, State
 from crmd.timers import Timer, Whose
 from heartbeat.messages import (
     PeerState,
@@ -124,15 +124,15 @@ class LocalMember:
         self._all_know = all_know
         self.started = now
         self.cib = cib = CibView(replica)
-        self.membership = membership = Membership()
-        self.cib_side = CibSide(outbox, replica, cib)
+        self.membership = membership = KnownMembership()
+        self.cib_side = LocalReplica(outbox, replica, cib)
         self.election = Election(outbox, me, settings.incarnation, now, settings.vote_bound_ms)
-        self.node = node = NodeSide(outbox, me, settings.resend_ms)
-        self.follower = follower = MemberSide(outbox, me, settings.incarnation, node, cib, settings.beat_ms)
-        self.fence_side = FenceSide(outbox, fencer, cib, node.open_orders)
+        self.node = node = LocalExecutor(outbox, me, settings.resend_ms)
+        self.follower = follower = Follower(outbox, me, settings.incarnation, node, cib, settings.beat_ms)
+        self.fence_side = LocalFencer(outbox, fencer, cib, node.open_orders)
         self.fencing_checks = FencingChecks(outbox, me, cib, membership, node.open_orders)
-        self.files = FilesSide(outbox)
-        self.clients = Clients(
+        self.files = LocalFiles(outbox)
+        self.clients = ToolRequests(
             outbox, me, settings.incarnation, cib, membership, node.open_orders, all_know, is_recorded
         )
         self.private = PrivateRequests(outbox, me, cib, membership, follower, self.clients)
@@ -176,7 +176,7 @@ class LocalMember:
         self._outbox.cancel(LOCAL_STOP_TIMER)
         self.fence_side.members(view.names, self.membership.lives, now)
         self._tell_own_resets(now)
-        self._outbox.put(Happened(Input.VIEW))
+        self._outbox.put(Happened(FsaInput.VIEW))
         self._reset_if_cut_off(message)
 
     def _reset_if_cut_off(self, message: ViewInstalled) -> None:
@@ -215,10 +215,10 @@ class LocalMember:
         level: Level = "warning" if self.membership.view is not None else "info"
         self.membership.lost()
         self._tell_own_resets(now)
-        self.election.standing = Standing(is_dc=False, served=0)
+        self.election.standing = Candidacy(is_dc=False, served=0)
         self.election.leave()
         self._outbox.note(level, "view.lost", f"this node is in no view: {reason}")
-        self._outbox.put(Happened(Input.VIEW_LOST))
+        self._outbox.put(Happened(FsaInput.VIEW_LOST))
 
     def quorum_changed(self, quorum: Quorum, now: Milliseconds) -> None:
         """The same view has quorum now, or has lost it."""
@@ -262,7 +262,7 @@ class LocalMember:
         self._outbox.note("warning", "paused", f"this controller did not run for {duration_ms} ms")
         # Nor does it claim to be DC: the others may have one by now.
         if self.membership.view is not None and state is not State.STOPPING:
-            self.election.standing = Standing(is_dc=False, served=0)
+            self.election.standing = Candidacy(is_dc=False, served=0)
             self.election.next_round("paused", now)
 
     def was_recorded(self) -> None:
@@ -290,10 +290,10 @@ class LocalMember:
         """A tool on this node wants something."""
         match event.request:
             case FenceHistory() as wanted:
-                self._outbox.put(Answer(event.client, self.fence_side.history(wanted, event.user, now)))
+                self._outbox.put(ToClient(event.client, self.fence_side.history(wanted, event.user, now)))
             case CheckFencing(id=number) if not self._all_know(FENCING_CHECKS):
                 text = "this takes a cluster whose members are all up, have joined, and are of a version that can do it"
-                self._outbox.put(Answer(event.client, Failed(number, exit_codes.UNAVAILABLE, text)))
+                self._outbox.put(ToClient(event.client, Failed(number, exit_codes.UNAVAILABLE, text)))
             case UpdateAttribute(lifetime="reboot") | QueryPrivate() as about_attributes:
                 self.private.asked(event, about_attributes, now)
             case _:

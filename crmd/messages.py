@@ -229,7 +229,7 @@ class LookAround(msgspec.Struct, frozen=True, tag=True):
 
 
 class ReadIncidents(msgspec.Struct, frozen=True, tag=True):
-    """What a member has kept (`crmd.incidents.files.Account`, JSON packed by zlib). Answered with Output.
+    """What a member has kept (`crmd.incidents.files.NodeIncidents`, JSON packed by zlib). Answered with Output.
 
     For those from whom nothing of the CIB is hidden.
     """

@@ -44,7 +44,7 @@ RECORDED = (State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE)
 """In these states of the DC the CIB has what the members told."""
 
 
-class Input(Enum):
+class FsaInput(Enum):
     """What can happen to the state machine."""
 
     VIEW = "I_VIEW"
@@ -77,7 +77,7 @@ class Input(Enum):
     """This node leaves in good order."""
 
 
-class Action(Enum):
+class FsaAction(Enum):
     """What is done on the way from one state to the next; each names a method of the controller."""
 
     VOTE = "start the election of this view"
@@ -96,11 +96,11 @@ class Action(Enum):
     DEPART = "order and take nothing any more"
 
 
-class Step(NamedTuple):
+class FsaStep(NamedTuple):
     """What an input does: the next state and what is done, in order."""
 
     state: State
-    actions: tuple[Action, ...] = ()
+    actions: tuple[FsaAction, ...] = ()
 
 
 class Impossible(NamedTuple):
@@ -109,11 +109,11 @@ class Impossible(NamedTuple):
     reason: str
 
 
-_BEGIN = Step(State.ELECTION, (Action.RESIGN, Action.FORGET_DC, Action.VOTE))
-_BEGIN_AGAIN = Step(State.ELECTION, (Action.RESIGN, Action.FORGET_DC))
-_OUT = Step(State.STARTING, (Action.RESIGN, Action.FORGET_DC))
-_ACCEPT = Step(State.PENDING, (Action.RESIGN, Action.REQUEST))
-_DEPART = Step(State.STOPPING, (Action.RESIGN, Action.FORGET_DC, Action.DEPART))
+_BEGIN = FsaStep(State.ELECTION, (FsaAction.RESIGN, FsaAction.FORGET_DC, FsaAction.VOTE))
+_BEGIN_AGAIN = FsaStep(State.ELECTION, (FsaAction.RESIGN, FsaAction.FORGET_DC))
+_OUT = FsaStep(State.STARTING, (FsaAction.RESIGN, FsaAction.FORGET_DC))
+_ACCEPT = FsaStep(State.PENDING, (FsaAction.RESIGN, FsaAction.REQUEST))
+_DEPART = FsaStep(State.STOPPING, (FsaAction.RESIGN, FsaAction.FORGET_DC, FsaAction.DEPART))
 
 _NO_VIEW = Impossible("there is no view, so nobody can be elected, join or compute")
 _NOT_ELECTING = Impossible("an election ends once in each round")
@@ -132,133 +132,137 @@ _DC_STATES = (
 )
 
 _DC_INPUTS = (
-    Input.REQUESTS_IN,
-    Input.CONFIRMED,
-    Input.REJOIN,
-    Input.COMPUTE,
-    Input.GRAPH,
-    Input.NOTHING_TO_DO,
+    FsaInput.REQUESTS_IN,
+    FsaInput.CONFIRMED,
+    FsaInput.REJOIN,
+    FsaInput.COMPUTE,
+    FsaInput.GRAPH,
+    FsaInput.NOTHING_TO_DO,
 )
 
-_REJOIN = Step(State.INTEGRATION, (Action.INTEGRATE,))
-_COMPUTE = Step(State.POLICY_ENGINE, (Action.COMPUTE,))
-_REST = Step(State.IDLE, (Action.REST,))
+_REJOIN = FsaStep(State.INTEGRATION, (FsaAction.INTEGRATE,))
+_COMPUTE = FsaStep(State.POLICY_ENGINE, (FsaAction.COMPUTE,))
+_REST = FsaStep(State.IDLE, (FsaAction.REST,))
 
-_DC_ROWS: dict[State, dict[Input, Step | Impossible]] = {
+_DC_ROWS: dict[State, dict[FsaInput, FsaStep | Impossible]] = {
     State.INTEGRATION: {
-        Input.REQUESTS_IN: Step(State.FINALIZE_JOIN, (Action.FINALIZE,)),
-        Input.CONFIRMED: Impossible("confirmations come after the agreed CIB was distributed"),
-        Input.REJOIN: Step(State.INTEGRATION),
-        Input.COMPUTE: Step(State.INTEGRATION),
-        Input.GRAPH: _NOT_YET,
-        Input.NOTHING_TO_DO: _NOT_YET,
+        FsaInput.REQUESTS_IN: FsaStep(State.FINALIZE_JOIN, (FsaAction.FINALIZE,)),
+        FsaInput.CONFIRMED: Impossible("confirmations come after the agreed CIB was distributed"),
+        FsaInput.REJOIN: FsaStep(State.INTEGRATION),
+        FsaInput.COMPUTE: FsaStep(State.INTEGRATION),
+        FsaInput.GRAPH: _NOT_YET,
+        FsaInput.NOTHING_TO_DO: _NOT_YET,
     },
     State.FINALIZE_JOIN: {
-        Input.REQUESTS_IN: _ONCE,
-        Input.CONFIRMED: Step(State.POLICY_ENGINE, (Action.RECORD, Action.COMPUTE)),
-        Input.REJOIN: _REJOIN,
-        Input.COMPUTE: Step(State.FINALIZE_JOIN),
-        Input.GRAPH: _NOT_YET,
-        Input.NOTHING_TO_DO: _NOT_YET,
+        FsaInput.REQUESTS_IN: _ONCE,
+        FsaInput.CONFIRMED: FsaStep(State.POLICY_ENGINE, (FsaAction.RECORD, FsaAction.COMPUTE)),
+        FsaInput.REJOIN: _REJOIN,
+        FsaInput.COMPUTE: FsaStep(State.FINALIZE_JOIN),
+        FsaInput.GRAPH: _NOT_YET,
+        FsaInput.NOTHING_TO_DO: _NOT_YET,
     },
     State.POLICY_ENGINE: {
-        Input.REQUESTS_IN: _ONCE,
-        Input.CONFIRMED: _ONCE,
-        Input.REJOIN: _REJOIN,
-        Input.COMPUTE: _COMPUTE,
-        Input.GRAPH: Step(State.TRANSITION_ENGINE, (Action.EXECUTE,)),
-        Input.NOTHING_TO_DO: _REST,
+        FsaInput.REQUESTS_IN: _ONCE,
+        FsaInput.CONFIRMED: _ONCE,
+        FsaInput.REJOIN: _REJOIN,
+        FsaInput.COMPUTE: _COMPUTE,
+        FsaInput.GRAPH: FsaStep(State.TRANSITION_ENGINE, (FsaAction.EXECUTE,)),
+        FsaInput.NOTHING_TO_DO: _REST,
     },
     State.TRANSITION_ENGINE: {
-        Input.REQUESTS_IN: _ONCE,
-        Input.CONFIRMED: _ONCE,
-        Input.REJOIN: _REJOIN,
-        Input.COMPUTE: _COMPUTE,
-        Input.GRAPH: Impossible("a graph is asked for only in S_POLICY_ENGINE"),
-        Input.NOTHING_TO_DO: _REST,
+        FsaInput.REQUESTS_IN: _ONCE,
+        FsaInput.CONFIRMED: _ONCE,
+        FsaInput.REJOIN: _REJOIN,
+        FsaInput.COMPUTE: _COMPUTE,
+        FsaInput.GRAPH: Impossible("a graph is asked for only in S_POLICY_ENGINE"),
+        FsaInput.NOTHING_TO_DO: _REST,
     },
     State.IDLE: {
-        Input.REQUESTS_IN: _ONCE,
-        Input.CONFIRMED: _ONCE,
-        Input.REJOIN: _REJOIN,
-        Input.COMPUTE: _COMPUTE,
-        Input.GRAPH: Impossible("a graph is asked for only in S_POLICY_ENGINE"),
-        Input.NOTHING_TO_DO: Impossible("it is idle already"),
+        FsaInput.REQUESTS_IN: _ONCE,
+        FsaInput.CONFIRMED: _ONCE,
+        FsaInput.REJOIN: _REJOIN,
+        FsaInput.COMPUTE: _COMPUTE,
+        FsaInput.GRAPH: Impossible("a graph is asked for only in S_POLICY_ENGINE"),
+        FsaInput.NOTHING_TO_DO: Impossible("it is idle already"),
     },
 }
 
 
-def _dc_row(state: State) -> dict[Input, Step | Impossible]:
+def _dc_row(state: State) -> dict[FsaInput, FsaStep | Impossible]:
     return {
-        Input.VIEW: _BEGIN,
-        Input.VIEW_LOST: _OUT,
-        Input.ELECTION: _BEGIN_AGAIN,
-        Input.WON: _NOT_ELECTING,
-        Input.LOST: _NOT_ELECTING,
-        Input.OFFER: _OWN_OFFER,
-        Input.JOINED: _OWN_OFFER,
-        Input.LEAVE: _DEPART,
+        FsaInput.VIEW: _BEGIN,
+        FsaInput.VIEW_LOST: _OUT,
+        FsaInput.ELECTION: _BEGIN_AGAIN,
+        FsaInput.WON: _NOT_ELECTING,
+        FsaInput.LOST: _NOT_ELECTING,
+        FsaInput.OFFER: _OWN_OFFER,
+        FsaInput.JOINED: _OWN_OFFER,
+        FsaInput.LEAVE: _DEPART,
         **_DC_ROWS[state],
     }
 
 
-def _refused(inputs: tuple[Input, ...], why: Impossible) -> dict[Input, Step | Impossible]:
+def _refused(inputs: tuple[FsaInput, ...], why: Impossible) -> dict[FsaInput, FsaStep | Impossible]:
     return dict.fromkeys(inputs, why)
 
 
-TABLE: dict[State, dict[Input, Step | Impossible]] = {
+TABLE: dict[State, dict[FsaInput, FsaStep | Impossible]] = {
     State.STARTING: {
-        Input.VIEW: _BEGIN,
-        Input.VIEW_LOST: Step(State.STARTING),
-        Input.LEAVE: _DEPART,
-        **_refused((Input.ELECTION, Input.WON, Input.LOST, Input.OFFER, Input.JOINED, *_DC_INPUTS), _NO_VIEW),
+        FsaInput.VIEW: _BEGIN,
+        FsaInput.VIEW_LOST: FsaStep(State.STARTING),
+        FsaInput.LEAVE: _DEPART,
+        **_refused(
+            (FsaInput.ELECTION, FsaInput.WON, FsaInput.LOST, FsaInput.OFFER, FsaInput.JOINED, *_DC_INPUTS), _NO_VIEW
+        ),
     },
     State.ELECTION: {
-        Input.VIEW: _BEGIN,
-        Input.VIEW_LOST: _OUT,
-        Input.ELECTION: Step(State.ELECTION),
-        Input.WON: Step(State.INTEGRATION, (Action.OFFER, Action.INTEGRATE)),
-        Input.LOST: Step(State.PENDING, (Action.WAIT_FOR_OFFER,)),
-        Input.OFFER: _ACCEPT,
-        Input.JOINED: Impossible("an acknowledgement answers a request, which is made in S_PENDING"),
-        Input.LEAVE: _DEPART,
+        FsaInput.VIEW: _BEGIN,
+        FsaInput.VIEW_LOST: _OUT,
+        FsaInput.ELECTION: FsaStep(State.ELECTION),
+        FsaInput.WON: FsaStep(State.INTEGRATION, (FsaAction.OFFER, FsaAction.INTEGRATE)),
+        FsaInput.LOST: FsaStep(State.PENDING, (FsaAction.WAIT_FOR_OFFER,)),
+        FsaInput.OFFER: _ACCEPT,
+        FsaInput.JOINED: Impossible("an acknowledgement answers a request, which is made in S_PENDING"),
+        FsaInput.LEAVE: _DEPART,
         **_refused(_DC_INPUTS, _NOT_DC),
     },
     State.PENDING: {
-        Input.VIEW: _BEGIN,
-        Input.VIEW_LOST: _OUT,
-        Input.ELECTION: _BEGIN_AGAIN,
-        Input.WON: _NOT_ELECTING,
-        Input.LOST: _NOT_ELECTING,
-        Input.OFFER: _ACCEPT,
-        Input.JOINED: Step(State.NOT_DC, (Action.SERVE,)),
-        Input.LEAVE: _DEPART,
+        FsaInput.VIEW: _BEGIN,
+        FsaInput.VIEW_LOST: _OUT,
+        FsaInput.ELECTION: _BEGIN_AGAIN,
+        FsaInput.WON: _NOT_ELECTING,
+        FsaInput.LOST: _NOT_ELECTING,
+        FsaInput.OFFER: _ACCEPT,
+        FsaInput.JOINED: FsaStep(State.NOT_DC, (FsaAction.SERVE,)),
+        FsaInput.LEAVE: _DEPART,
         **_refused(_DC_INPUTS, _NOT_DC),
     },
     State.NOT_DC: {
-        Input.VIEW: _BEGIN,
-        Input.VIEW_LOST: _OUT,
-        Input.ELECTION: _BEGIN_AGAIN,
-        Input.WON: _NOT_ELECTING,
-        Input.LOST: _NOT_ELECTING,
-        Input.OFFER: _ACCEPT,
-        Input.JOINED: Step(State.NOT_DC),
-        Input.LEAVE: _DEPART,
+        FsaInput.VIEW: _BEGIN,
+        FsaInput.VIEW_LOST: _OUT,
+        FsaInput.ELECTION: _BEGIN_AGAIN,
+        FsaInput.WON: _NOT_ELECTING,
+        FsaInput.LOST: _NOT_ELECTING,
+        FsaInput.OFFER: _ACCEPT,
+        FsaInput.JOINED: FsaStep(State.NOT_DC),
+        FsaInput.LEAVE: _DEPART,
         **_refused(_DC_INPUTS, _NOT_DC),
     },
     **{state: _dc_row(state) for state in _DC_STATES},
     State.STOPPING: {
-        Input.VIEW: Step(State.STOPPING),
+        FsaInput.VIEW: FsaStep(State.STOPPING),
         # Only when the messaging layer died before it could leave: a new one begins anew.
-        Input.VIEW_LOST: Step(State.STARTING),
-        Input.LEAVE: Step(State.STOPPING),
-        **_refused((Input.ELECTION, Input.WON, Input.LOST, Input.OFFER, Input.JOINED, *_DC_INPUTS), _LEFT),
+        FsaInput.VIEW_LOST: FsaStep(State.STARTING),
+        FsaInput.LEAVE: FsaStep(State.STOPPING),
+        **_refused(
+            (FsaInput.ELECTION, FsaInput.WON, FsaInput.LOST, FsaInput.OFFER, FsaInput.JOINED, *_DC_INPUTS), _LEFT
+        ),
     },
 }
 """Complete: every input in every state. Pairs that cannot happen are written as such, with the reason."""
 
 
-def step(state: State, happened: Input) -> Step:
+def step(state: State, happened: FsaInput) -> FsaStep:
     """Look a pair up; an impossible one is an AssertionError that names the reason."""
     entry = TABLE[state][happened]
     if isinstance(entry, Impossible):
@@ -272,7 +276,7 @@ class StateMachine:
     def __init__(self) -> None:
         self.state = State.STARTING
 
-    def take(self, happened: Input) -> Step:
+    def take(self, happened: FsaInput) -> FsaStep:
         """Go where an input leads; what is to be done on the way is the controller's."""
         entry = step(self.state, happened)
         self.state = entry.state

@@ -21,7 +21,7 @@ SWITCHES = {
 """Commands, and the attribute that each one sets."""
 
 
-class Ticket:
+class TicketAttributes:
     """A ticket: its id and all its attributes as text, `granted` and `standby` among them."""
 
     __slots__ = ("attributes", "id")
@@ -59,16 +59,16 @@ def constraints(root: Element, name: str = "") -> list[Element]:
     return [element for element in found if not name or element.get("ticket") == name]
 
 
-def tickets(root: Element) -> dict[str, Ticket]:
+def tickets(root: Element) -> dict[str, TicketAttributes]:
     """Return all tickets by id: those with a state, then those that only constraints name."""
-    found: dict[str, Ticket] = {}
+    found: dict[str, TicketAttributes] = {}
     for state in states(root):
         attributes = {str(key): str(value) for key, value in state.attrib.items() if key != "id"}
         identity = state.get("id", "")
-        found.setdefault(identity, Ticket(identity, {})).attributes.update(attributes)
+        found.setdefault(identity, TicketAttributes(identity, {})).attributes.update(attributes)
     for constraint in constraints(root):
         identity = constraint.get("ticket", "")
-        found.setdefault(identity, Ticket(identity, {}))
+        found.setdefault(identity, TicketAttributes(identity, {}))
     return found
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from heartbeat.by_systemd import notify
 from heartbeat.checks import check_files
-from heartbeat.daemon import Daemon, Place
+from heartbeat.daemon import HeartbeatDaemon, NodePlace
 from heartbeat.lock_file import take_lock
 from heartbeat.log import Log
 from heartbeat.log_places import agents_log, facility_of, logfile_of
@@ -36,7 +36,7 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     directories = NodeDirectories.from_environment()
     machine = os.uname().nodename
     name = options.get("--node") or machine
-    place = Place(name, directories, options.get("--bind"), is_machine=name == machine)
+    place = NodePlace(name, directories, options.get("--bind"), is_machine=name == machine)
     os.umask(0o027)
     keep_small()
     try:
@@ -63,7 +63,7 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     for line in checked.lines:
         log.note(Note("notice", "config.problem", line))
     try:
-        daemon = Daemon(place, config, checked.keys, saved, log, command_of)
+        daemon = HeartbeatDaemon(place, config, checked.keys, saved, log, command_of)
         return asyncio.run(daemon.run(_when_ready(log)))
     except OSError as error:
         return _fail(str(error))

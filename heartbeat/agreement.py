@@ -11,7 +11,7 @@ import msgspec
 from heartbeat.events import Persist, SendDatagram
 from heartbeat.messages import Member, View
 from heartbeat.packets import Accept, Install, Propose, RefusalReason, Refuse, ViewId, Withdraw, view_id
-from heartbeat.promises import Promises
+from heartbeat.promises import DurablePromises
 from ipc.timers import SetTimer
 from ipc.units import Milliseconds
 
@@ -54,7 +54,7 @@ class Ballot:
 class Agreement:
     """Owns the numbers: what this node voted for only grows, and no number gets two votes of it."""
 
-    def __init__(self, me: Member, promises: Promises, voted: int, resend_ms: int, round_ms: int) -> None:
+    def __init__(self, me: Member, promises: DurablePromises, voted: int, resend_ms: int, round_ms: int) -> None:
         self._me = me
         self._promises = promises
         self._resend_ms = resend_ms

@@ -28,7 +28,7 @@ class Words(msgspec.Struct, frozen=True):
     resets_after_ms: int = 0
 
 
-class Aside(msgspec.Struct, frozen=True):
+class HeartbeatExtras(msgspec.Struct, frozen=True):
     """What a heartbeat says besides, whenever one is sent."""
 
     voted: int = 0
@@ -69,7 +69,7 @@ class Announcer:
         self._early_at = at
         return SetTimer(EARLY_TIMER, at)
 
-    def say(self, words: Words, aside: Aside, now: Milliseconds) -> SendDatagram:
+    def say(self, words: Words, aside: HeartbeatExtras, now: Milliseconds) -> SendDatagram:
         """A heartbeat to all, now."""
         self._said = words
         self._said_at = now

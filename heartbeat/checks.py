@@ -29,7 +29,7 @@ WITHOUT_PASSWORD = frozenset({"meatware", "null", "ssh", "suicide"})
 
 
 @dataclass(frozen=True, slots=True)
-class Checked:
+class CheckedFiles:
     """The configuration, when there is no error; and lines for people in any case."""
 
     config: HaConfig | None
@@ -39,7 +39,7 @@ class Checked:
     """What ha.cf names, also where it has errors."""
 
 
-def check_files(directories: NodeDirectories, node: str, changed: Mapping[str, bytes] | None = None) -> Checked:
+def check_files(directories: NodeDirectories, node: str, changed: Mapping[str, bytes] | None = None) -> CheckedFiles:
     """Read ha.cf and authkeys, and look for the interfaces and names that ha.cf mentions.
 
     `changed`: what one of them is to contain, by its name.
@@ -58,8 +58,8 @@ def check_files(directories: NodeDirectories, node: str, changed: Mapping[str, b
         problems += _check_secrets(result.config, path)
     lines = tuple(render(problem) for problem in problems)
     if has_errors(problems):
-        return Checked(None, None, lines, result.named)
-    return Checked(result.config, keys.keys, lines, result.named)
+        return CheckedFiles(None, None, lines, result.named)
+    return CheckedFiles(result.config, keys.keys, lines, result.named)
 
 
 def _check_logs(result: HaConfigResult, path: Path, made: Path) -> list[Problem]:
@@ -101,7 +101,7 @@ def _check_secrets(config: HaConfig, path: Path) -> list[Problem]:
     return problems
 
 
-def check_all(directories: NodeDirectories, node: str) -> Checked:
+def check_all(directories: NodeDirectories, node: str) -> CheckedFiles:
     """As `check_files`, and haresources and cib.xml too, with their own parsers in a process of its own.
 
     Where the node runs, its ha.cf is compared with those of the other members.
@@ -110,7 +110,7 @@ def check_all(directories: NodeDirectories, node: str) -> Checked:
     right, lines = _check_apart(directories, checked.named)
     others = _compare_with_members(directories, node, checked.config) if checked.config is not None else []
     lines = (*checked.lines, *lines, *map(render, others))
-    return Checked(checked.config, checked.keys, lines) if right else Checked(None, None, lines)
+    return CheckedFiles(checked.config, checked.keys, lines) if right else CheckedFiles(None, None, lines)
 
 
 def _compare_with_members(directories: NodeDirectories, node: str, config: HaConfig) -> list[Problem]:

@@ -18,7 +18,7 @@ _DASHED = {"crmd_restart_bound": "crmd-restart-bound", "stop_grace": "stop-grace
 
 
 @dataclass(frozen=True, slots=True)
-class Comparison:
+class ConfigComparison:
     """The configuration to go on with, and how it differs."""
 
     config: HaConfig
@@ -26,7 +26,7 @@ class Comparison:
     later: tuple[str, ...]
 
 
-def compare_config(running: HaConfig, file: HaConfig) -> Comparison:
+def compare_config(running: HaConfig, file: HaConfig) -> ConfigComparison:
     """What a running node takes of its changed ha.cf."""
     changes = [
         *_differences("node", running.nodes, file.nodes),
@@ -43,7 +43,7 @@ def compare_config(running: HaConfig, file: HaConfig) -> Comparison:
         if name not in _AT_ONCE | _FIRST_IMPORT | _STARTS and getattr(running, name) != getattr(file, name)
     ]
     taken = replace(running, nodes=file.nodes, links=file.links, ping=file.ping, remote_commands=file.remote_commands)
-    return Comparison(taken, tuple(changes), tuple(later))
+    return ConfigComparison(taken, tuple(changes), tuple(later))
 
 
 def compare_keys(running: AuthKeys, file: AuthKeys) -> tuple[str, ...]:

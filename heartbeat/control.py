@@ -33,7 +33,7 @@ from ipc.doors import Deed, may, those_who_may
 from ipc.note import Note
 from ipc.refusal import NotPermitted
 from ipc.supervision import Attach, ExecutorState, ProcessName, SupervisorToChild
-from ipc.visitors import Visitors
+from ipc.visitors import UnprivilegedClients
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode_first = msgspec.msgpack.Decoder(Attach | StatusQuery | StopNode | TakeFiles).decode
@@ -69,7 +69,7 @@ class ControlSocket:
 
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
-        self._visitors = Visitors(shell.note)
+        self._visitors = UnprivilegedClients(shell.note)
         self._children: dict[ProcessName, unix.Connection] = {}
         self._open: dict[asyncio.Task[object], unix.Connection] = {}
         self._taking: set[asyncio.Task[None]] = set()

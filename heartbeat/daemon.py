@@ -20,7 +20,7 @@ import msgspec
 from heartbeat.authkeys import AuthKeys
 from heartbeat.config_comparison import worded
 from heartbeat.control import ControlSocket
-from heartbeat.datagram_seal import Refused
+from heartbeat.datagram_seal import DatagramRefused
 from heartbeat.events import (
     AddressAnswered,
     ArbiterSaid,
@@ -44,7 +44,7 @@ from heartbeat.ha_cf import HaConfig
 from heartbeat.kept_promise import FAILED, forget, keep, kept
 from heartbeat.key_box import KeyLock
 from heartbeat.key_ring import KeyRing
-from heartbeat.last_will import LastWill
+from heartbeat.last_will import LastWordsProcess
 from heartbeat.link_watch import LinkWatch
 from heartbeat.links import UdpLink, open_links
 from heartbeat.log import Log
@@ -56,7 +56,7 @@ from heartbeat.ping_rounds import PingRounds
 from heartbeat.pings import EVERY_MS_MAX, Pings
 from heartbeat.realtime import PRIORITY_DEFAULT, become_realtime, boot_clock
 from heartbeat.refusals import Refusals
-from heartbeat.reload import Ready, Running, read_again
+from heartbeat.reload import FilesInForce, Ready, read_again
 from heartbeat.session_messages import CloseLink, SendSegment
 from heartbeat.state_file import write_state
 from heartbeat.streams import StreamHub
@@ -64,12 +64,12 @@ from heartbeat.supervision.children import Children, CommandOf
 from heartbeat.supervision.events import (
     SUPERVISOR_TIMERS,
     ChildAttached,
-    Exit,
+    EndHeartbeat,
     KillProcess,
     StartProcess,
     StopNodeAsked,
+    TellExecutor,
     ToController,
-    ToExecutor,
 )
 from heartbeat.tiebreak.arbiter_link import ArbiterLink
 from heartbeat.watchdog import FEED_S, Watchdog, arm
@@ -97,7 +97,7 @@ _decode_packet = msgspec.msgpack.Decoder(Packet).decode
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class NodePlace:
     """Who and where this node is."""
 
     name: str
@@ -108,12 +108,12 @@ class Place:
     """The node's name is the machine's: only then may it reboot the machine."""
 
 
-class Daemon:
+class HeartbeatDaemon:
     """One node's messaging layer at work."""
 
     def __init__(
         self,
-        place: Place,
+        place: NodePlace,
         config: HaConfig,
         keys: AuthKeys,
         saved: DurableState,
@@ -143,7 +143,9 @@ class Daemon:
         )
         self._disk = ThreadPoolExecutor(1, thread_name_prefix="disk")
         self._children = Children(place.directories, command_of, log.children, self.give, log.note)
-        self._will = LastWill(place.directories, config.rtprio or PRIORITY_DEFAULT if config.realtime else None, log)
+        self._will = LastWordsProcess(
+            place.directories, config.rtprio or PRIORITY_DEFAULT if config.realtime else None, log
+        )
         self._control = ControlSocket(self)
         self._streams = StreamHub(
             keys, config.streamport, config.deadtime, self.give, self._count_refusal, random_bytes=os.urandom
@@ -152,7 +154,7 @@ class Daemon:
         self._lock = KeyLock()
         self._taking = asyncio.Lock()
         self._reloads: set[asyncio.Task[FilesTaken]] = set()
-        self._ended: asyncio.Future[Exit] | None = None
+        self._ended: asyncio.Future[EndHeartbeat] | None = None
         self._listening: asyncio.Task[None] | None = None
         self._watchdog: Watchdog | None = None
         self._watchdog_ms = 0
@@ -196,7 +198,7 @@ class Daemon:
             await self._control.close(self._node.left_running)
             self.close()
 
-    async def _end(self, end: Exit) -> int:
+    async def _end(self, end: EndHeartbeat) -> int:
         """Left in good order, nothing runs here and the children may go. Otherwise they find that this process is
         gone and stop what they run."""
         if end.code == 0:
@@ -233,7 +235,7 @@ class Daemon:
             self._reopen_logs()
         async with self._taking:
             place, links = self._place, tuple(self._watch.links)
-            running = Running(place.name, place.bind, place.directories, self._config, self._keys.keys, links)
+            running = FilesInForce(place.name, place.bind, place.directories, self._config, self._keys.keys, links)
             ready = await asyncio.to_thread(read_again, take, running, self._lock, self._open_pings)
             answer = ready.answer if isinstance(ready, Ready) else ready
             if isinstance(ready, Ready):
@@ -423,8 +425,8 @@ class Daemon:
                 return  # our own, as multicast and broadcast bring it back
             packet = _decode_packet(opened.payload)
             if packet.sender != opened.sender:
-                raise Refused(f"{opened.sender.name} speaks for {packet.sender.name}")
-        except (Refused, msgspec.MsgspecError) as error:
+                raise DatagramRefused(f"{opened.sender.name} speaks for {packet.sender.name}")
+        except (DatagramRefused, msgspec.MsgspecError) as error:
             self._count_refusal(f"{source[0]}:{source[1]}", str(error))
             return
         now = boot_clock()
@@ -452,7 +454,7 @@ class Daemon:
                 self._streams.close_link(link)
             case ToController(message):
                 self._control.to_controller(message)
-            case ToExecutor(message):
+            case TellExecutor(message):
                 self._control.to_executor(message)
             case SetTimer(name, at):
                 self._set_timer(name, at)
@@ -466,7 +468,7 @@ class Daemon:
                 self._children.kill(pid)
             case Note():
                 self.note(effect)
-            case Exit():
+            case EndHeartbeat():
                 if self._ended is not None and not self._ended.done():
                     self._ended.set_result(effect)
             case RebootNode(reason):
@@ -523,7 +525,7 @@ class Daemon:
             refused = reboot_machine()
         self._children.kill_all()
         if self._ended is not None and not self._ended.done():
-            self._ended.set_result(Exit(1, f"{reason}; no reboot: {refused}"))
+            self._ended.set_result(EndHeartbeat(1, f"{reason}; no reboot: {refused}"))
 
     # what the control socket needs
 

@@ -29,7 +29,7 @@ _PREFIX = struct.Struct(">3sBB")
 _LIFE = struct.Struct(">Q16sQ")
 
 
-class Refused(ValueError):
+class DatagramRefused(ValueError):
     """The datagram is not accepted: malformed, not authenticated, or seen before."""
 
 
@@ -74,7 +74,7 @@ class DatagramSealer:
 
 
 @dataclass(frozen=True, slots=True)
-class Opened:
+class OpenedDatagram:
     """An authenticated datagram that is new on its link."""
 
     sender: Member
@@ -97,36 +97,36 @@ class DatagramOpener:
                 sender.number = 0  # no key has it: the next datagram is looked at as the first under another key
         self._keys = keys
 
-    def open(self, data: bytes, link: str) -> Opened:
-        """Check one datagram that came on this link. Raises Refused with the reason."""
+    def open(self, data: bytes, link: str) -> OpenedDatagram:
+        """Check one datagram that came on this link. Raises DatagramRefused with the reason."""
         number, member, salt, sequence, header = _parse(data)
         key = self._keys.keys.get(number)
         if key is None:
-            raise Refused(f"sealed with key {number}, which is not in authkeys")
+            raise DatagramRefused(f"sealed with key {number}, which is not in authkeys")
         known = self._senders.get(member.name)
         if known is not None and member.generation < known.member.generation:
-            raise Refused(f"of an earlier life of {member.name}")
+            raise DatagramRefused(f"of an earlier life of {member.name}")
         same = known if known is not None and known.is_life(member, salt, number) else None
         seal = same.seal if same is not None else derive_seal(key, _context(member, salt))
         try:
             payload = seal.open(sequence, header, data[len(header) :])
         except BadSeal as error:
-            raise Refused(str(error)) from None
+            raise DatagramRefused(str(error)) from None
         if same is None:
             same = self._admit(known, member, salt, number, seal)
         if not same.window(link).take(sequence):
-            raise Refused(f"seen before, or too late, from {member.name}")
-        return Opened(member, payload, repeated=not same.overall.take(sequence))
+            raise DatagramRefused(f"seen before, or too late, from {member.name}")
+        return OpenedDatagram(member, payload, repeated=not same.overall.take(sequence))
 
     def _admit(self, known: "_Sender | None", member: Member, salt: bytes, number: int, seal: Seal) -> "_Sender":
         """An authenticated first datagram of a life, or the first under another key of the same life."""
         if known is not None and member == known.member and salt != known.salt:
-            raise Refused(f"of another life of {member.name} with the same generation")
+            raise DatagramRefused(f"of another life of {member.name} with the same generation")
         if known is not None and member == known.member:
             known.number, known.seal = number, seal  # authkeys changed there; the sequence goes on
             return known
         if known is None and len(self._senders) >= SENDERS_MAX:
-            raise Refused("too many senders")
+            raise DatagramRefused("too many senders")
         sender = _Sender(member, salt, number, seal)
         self._senders[member.name] = sender
         return sender
@@ -181,8 +181,8 @@ def _parse(data: bytes) -> tuple[int, Member, bytes, int, bytes]:
         name = data[_PREFIX.size : _PREFIX.size + length].decode("utf-8")
         generation, salt, sequence = _LIFE.unpack_from(data, _PREFIX.size + length)
     except (struct.error, UnicodeDecodeError):
-        raise Refused("not a datagram of this kind of cluster") from None
+        raise DatagramRefused("not a datagram of this kind of cluster") from None
     if magic != _MAGIC or not name or len(data) > DATAGRAM_BYTES_MAX:
-        raise Refused("not a datagram of this kind of cluster")
+        raise DatagramRefused("not a datagram of this kind of cluster")
     header = data[: _PREFIX.size + length + _LIFE.size]
     return number, Member(name, generation), salt, sequence, header

@@ -30,18 +30,18 @@ from heartbeat.session_messages import (
 from heartbeat.supervision.events import (
     ChildAttached,
     ChildDetached,
+    EndHeartbeat,
     ExecutorReported,
-    Exit,
     KillProcess,
     ProcessExited,
     ProcessStarted,
     ProcessStarved,
     StartProcess,
     StopNodeAsked,
+    TellExecutor,
     ToController,
-    ToExecutor,
 )
-from heartbeat.tiebreak.messages import Answer, Ask
+from heartbeat.tiebreak.messages import ArbiterAnswer, Ask
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
@@ -121,7 +121,7 @@ class ControllerSaid(msgspec.Struct, frozen=True, tag=True):
 class ArbiterSaid(msgspec.Struct, frozen=True, tag=True):
     """An authenticated answer of the arbiter."""
 
-    answer: Answer
+    answer: ArbiterAnswer
 
 
 class AddressAnswered(msgspec.Struct, frozen=True, tag=True):
@@ -198,14 +198,14 @@ Effect = (
     | PromiseReset
     | Persist
     | ToController
-    | ToExecutor
+    | TellExecutor
     | StartProcess
     | KillProcess
     | SendSegment
     | CloseLink
     | SetTimer
     | CancelTimer
-    | Exit
+    | EndHeartbeat
     | RebootNode
     | Note
 )

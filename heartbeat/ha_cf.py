@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import Literal
 
 from heartbeat.classic_lines import NOTHING_NAMED, ForImport, StonithLine
-from heartbeat.ha_cf_directives import ACCEPTED, DIRECTIVES, UNSUPPORTED, Draft
+from heartbeat.ha_cf_directives import ACCEPTED, DIRECTIVES, UNSUPPORTED, HaCfSoFar
 from heartbeat.ha_cf_values import BadValue
 from heartbeat.links_config import ArbiterPlace, Link, Mcast, describe
 from heartbeat.messages import ClusterSettings
-from heartbeat.tiebreak.known import Ties
+from heartbeat.tiebreak.known import Tiebreakers
 from heartbeat.timing import Timing
 from ipc.problems import Problem, Severity, is_plain, lines_of
 from ipc.saved_text import as_utf8
@@ -70,9 +70,9 @@ class HaConfig:
         """What of it membership keeps."""
         return Timing(self.keepalive, self.warntime, self.deadtime, self.initdead)
 
-    def ties(self) -> Ties:
+    def ties(self) -> Tiebreakers:
         """What of it decides whether a node may go on alone."""
-        return Ties("" if self.arbiter is None else self.arbiter.name, bool(self.ping), self.wait_for_all)
+        return Tiebreakers("" if self.arbiter is None else self.arbiter.name, bool(self.ping), self.wait_for_all)
 
     def settings(self) -> ClusterSettings:
         """What of it the controller needs."""
@@ -136,7 +136,7 @@ class _Parser:
 
     path: Path
     problems: list[Problem] = field(default_factory=list)
-    draft: Draft = field(default_factory=Draft)
+    draft: HaCfSoFar = field(default_factory=HaCfSoFar)
 
     def report(
         self, severity: Severity, line: int, text: str, value: str = "", expected: str = "", column: int = 0

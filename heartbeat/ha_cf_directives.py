@@ -12,7 +12,7 @@ from ipc.units import Milliseconds
 
 
 @dataclass(slots=True)
-class Draft:
+class HaCfSoFar:
     """What was read of the file so far."""
 
     seen: dict[str, int] = field(default_factory=dict)
@@ -35,7 +35,7 @@ class Draft:
     """`wait_for_all` holds only while there are no more than two nodes."""
 
 
-Take = Callable[[Draft, int, list[str]], list[str]]
+Take = Callable[[HaCfSoFar, int, list[str]], list[str]]
 """Puts the words of a line into the draft; returns warnings. Raises BadValue."""
 
 
@@ -55,7 +55,7 @@ class Directive:
 
 
 def _duration(at_least: int) -> Take:
-    def take(draft: Draft, _line: int, words: list[str]) -> list[str]:
+    def take(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
         name = words[0].lower().replace("-", "_")
         draft.durations[name] = values.duration(words[1], at_least)
         return []
@@ -64,38 +64,38 @@ def _duration(at_least: int) -> Take:
 
 
 def _number(low: int, high: int) -> Take:
-    def take(draft: Draft, _line: int, words: list[str]) -> list[str]:
+    def take(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
         draft.numbers[words[0].lower()] = values.whole_number(words[1], low, high)
         return []
 
     return take
 
 
-def _path(draft: Draft, _line: int, words: list[str]) -> list[str]:
+def _path(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     draft.words[words[0].lower()] = values.absolute_path(words[1])
     return []
 
 
-def _facility(draft: Draft, _line: int, words: list[str]) -> list[str]:
+def _facility(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     draft.words["logfacility"] = values.facility(words[1])
     return []
 
 
-def _node(draft: Draft, line: int, words: list[str]) -> list[str]:
+def _node(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
     draft.nodes += [(values.node_name(word), line) for word in words[1:]]
     return []
 
 
-def _port(draft: Draft) -> int:
+def _port(draft: HaCfSoFar) -> int:
     return draft.numbers.get("udpport", UDP_PORT_DEFAULT)
 
 
-def _bcast(draft: Draft, line: int, words: list[str]) -> list[str]:
+def _bcast(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
     draft.links += [(Bcast(values.device(word), _port(draft)), line) for word in words[1:]]
     return []
 
 
-def _mcast(draft: Draft, line: int, words: list[str]) -> list[str]:
+def _mcast(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
     _, device, group, port, ttl, loop = words
     if loop not in ("0", "1"):
         raise BadValue(loop, "0 or 1 (whether this machine hears its own packets)")
@@ -110,12 +110,12 @@ def _mcast(draft: Draft, line: int, words: list[str]) -> list[str]:
     return []
 
 
-def _ucast(draft: Draft, line: int, words: list[str]) -> list[str]:
+def _ucast(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
     draft.links.append((Ucast(values.device(words[1]), values.host(words[2]), _port(draft)), line))
     return []
 
 
-def _auto_failback(draft: Draft, _line: int, words: list[str]) -> list[str]:
+def _auto_failback(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     if words[1].lower() == "legacy":
         draft.auto_failback = "legacy"
         return ["auto_failback legacy acts as on: all nodes of this cluster know the directive"]
@@ -126,12 +126,12 @@ def _auto_failback(draft: Draft, _line: int, words: list[str]) -> list[str]:
     return []
 
 
-def _ping(draft: Draft, _line: int, words: list[str]) -> list[str]:
+def _ping(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     draft.ping += [values.host(word) for word in words[1:]]
     return []
 
 
-def _ping_group(draft: Draft, _line: int, words: list[str]) -> list[str]:
+def _ping_group(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     """What is wrong in it is a warning: files have it that were written when it had no effect."""
     warnings: list[str] = []
     for word in words[2:]:
@@ -142,13 +142,13 @@ def _ping_group(draft: Draft, _line: int, words: list[str]) -> list[str]:
     return warnings or ([] if words[2:] else ["ping_group: names no address; expected ping_group NAME ADDRESS..."])
 
 
-def _arbiter(draft: Draft, _line: int, words: list[str]) -> list[str]:
+def _arbiter(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     name = values.node_name(words[1])
     draft.arbiter = ArbiterPlace(name, values.host(words[-1]), _port(draft))
     return []
 
 
-def _wait_for_all(draft: Draft, _line: int, words: list[str]) -> list[str]:
+def _wait_for_all(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     draft.waits_as_two = words[1].lower() == "two"
     try:
         draft.wait_for_all = draft.waits_as_two or values.boolean(words[1])
@@ -157,13 +157,13 @@ def _wait_for_all(draft: Draft, _line: int, words: list[str]) -> list[str]:
     return []
 
 
-def _stonith(draft: Draft, line: int, words: list[str]) -> list[str]:
+def _stonith(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
     values.absolute_path(words[2])
     draft.stonith.append(StonithLine(line, ("stonith", *words[1:])))
     return []
 
 
-def _stonith_host(draft: Draft, line: int, words: list[str]) -> list[str]:
+def _stonith_host(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
     if words[1] != "*":
         try:
             values.node_name(words[1])
@@ -173,12 +173,12 @@ def _stonith_host(draft: Draft, line: int, words: list[str]) -> list[str]:
     return []
 
 
-def _realtime(draft: Draft, _line: int, words: list[str]) -> list[str]:
+def _realtime(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     draft.realtime = values.boolean(words[1])
     return []
 
 
-def _remote_commands(draft: Draft, _line: int, words: list[str]) -> list[str]:
+def _remote_commands(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
     draft.remote_commands = values.boolean(words[1])
     return []
 

@@ -5,8 +5,8 @@ import os
 import msgspec
 
 from heartbeat.authkeys import AuthKeys
-from heartbeat.datagram_seal import SALT_BYTES, DatagramOpener, DatagramSealer, Opened
-from heartbeat.last_will import LastWill
+from heartbeat.datagram_seal import SALT_BYTES, DatagramOpener, DatagramSealer, OpenedDatagram
+from heartbeat.last_will import LastWordsProcess
 from heartbeat.messages import Member
 from heartbeat.packets import Packet
 from heartbeat.streams import StreamHub
@@ -18,7 +18,7 @@ _encode = msgspec.msgpack.Encoder().encode
 class KeyRing:
     """The keys of authkeys, in use by one life after the other."""
 
-    def __init__(self, keys: AuthKeys, streams: StreamHub, will: LastWill) -> None:
+    def __init__(self, keys: AuthKeys, streams: StreamHub, will: LastWordsProcess) -> None:
         self.keys = keys
         self._streams = streams
         self._will = will
@@ -50,6 +50,6 @@ class KeyRing:
         """The datagram that carries it; None while this node is nobody."""
         return None if self._sealer is None else self._sealer.seal(_encode(packet))
 
-    def open(self, data: bytes, link: str) -> Opened:
-        """Check a datagram that came on this link. Raises `datagram_seal.Refused`."""
+    def open(self, data: bytes, link: str) -> OpenedDatagram:
+        """Check a datagram that came on this link. Raises `datagram_seal.DatagramRefused`."""
         return self._opener.open(data, link)

@@ -18,7 +18,7 @@ from heartbeat.log import Log
 from heartbeat.messages import Member
 from heartbeat.packets import LastWord
 from heartbeat.supervision.children import LAST_WORDS_LOCK
-from heartbeat.testament import DISMISSAL, EMPTYING_WORDS, FINAL_WORDS, HOLDS_MS, Testament
+from heartbeat.testament import DISMISSAL, EMPTYING_WORDS, FINAL_WORDS, HOLDS_MS, LastWordsPlan
 from heartbeat.ways import way_of
 from ipc.directories import NodeDirectories
 from ipc.module_command import module_command
@@ -32,7 +32,7 @@ AGAIN_MS = 10_000
 END_S_MAX = 1.0
 
 
-class LastWill:
+class LastWordsProcess:
     """Invariant: the process has the newest testament, and the lock that keeps a later life silent while it speaks."""
 
     def __init__(self, directories: NodeDirectories, priority: int | None, log: Log) -> None:
@@ -41,7 +41,7 @@ class LastWill:
         self._priority = priority
         self._log = log
         self._words: tuple[tuple[bytes, ...], ...] = ()
-        self._told: Testament | None = None
+        self._told: LastWordsPlan | None = None
         self._process: subprocess.Popen[bytes] | None = None
         self._connection: socket.socket | None = None
         self._not_before = Milliseconds(0)
@@ -69,7 +69,7 @@ class LastWill:
         if self._process is None or self._process.poll() is not None:
             self._start(now)
         emptying, empty, failed = self._words if understood else ((), (), ())
-        testament = Testament(node, tuple(map(way_of, links)), emptying, empty, failed, self._priority)
+        testament = LastWordsPlan(node, tuple(map(way_of, links)), emptying, empty, failed, self._priority)
         if self._connection is None or testament == self._told:
             return
         try:
@@ -153,7 +153,7 @@ class LastWill:
         self._connection = mine
 
 
-def _hand_over(connection: socket.socket, testament: Testament) -> None:
+def _hand_over(connection: socket.socket, testament: LastWordsPlan) -> None:
     """As a file in memory: it has no largest size, comes as a whole or not at all, and is read only when needed."""
     descriptor = os.memfd_create("testament", os.MFD_CLOEXEC)
     with open(descriptor, "wb") as file:

@@ -25,7 +25,7 @@ import msgspec
 from heartbeat.lock_file import is_locked
 from heartbeat.packets import Remains
 from heartbeat.realtime import become_realtime, boot_clock
-from heartbeat.testament import DISMISSAL, QUICK_MS, Testament, pauses_ms
+from heartbeat.testament import DISMISSAL, QUICK_MS, LastWordsPlan, pauses_ms
 from heartbeat.ways import open_way
 from ipc.directories import NodeDirectories
 from ipc.note import Level, Note, render
@@ -47,7 +47,7 @@ def main(arguments: list[str]) -> None:
         Speaker(testament, NodeDirectories.from_environment().run).speak()
 
 
-def await_end(connection: socket.socket) -> Testament | None:
+def await_end(connection: socket.socket) -> LastWordsPlan | None:
     """The last testament of a process that died; None when it left in good order, or had nothing to say."""
     newest = None
     while True:
@@ -64,13 +64,13 @@ def await_end(connection: socket.socket) -> Testament | None:
         return None
     with open(newest, "rb") as file:
         file.seek(0)
-        return msgspec.msgpack.decode(file.read(), type=Testament)
+        return msgspec.msgpack.decode(file.read(), type=LastWordsPlan)
 
 
 class Speaker:
     """Sends each word once, in order: a second time it would be taken for a replay."""
 
-    def __init__(self, testament: Testament, run: Path) -> None:
+    def __init__(self, testament: LastWordsPlan, run: Path) -> None:
         self._testament = testament
         self._run = run
         self._free_since: int | None = None

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable
 
-from heartbeat.links import Heard, LinkError, Receive, UdpLink
+from heartbeat.links import LastHeard, LinkError, Receive, UdpLink
 from ipc.note import Note
 from ipc.units import Milliseconds
 
@@ -53,7 +53,7 @@ class LinkWatch:
         """An authenticated datagram of this peer came on this link. `hears_me`: whether it says so; None: it does not
         speak of that."""
         before = link.heard.get(peer)
-        heard = link.heard[peer] = Heard(address, now)
+        heard = link.heard[peer] = LastHeard(address, now)
         if link.directed:
             if hears_me is not True and before is not None:
                 heard.unheard_since = before.unheard_since
@@ -62,7 +62,7 @@ class LinkWatch:
             self._answer(link, peer, before, heard)
         self._tell(link, peer, hears=True)
 
-    def _answer(self, link: UdpLink, peer: str, before: Heard | None, heard: Heard) -> None:
+    def _answer(self, link: UdpLink, peer: str, before: LastHeard | None, heard: LastHeard) -> None:
         """Who comes from an address that ha.cf does not name is answered there.
 
         So a node that has got another address, or was off while ha.cf changed, and those that know it better hear each

@@ -27,7 +27,7 @@ class LinkError(OSError):
 
 
 @dataclass(slots=True)
-class Heard:
+class LastHeard:
     """Where and when a peer was last heard on a link."""
 
     address: str
@@ -56,7 +56,7 @@ class UdpLink:
     """What ha.cf says of it."""
     bind: str | None = None
     """See `open_links`."""
-    heard: dict[str, Heard] = field(default_factory=dict)
+    heard: dict[str, LastHeard] = field(default_factory=dict)
     guests: dict[str, str] = field(default_factory=dict)
     """Peers that are answered at an address that ha.cf does not name (`heartbeat.link_watch`)."""
     retired: bool = False

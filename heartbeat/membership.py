@@ -21,7 +21,7 @@ from heartbeat.packets import (
     Withdraw,
     view_id,
 )
-from heartbeat.promises import Promises
+from heartbeat.promises import DurablePromises
 from heartbeat.succession import Installed, note_installed, succeed
 from heartbeat.timing import Timing
 from ipc.note import Note
@@ -50,7 +50,7 @@ _Signature = tuple[tuple[Member, ...], tuple[int, ...]]
 class Membership:
     """One life of this node in the cluster. Invariant: this node is a member of `view`, and its number only grows."""
 
-    def __init__(self, me: Member, timing: Timing, promises: Promises, detector: Detector, voted: int) -> None:
+    def __init__(self, me: Member, timing: Timing, promises: DurablePromises, detector: Detector, voted: int) -> None:
         self._me = me
         self._timing = timing
         self._detector = detector

@@ -6,7 +6,7 @@ of them have to say. docs/design/nodes-and-views.md has the protocol.
 
 from enum import Enum
 
-from heartbeat.announcer import EARLY_TIMER, Announcer, Aside, Words
+from heartbeat.announcer import EARLY_TIMER, Announcer, HeartbeatExtras, Words
 from heartbeat.departed import Departed
 from heartbeat.detector import TIMER_PREFIX as DETECTOR_TIMERS
 from heartbeat.detector import Detector
@@ -55,7 +55,7 @@ from heartbeat.messages import (
     Welcome,
 )
 from heartbeat.packets import UNDERSTANDS_LAST_WORDS, Heartbeat, LastWord, NodeStatus, Packet, view_id
-from heartbeat.promises import Promises
+from heartbeat.promises import DurablePromises
 from heartbeat.self_reset import PeerPromises, Promise
 from heartbeat.session import Session
 from heartbeat.session_messages import (
@@ -71,7 +71,7 @@ from heartbeat.session_messages import (
     StreamBroken,
 )
 from heartbeat.standing import TIMER_PREFIX as STANDING_TIMERS
-from heartbeat.standing import Standing
+from heartbeat.standing import QuorumState
 from heartbeat.succession import Installed
 from heartbeat.supervision.events import (
     SUPERVISOR_TIMERS,
@@ -80,19 +80,19 @@ from heartbeat.supervision.events import (
     ChildDetached,
     CompanyChanged,
     ControllerTold,
+    EndHeartbeat,
     ExecutorReported,
-    Exit,
-    Leave,
     ProcessExited,
     ProcessStarted,
     ProcessStarved,
+    SayGoodbye,
     StopNodeAsked,
     SupervisorEvent,
+    TellExecutor,
     ToController,
-    ToExecutor,
 )
 from heartbeat.supervision.supervisor import Supervisor
-from heartbeat.tiebreak.known import Ties
+from heartbeat.tiebreak.known import Tiebreakers
 from heartbeat.timing import Timing
 from heartbeat.versions import Strangers, is_understood, why_to_leave
 from ipc.limits import MESSAGE_BYTES_MAX
@@ -127,7 +127,7 @@ class HeartbeatNode:
         settings: ClusterSettings,
         saved: DurableState,
         message_max: int = MESSAGE_BYTES_MAX,
-        ties: Ties = Ties(),  # noqa: B008
+        ties: Tiebreakers = Tiebreakers(),  # noqa: B008
     ) -> None:
         """`nodes`: those that are configured; they count until a list of nodes with a vote is on disk (`saved`).
 
@@ -140,8 +140,8 @@ class HeartbeatNode:
         self._configured = nodes
         self._settings = settings
         self._timing = timing
-        self._promises = Promises(saved)
-        self._standing = Standing(name, saved.nodes or nodes, timing, ties, contested=saved.contested)
+        self._promises = DurablePromises(saved)
+        self._standing = QuorumState(name, saved.nodes or nodes, timing, ties, contested=saved.contested)
         self._supervisor = Supervisor(settings.crmd_restart_bound_ms)
         self._life = Life.BEGINNING
         self._me = Member(name, saved.generation)
@@ -382,7 +382,7 @@ class HeartbeatNode:
 
     def _end(self, code: int, reason: str) -> list[Effect]:
         self._life = Life.OVER
-        return [Note("notice" if code == 0 else "critical", "node.exit", reason), Exit(code, reason)]
+        return [Note("notice" if code == 0 else "critical", "node.exit", reason), EndHeartbeat(code, reason)]
 
     # heartbeats
 
@@ -395,7 +395,7 @@ class HeartbeatNode:
         return [self._heartbeat(now)] if due else []
 
     def _heartbeat(self, now: Milliseconds) -> SendDatagram:
-        aside = Aside(
+        aside = HeartbeatExtras(
             voted=self._membership.voted,
             answers=self._answers(now),
             arbiter=self._standing.stance,
@@ -538,7 +538,11 @@ class HeartbeatNode:
             view, self.quorum, installed.left, installed.lost, installed.detected_at, installed.deaf
         )
         # The executor first: it must not take the controller's first order for one of another view.
-        effects: list[Effect] = [*back, ToExecutor(ViewState(view.number, self._me.generation)), ToController(message)]
+        effects: list[Effect] = [
+            *back,
+            TellExecutor(ViewState(view.number, self._me.generation)),
+            ToController(message),
+        ]
         effects += self._supervise(CompanyChanged(accompanied=len(view.members) > 1), now)
         effects += self._converse(MembersChanged(view), now)
         if self.quorum.basis == "majority" and not self._promises.asked.nodes:
@@ -552,7 +556,7 @@ class HeartbeatNode:
         self._standing.left_view()
         self._departed.forget()
         self._peer_promises.forget()
-        effects: list[Effect] = [ToExecutor(ViewState(0, self._me.generation)), ToController(ViewLost(reason))]
+        effects: list[Effect] = [TellExecutor(ViewState(0, self._me.generation)), ToController(ViewLost(reason))]
         return [*effects, *self._supervise(CompanyChanged(accompanied=False), now)]
 
     # this node's own reset
@@ -618,7 +622,7 @@ class HeartbeatNode:
     def _greet(self, event: ChildAttached) -> list[Effect]:
         view = self.view
         if event.process == "lrmd":
-            return [ToExecutor(ViewState(0 if view is None else view.number, self._me.generation))]
+            return [TellExecutor(ViewState(0 if view is None else view.number, self._me.generation))]
         self._resets_told = ()
         self._peer_states = dict(self._members_states())
         lost, lost_at = self._departed.lost(view)
@@ -665,9 +669,9 @@ class HeartbeatNode:
         effects: list[Effect] = []
         for effect in self._supervisor.handle(event, now):
             match effect:
-                case Leave(reason):
+                case SayGoodbye(reason):
                     effects += self._leave(reason, now)
-                case Exit():
+                case EndHeartbeat():
                     self._life = Life.OVER
                     effects.append(effect)
                 case _:

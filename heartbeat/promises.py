@@ -9,7 +9,7 @@ RESERVE = 16
 that a failover does not wait for the disk; a restart skips what was promised and not used."""
 
 
-class Promises:
+class DurablePromises:
     """Knows what is on disk for certain. Invariant: nothing counts as promised before the shell said Persisted."""
 
     def __init__(self, saved: DurableState) -> None:

@@ -5,7 +5,7 @@ view, into two halves that both believe in themselves. The rules for two nodes a
 """
 
 from heartbeat.messages import NO_QUORUM, Quorum, QuorumBasis, View
-from heartbeat.tiebreak.known import NOTHING, Known
+from heartbeat.tiebreak.known import NOTHING, Evidence
 from ipc.units import Milliseconds
 
 _WAY_OUT = "if {0} is off for good: stonith_admin --confirm={0}"
@@ -84,7 +84,7 @@ class QuorumCore:
         self._partners.clear()
         self._goes_on = False
 
-    def result(self, silent_since: Milliseconds, now: Milliseconds, known: Known = NOTHING) -> Quorum:
+    def result(self, silent_since: Milliseconds, now: Milliseconds, known: Evidence = NOTHING) -> Quorum:
         """What the view is worth. `silent_since`: when another voter was heard last, or when this life began."""
         view = self._view
         votes = 0 if view is None else sum(name in self._nodes for name in view.names)
@@ -109,7 +109,7 @@ class QuorumCore:
         basis: QuorumBasis = "two_node" if survives else "alone"
         return Quorum(True, basis, votes, expected, config_writes=survives, undisputed=known.vote == "given")
 
-    def _objection(self, other: str, silent_since: Milliseconds, now: Milliseconds, known: Known) -> str:
+    def _objection(self, other: str, silent_since: Milliseconds, now: Milliseconds, known: Evidence) -> str:
         """Why this node may not go on without the other one; empty where it may."""
         way_out = _WAY_OUT.format(other)
         if known.vote == "refused":

@@ -12,7 +12,7 @@ from pathlib import Path
 from heartbeat import authkeys_lines
 from heartbeat.alike import settings_of
 from heartbeat.authkeys import AuthKeys, parse_authkeys
-from heartbeat.checks import Checked, check_files
+from heartbeat.checks import CheckedFiles, check_files
 from heartbeat.config_comparison import compare_config, compare_keys
 from heartbeat.file_changes import (
     AddKey,
@@ -38,7 +38,7 @@ from ipc.whole_files import replace_file
 
 
 @dataclass(frozen=True, slots=True)
-class Running:
+class FilesInForce:
     """What the node works with."""
 
     node: str
@@ -62,7 +62,7 @@ class Ready:
 
 
 def read_again(
-    take: TakeFiles, running: Running, lock: KeyLock, open_pings: Callable[[HaConfig], Pings]
+    take: TakeFiles, running: FilesInForce, lock: KeyLock, open_pings: Callable[[HaConfig], Pings]
 ) -> Ready | FilesTaken:
     """Make the change that is asked for, if any, and prepare what the files say then. It may take a while."""
     directory = running.directories.config
@@ -94,7 +94,7 @@ def read_again(
 
 
 def _answer(
-    take: TakeFiles, running: Running, checked: Checked, config: HaConfig, keys: AuthKeys, lock: KeyLock
+    take: TakeFiles, running: FilesInForce, checked: CheckedFiles, config: HaConfig, keys: AuthKeys, lock: KeyLock
 ) -> FilesTaken:
     compared = compare_config(running.config, config)
     changes = (*compared.changes, *compare_keys(running.keys, keys))
@@ -102,7 +102,7 @@ def _answer(
     return FilesTaken(take.number, True, changes, compared.later, checked.lines, lock.show(keys), settings=settings)
 
 
-def _changed(change: FileChange, running: Running, lock: KeyLock) -> Mapping[str, bytes]:
+def _changed(change: FileChange, running: FilesInForce, lock: KeyLock) -> Mapping[str, bytes]:
     """The new content of the file that the change is about; none if it is so already. Raises CannotChange, BadBox."""
     if isinstance(change, RemoveNode) and change.node == running.node:
         return {}  # this node is still there to say that it leaves, and needs its own file until then
@@ -118,7 +118,7 @@ def _edited(path: Path, edit: Callable[[bytes], bytes]) -> Mapping[str, bytes]:
     return {} if new == data else {path.name: new}
 
 
-def _ha_cf(data: bytes, change: AddNode | RemoveNode | MoveAddress, running: Running) -> bytes:
+def _ha_cf(data: bytes, change: AddNode | RemoveNode | MoveAddress, running: FilesInForce) -> bytes:
     text = data.decode("utf-8", errors="surrogateescape")
     match change:
         case AddNode(node, addresses):
@@ -131,7 +131,7 @@ def _ha_cf(data: bytes, change: AddNode | RemoveNode | MoveAddress, running: Run
     return text.encode("utf-8", errors="surrogateescape")
 
 
-def _addresses(change: RemoveNode, running: Running) -> set[str]:
+def _addresses(change: RemoveNode, running: FilesInForce) -> set[str]:
     """What ucast lines may call a node that goes; never where another one is."""
     heard = [(name, each.address) for link in running.links for name, each in list(link.heard.items())]
     found = {address for name, address in heard if name == change.node} | set(change.addresses)

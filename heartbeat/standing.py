@@ -6,10 +6,10 @@ from heartbeat.messages import Member, Quorum, QuorumChanged, View
 from heartbeat.packets import NO_ARBITER, Heartbeat, view_id
 from heartbeat.quorum import QuorumCore
 from heartbeat.supervision.events import ToController
-from heartbeat.tiebreak.known import Known, Ties
-from heartbeat.tiebreak.messages import Answer
+from heartbeat.tiebreak.known import Evidence, Tiebreakers
+from heartbeat.tiebreak.messages import ArbiterAnswer
 from heartbeat.tiebreak.vote import ArbitersVote
-from heartbeat.tiebreak.witness import Witness
+from heartbeat.tiebreak.witness import PingNode
 from heartbeat.timing import Timing
 from ipc.note import Note
 from ipc.timers import SetTimer
@@ -21,17 +21,19 @@ ASK_TIMER = "quorum.ask"
 ASK_MS_MAX = 1000
 
 
-class Standing:
+class QuorumState:
     """Owns what the view is worth. It is looked at again whenever something was found out that may change it."""
 
-    def __init__(self, name: str, nodes: tuple[str, ...], timing: Timing, ties: Ties, *, contested: bool) -> None:
+    def __init__(
+        self, name: str, nodes: tuple[str, ...], timing: Timing, ties: Tiebreakers, *, contested: bool
+    ) -> None:
         """`contested`: as the disk has it."""
         self._name = name
         self._ties = ties
         self._core = QuorumCore(name, nodes, timing.initdead_ms, waits_for_all=ties.wait_for_all, contested=contested)
         self._ask_every_ms = max(timing.keepalive_ms, min(ASK_MS_MAX, (timing.deadtime_ms - timing.warntime_ms) // 3))
         self._vote = ArbitersVote(bool(ties.arbiter), max(3 * self._ask_every_ms, timing.deadtime_ms))
-        self._witness = Witness(ties.pings, timing.deadtime_ms)
+        self._witness = PingNode(ties.pings, timing.deadtime_ms)
         self._detector = Detector(timing.deadtime_ms, timing.warntime_ms)
         self._me = Member(name, 0)
         self._began_at = Milliseconds(0)
@@ -238,7 +240,7 @@ class Standing:
         )
         return [AskArbiter(question), *self._tell_arbiter(now)]
 
-    def arbiter_said(self, answer: Answer, now: Milliseconds) -> list[Effect]:
+    def arbiter_said(self, answer: ArbiterAnswer, now: Milliseconds) -> list[Effect]:
         """An answer of the arbiter."""
         if self._vote.answer(answer, self._name, now):
             return self._ask(now)
@@ -278,7 +280,7 @@ class Standing:
         if self._follows():
             vote = "given" if any(beat.quorate for beat in self._detector.heard.values()) else "open"
         decided = vote != "needless"
-        known = Known(
+        known = Evidence(
             down=self._down,
             vote=vote,
             arbiter=self._ties.arbiter,

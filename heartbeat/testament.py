@@ -28,7 +28,7 @@ DISMISSAL = b"dismissed"
 """To the process that waits: this life ends in good order, and there is nothing to say."""
 
 
-class Way(msgspec.Struct, frozen=True):
+class LinkTarget(msgspec.Struct, frozen=True):
     """How to send on one link."""
 
     device: str
@@ -37,11 +37,11 @@ class Way(msgspec.Struct, frozen=True):
     """The TTL of multicast datagrams."""
 
 
-class Testament(msgspec.Struct, frozen=True):
+class LastWordsPlan(msgspec.Struct, frozen=True):
     """Replaces the one before as a whole."""
 
     node: str
-    ways: tuple[Way, ...]
+    ways: tuple[LinkTarget, ...]
     emptying: tuple[bytes, ...]
     """Datagrams that say `emptying`, to be sent in this order, each once."""
     empty: tuple[bytes, ...]

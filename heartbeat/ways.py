@@ -5,18 +5,18 @@ import socket
 import struct
 
 from heartbeat.links import UdpLink, udp_socket
-from heartbeat.testament import Way
+from heartbeat.testament import LinkTarget
 
 
-def way_of(link: UdpLink) -> Way:
+def way_of(link: UdpLink) -> LinkTarget:
     """What another process needs to know, to reach those whom this link reaches."""
     hops = 1
     with contextlib.suppress(OSError):  # the socket of a device that is gone
         hops = link.socket.getsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_TTL)
-    return Way(link.device, link.reaches, hops)
+    return LinkTarget(link.device, link.reaches, hops)
 
 
-def open_way(way: Way) -> socket.socket:
+def open_way(way: LinkTarget) -> socket.socket:
     """A socket to send with. It has a port of its own: what comes for the link is its successor's. Raises OSError."""
     sock = udp_socket(way.device)
     try:

@@ -15,7 +15,7 @@ LINES_MAX = 5
 """Of one kind about one user, within a minute."""
 
 
-class Visitors:
+class UnprivilegedClients:
     """Who is there. `log` is told of a user who wants too much, and then how often."""
 
     def __init__(self, log: Callable[[Note], None]) -> None:

@@ -24,7 +24,7 @@ from lab.namespaces.node import UMASK, LabError, Node
 SHELL = ("/bin/bash", "--norc")
 
 
-class Kept(Protocol):
+class KeptCluster(Protocol):
     """What can be done with a cluster that goes on running. Methods raise LabError."""
 
     def enter(self, name: str, command: list[str]) -> tuple[list[str], dict[str, str]]:
@@ -43,7 +43,7 @@ class Kept(Protocol):
         """End it and clean up."""
 
 
-class KeptLab:
+class InNamespaces:
     """A cluster in network namespaces."""
 
     def __init__(self, directory: Path) -> None:
@@ -87,7 +87,7 @@ class KeptLab:
         self._lab.close()
 
 
-class KeptLoopback:
+class OnLoopback:
     """A cluster on loopback addresses."""
 
     def __init__(self, directory: Path) -> None:
@@ -132,9 +132,9 @@ def find() -> list[Path]:
     return [directory for _, directory in sorted(mine, reverse=True)]
 
 
-def take_over(directory: Path) -> Kept:
+def take_over(directory: Path) -> KeptCluster:
     """The cluster of a directory. Raises LabError when it is gone."""
-    return KeptLoopback(directory) if directory.name.startswith(loopback.PREFIX) else KeptLab(directory)
+    return OnLoopback(directory) if directory.name.startswith(loopback.PREFIX) else InNamespaces(directory)
 
 
 def main() -> int:

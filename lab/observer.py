@@ -20,7 +20,7 @@ CHECK_S = 0.05
 
 
 @dataclass(frozen=True, slots=True)
-class Sight:
+class StatusSample:
     """What the node said at one instant; milliseconds of CLOCK_BOOTTIME."""
 
     at: int
@@ -40,24 +40,24 @@ class Observer:
         """
         self._check = check
         self._directories = directories
-        self._sights: list[Sight] = []
+        self._sights: list[StatusSample] = []
         self._changed = threading.Condition()
         self._closing = threading.Event()
         self._thread = threading.Thread(target=self._watch, name="observer", daemon=True)
         self._thread.start()
 
-    def sights(self) -> list[Sight]:
+    def sights(self) -> list[StatusSample]:
         """All of them so far, oldest first."""
         with self._changed:
             return list(self._sights)
 
-    def wait(self, what: str, condition: Callable[[Sight], bool], since: int, timeout_s: float) -> Sight:
+    def wait(self, what: str, condition: Callable[[StatusSample], bool], since: int, timeout_s: float) -> StatusSample:
         """The first sight from `since` on for which the condition holds; what was true at `since` counts, too.
 
         Raises TimeoutError.
         """
         deadline = time.monotonic() + timeout_s
-        found: Sight | None = None
+        found: StatusSample | None = None
         while found is None and (left := deadline - time.monotonic()) > 0:
             self._check()
             with self._changed:
@@ -67,7 +67,7 @@ class Observer:
             raise TimeoutError(f"after {timeout_s:.0f} s still not: {what}; last seen: {last}")
         return found
 
-    def _find(self, condition: Callable[[Sight], bool], since: int) -> Sight | None:
+    def _find(self, condition: Callable[[StatusSample], bool], since: int) -> StatusSample | None:
         for sight, following in zip_longest(self._sights, self._sights[1:]):
             in_force = sight.at >= since or following is None or following.at > since
             if in_force and condition(sight):
@@ -100,9 +100,9 @@ class Observer:
                 # An empty one says that the whole document follows.
                 apply_patch(document, Patch.from_xml(event.patch))
             if document is not None and state is not None:
-                self._add(Sight(at, state.members, state.idle, placements(document)))
+                self._add(StatusSample(at, state.members, state.idle, placements(document)))
 
-    def _add(self, sight: Sight) -> None:
+    def _add(self, sight: StatusSample) -> None:
         if self._closing.is_set():
             return
         with self._changed:

@@ -19,7 +19,7 @@ class Sample:
 
 
 @dataclass(frozen=True, slots=True)
-class Outage:
+class AnswerGap:
     """A gap in the answers: from the last good attempt's start to the first good one's end."""
 
     last_good: int
@@ -37,14 +37,14 @@ def parse(line: str) -> Sample:
     return Sample(int(sent), int(ended), kind, ok == "1")
 
 
-def outage_after(samples: list[Sample], kind: Kind, cause: int) -> Outage | None:
+def outage_after(samples: list[Sample], kind: Kind, cause: int) -> AnswerGap | None:
     """The longest gap that ended after `cause`, or None while the service has not failed and come back since then.
 
     Attempts that were under way at `cause` count. Short hiccups before the service moves are part of the story: the
     longest gap is what a person would call the outage.
     """
     mine = sorted((sample for sample in samples if sample.kind == kind), key=lambda sample: sample.sent)
-    longest: Outage | None = None
+    longest: AnswerGap | None = None
     last_good: int | None = None
     failed_since = False
     for sample in mine:
@@ -52,7 +52,7 @@ def outage_after(samples: list[Sample], kind: Kind, cause: int) -> Outage | None
             failed_since = failed_since or sample.ended >= cause
             continue
         if failed_since and last_good is not None:
-            gap = Outage(last_good, sample.ended)
+            gap = AnswerGap(last_good, sample.ended)
             if longest is None or gap.milliseconds > longest.milliseconds:
                 longest = gap
         failed_since = False

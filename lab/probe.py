@@ -26,7 +26,7 @@ def boottime_ms() -> int:
 
 
 @dataclass(slots=True, eq=False)
-class Attempt:
+class ConnectionAttempt:
     """One connection from its first packet to its result."""
 
     kind: str
@@ -61,7 +61,7 @@ class Probe:
     def _begin(self, kind: str, target: tuple[str, int], now: int) -> None:
         sock = socket.socket()
         sock.setblocking(False)
-        attempt = Attempt(kind, sock, now)
+        attempt = ConnectionAttempt(kind, sock, now)
         code = sock.connect_ex(target)
         if code in (0, errno.EINPROGRESS):
             self._selector.register(sock, selectors.EVENT_WRITE, attempt)
@@ -69,7 +69,7 @@ class Probe:
             sock.close()
             report(attempt, kind == "address" and code == errno.ECONNREFUSED)
 
-    def _advance(self, attempt: Attempt) -> None:
+    def _advance(self, attempt: ConnectionAttempt) -> None:
         error = attempt.sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if attempt.kind == "address":
             self._finish(attempt, error in (0, errno.ECONNREFUSED))
@@ -95,13 +95,13 @@ class Probe:
             if now - key.data.sent >= LIMIT_MS:
                 self._finish(key.data, ok=False)
 
-    def _finish(self, attempt: Attempt, ok: bool) -> None:
+    def _finish(self, attempt: ConnectionAttempt, ok: bool) -> None:
         self._selector.unregister(attempt.sock)
         attempt.sock.close()
         report(attempt, ok)
 
 
-def report(attempt: Attempt, ok: bool) -> None:
+def report(attempt: ConnectionAttempt, ok: bool) -> None:
     """One line for one attempt."""
     sys.stdout.write(f"{attempt.sent} {boottime_ms()} {attempt.kind} {int(ok)}\n")
     sys.stdout.flush()

@@ -7,7 +7,7 @@ from ipc.directories import NodeDirectories
 from ipc.ordinary import give_up_realtime
 from ipc.output import follow_rotation
 from lrmd.agent_environment import inherited
-from lrmd.daemon import EXIT_LOCKED, Daemon, take_lock
+from lrmd.daemon import EXIT_LOCKED, ExecutorDaemon, take_lock
 
 
 def main() -> int:
@@ -20,7 +20,7 @@ def main() -> int:
         sys.stderr.write(f"lrmd: another executor holds {directories.run / 'lrmd.lock'}; it must end first\n")
         return EXIT_LOCKED
     with lock:
-        return asyncio.run(Daemon(directories, inherited()).serve())
+        return asyncio.run(ExecutorDaemon(directories, inherited()).serve())
 
 
 if __name__ == "__main__":

@@ -17,7 +17,7 @@ import msgspec
 from ipc.credentials import Credentials
 from ipc.output import rotation_waits
 from lrmd.agent_environment import EXIT_REASON_PREFIX
-from lrmd.agent_requests import BEGUN, ENDED, FAILED, FREE, GO, REPLY, REQUEST, SPAWN, SPOILT, Execution
+from lrmd.agent_requests import BEGUN, ENDED, FAILED, FREE, GO, REPLY, REQUEST, SPAWN, SPOILT, AgentCommand
 from lrmd.classes.agent_class import Launch
 
 OUTPUT_BYTES = 4096
@@ -336,7 +336,7 @@ def signal_group(pid: int, number: int) -> None:
 
 def _encode(launch: Launch, user: Credentials | None) -> bytes:
     rights = None if user is None else (user.uid, user.gid, tuple(user.groups))
-    return msgspec.msgpack.encode(Execution(launch.module, tuple(launch.argv), dict(launch.environment), rights))
+    return msgspec.msgpack.encode(AgentCommand(launch.module, tuple(launch.argv), dict(launch.environment), rights))
 
 
 def _standard_input(launch: Launch) -> int:

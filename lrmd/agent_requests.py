@@ -25,7 +25,7 @@ GO = b"g\n"
 """Opens the gate."""
 
 
-class Execution(msgspec.Struct, frozen=True):
+class AgentCommand(msgspec.Struct, frozen=True):
     """What an agent's process is to become: the content of the request's file."""
 
     module: str

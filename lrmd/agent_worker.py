@@ -44,7 +44,7 @@ from lrmd.agent_requests import (
     REPLY,
     REQUEST,
     SPOILT,
-    Execution,
+    AgentCommand,
 )
 
 PATIENCE_S = 0.01
@@ -55,7 +55,7 @@ IDLE_S = 60.0
 
 _READ_BYTES = 64 * 1024
 _INT = struct.Struct("i")
-_execution = msgspec.msgpack.Decoder(Execution)
+_execution = msgspec.msgpack.Decoder(AgentCommand)
 
 
 @dataclass(slots=True, eq=False)
@@ -93,13 +93,13 @@ def main(descriptor: int) -> None:
     os.umask(0o022)
     # a collection in a forked process would touch, and so copy, every page of the heap
     gc.disable()
-    worker = Worker(control)
+    worker = AgentWorker(control)
     with contextlib.suppress(ConnectionError):
         worker.serve()
     worker.outlive()
 
 
-class Worker:
+class AgentWorker:
     """Owns the processes of the agents.
 
     A warm process gets a call only after the executor has said that it is done with the one before (FREE): until then

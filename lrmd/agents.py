@@ -9,13 +9,13 @@ from ipc.agent_classes import RUN
 from ipc.directories import NodeDirectories
 from ipc.secret_files import MARK, NoSecret, read_secret
 from lrmd.agent_environment import base_environment, provide_state_directory
-from lrmd.classes.agent_class import AgentClass, AgentNotFound, Answer, Launch
-from lrmd.classes.heartbeat import Heartbeat
-from lrmd.classes.lsb import Lsb
-from lrmd.classes.ocf import Ocf
-from lrmd.classes.service import Service
-from lrmd.classes.stonith import Stonith
-from lrmd.classes.systemd import Systemd
+from lrmd.classes.agent_class import AgentClass, AgentNotFound, ImmediateResult, Launch
+from lrmd.classes.heartbeat import HeartbeatClass
+from lrmd.classes.lsb import LsbClass
+from lrmd.classes.ocf import OcfClass
+from lrmd.classes.service import ServiceClass
+from lrmd.classes.stonith import StonithClass
+from lrmd.classes.systemd import SystemdClass
 from lrmd.messages import AgentName, OcfExit, Operation, OperationStatus
 
 _ALIAS = "service"
@@ -36,15 +36,15 @@ class AgentFinder:
     def __init__(self, directories: NodeDirectories, commands: Path, environ: Mapping[str, str]) -> None:
         self._directories = directories
         self._base = base = base_environment(environ, directories, commands)
-        self._ocf = Ocf(base, environ)
-        lsb, systemd = Lsb(base, environ), Systemd(base, environ)
+        self._ocf = OcfClass(base, environ)
+        lsb, systemd = LsbClass(base, environ), SystemdClass(base, environ)
         self._classes: dict[str, AgentClass] = {
             "ocf": self._ocf,
             "lsb": lsb,
-            "heartbeat": Heartbeat(base, environ, directories.config),
+            "heartbeat": HeartbeatClass(base, environ, directories.config),
             "systemd": systemd,
-            _ALIAS: Service(lsb, systemd),
-            "stonith": Stonith(base, environ),
+            _ALIAS: ServiceClass(lsb, systemd),
+            "stonith": StonithClass(base, environ),
         }
         assert tuple(self._classes) == RUN, "ipc.agent_classes says what is run"
 
@@ -52,7 +52,7 @@ class AgentFinder:
         """Make the directory in which agents keep their state files, before the first one runs."""
         provide_state_directory(self._base)
 
-    def prepare(self, operation: Operation) -> Launch | Answer:
+    def prepare(self, operation: Operation) -> Launch | ImmediateResult:
         """How to run it, or its answer. Raises AgentNotFound, SecretMissing."""
         if MARK in operation.parameters.values():
             operation = self.with_secrets(operation)

@@ -23,7 +23,7 @@ import msgspec
 from lrmd.actions import RELOADS, STARTS, STONITH, is_probe, may_be_active, says_active
 from lrmd.events import AsStarted, SavedResource
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus
-from lrmd.outcome import Outcome
+from lrmd.outcome import ExecutionOutcome
 
 _OF_OPERATIONS = frozenset({"OCF_CHECK_LEVEL", "trace_ra", "trace_file"})
 """Parameters that tell how an operation is done, and nothing of what runs: always the order's."""
@@ -47,7 +47,7 @@ _OF_THE_INSTANCE = frozenset(
 """Meta-attributes that tell an agent which instance of a clone it looks after, and of how many."""
 
 
-class Step(Enum):
+class ExecutionStep(Enum):
     """What one execution of an operation is run with; some operations take several."""
 
     ORDERED = "ordered"
@@ -77,40 +77,46 @@ def from_history(record: SavedResource) -> AsStarted | None:
     return begun_with(newest.operation, newest.call_id, has_run=has_run)
 
 
-def first_step(operation: Operation, started: AsStarted | None) -> Step:
+def first_step(operation: Operation, started: AsStarted | None) -> ExecutionStep:
     """How an operation begins."""
     if started is None:
-        return Step.ORDERED
+        return ExecutionStep.ORDERED
     if operation.action == "stop":
-        return Step.TRY if started.ordered_next and _is_another(operation, started) else Step.STARTED
-    return Step.STARTED if operation.action in ("demote", "notify") or is_probe(operation) else Step.ORDERED
+        return ExecutionStep.TRY if started.ordered_next and _is_another(operation, started) else ExecutionStep.STARTED
+    return (
+        ExecutionStep.STARTED
+        if operation.action in ("demote", "notify") or is_probe(operation)
+        else ExecutionStep.ORDERED
+    )
 
 
-def next_step(step: Step, operation: Operation, started: AsStarted | None, outcome: Outcome) -> Step | None:
+def next_step(
+    step: ExecutionStep, operation: Operation, started: AsStarted | None, outcome: ExecutionOutcome
+) -> ExecutionStep | None:
     """How an operation goes on after a step that ended so; None: this was its end."""
     if started is None or not outcome.is_known:
         return None
     match step:
-        case Step.STARTED if is_probe(operation) and changed(operation, started):
+        case ExecutionStep.STARTED if is_probe(operation) and changed(operation, started):
             if started.has_run and not started.ordered_next:
-                return None if may_be_active(outcome.exit_code, outcome.status) else Step.ORDERED
-            return None if _may_run(outcome) else Step.ORDERED
-        case Step.TRY if (outcome.status, outcome.exit_code) == (OperationStatus.DONE, OcfExit.OK):
-            return Step.LOOK
-        case Step.LOOK if _may_run(outcome):
-            return Step.STARTED
+                return None if may_be_active(outcome.exit_code, outcome.status) else ExecutionStep.ORDERED
+            return None if _may_run(outcome) else ExecutionStep.ORDERED
+        case ExecutionStep.TRY if (outcome.status, outcome.exit_code) == (OperationStatus.DONE, OcfExit.OK):
+            return ExecutionStep.LOOK
+        case ExecutionStep.LOOK if _may_run(outcome):
+            return ExecutionStep.STARTED
         case _:
             return None
 
 
-def given(operation: Operation, step: Step, started: AsStarted | None) -> Operation:
+def given(operation: Operation, step: ExecutionStep, started: AsStarted | None) -> Operation:
     """What the agent is run with in this step."""
-    if started is None or step in (Step.ORDERED, Step.TRY):
+    if started is None or step in (ExecutionStep.ORDERED, ExecutionStep.TRY):
         return operation
     parameters = {name: value for name, value in started.parameters.items() if name not in _OF_OPERATIONS}
     parameters.update((name, value) for name, value in operation.parameters.items() if name in _OF_OPERATIONS)
     meta = {name: value for name, value in operation.meta.items() if name not in _OF_THE_INSTANCE}
-    action = "monitor" if step is Step.LOOK else operation.action
+    action = "monitor" if step is ExecutionStep.LOOK else operation.action
     if _NAME in meta:
         meta[_NAME] = action
     return msgspec.structs.replace(
@@ -128,7 +134,7 @@ def as_found(operation: Operation, started: AsStarted) -> Operation:
 
     A parameter that is not ordered any more may have been one of the start alone; it is no reason for a restart.
     """
-    ran = given(operation, Step.STARTED, started)
+    ran = given(operation, ExecutionStep.STARTED, started)
     parameters = {name: value for name, value in ran.parameters.items() if name in operation.parameters}
     return msgspec.structs.replace(operation, agent=ran.agent, parameters=parameters)
 
@@ -148,7 +154,7 @@ def _is_another(operation: Operation, started: AsStarted) -> bool:
     return bool(changed(operation, started))
 
 
-def _may_run(outcome: Outcome) -> bool:
+def _may_run(outcome: ExecutionOutcome) -> bool:
     """Where the parameters may be wrong only what plainly runs counts: many agents just fail then."""
     if outcome.status is OperationStatus.TIMEOUT:
         return True

@@ -9,9 +9,9 @@ from typing import Protocol
 from ipc.doors import Deed, may, those_who_may
 from ipc.note import Note
 from ipc.unix import Connection
-from ipc.visitors import Visitors
+from ipc.visitors import UnprivilegedClients
 from lrmd.messages import ControllerToExecutor, ExecutorToController, Hello, ListAgents, Refused, RunOnce
-from lrmd.questions import TOOL_ACTIONS, Questions
+from lrmd.questions import TOOL_ACTIONS, ToolQuestions
 from lrmd.wire import MalformedExecutorMessage, decode_from_controller, encode
 
 CONTROLLER = "crmd"
@@ -23,7 +23,7 @@ class ControllerChanged(Protocol):
     def __call__(self, *, connected: bool) -> None: ...
 
 
-class Clients:
+class ExecutorClients:
     """Routes messages: the newest connection that may order and says Hello("crmd") is the controller.
 
     All others are tools. What they ask goes to `questions`, and nothing of it to the core.
@@ -33,13 +33,13 @@ class Clients:
         self,
         on_message: Callable[[ControllerToExecutor], None],
         on_controller: ControllerChanged,
-        questions: Questions,
+        questions: ToolQuestions,
         log: Callable[[Note], None],
     ) -> None:
         self._on_message = on_message
         self._on_controller = on_controller
         self._questions = questions
-        self._visitors = Visitors(log)
+        self._visitors = UnprivilegedClients(log)
         self._controller: Connection | None = None
 
     async def serve(self, connection: Connection) -> None:

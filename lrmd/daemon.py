@@ -29,8 +29,8 @@ from lrmd.agent_processes import METADATA_BYTES, OUTPUT_BYTES, AgentProcesses, P
 from lrmd.agent_traits import NEED_TRAITS, RELOAD
 from lrmd.agents import AgentFinder
 from lrmd.class_codes import to_ocf
-from lrmd.classes.agent_class import AgentNotFound, Answer, Launch
-from lrmd.clients import Clients
+from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
+from lrmd.clients import ExecutorClients
 from lrmd.commands import installed_commands, provide_commands
 from lrmd.events import (
     AgentExited,
@@ -42,13 +42,13 @@ from lrmd.events import (
     CrmdMessage,
     DropResource,
     Effect,
+    EndExecutor,
     Event,
-    Exit,
     FindAgents,
     LeftoverGone,
     NoteOperation,
     RebootNode,
-    Report,
+    ReportResult,
     SaveHead,
     SaveOrder,
     SaveResource,
@@ -63,11 +63,11 @@ from lrmd.executor import Executor
 from lrmd.kept_secrets import KeptSecrets
 from lrmd.logged_reason import logged_reason
 from lrmd.messages import AgentName, ControllerToExecutor, OcfExit, Operation, OperationStatus
-from lrmd.questions import FIRST_QUESTION, Questions, Run
+from lrmd.questions import FIRST_QUESTION, ToolQuestions, ToolRun
 from lrmd.run_directory import RunDirectory
 from lrmd.runs import DEFAULT_TIMEOUT_MS
 from lrmd.supervisor_link import SupervisorLink
-from lrmd.traits_keeper import LIMIT_S, TraitsKeeper, is_own
+from lrmd.traits_keeper import LIMIT_S, TraitsCache, is_own
 
 LOCK_ATTEMPTS = 5
 LOCK_INTERVAL_S = 0.05
@@ -76,7 +76,7 @@ EXIT_LOCKED = 75
 """Another executor holds this run directory (EX_TEMPFAIL)."""
 
 
-class Daemon:
+class ExecutorDaemon:
     """One executor process. Events are handled one after the other, in the order in which they came."""
 
     def __init__(self, directories: NodeDirectories, environ: Mapping[str, str]) -> None:
@@ -92,12 +92,12 @@ class Daemon:
         self._finder = AgentFinder(directories, commands, environ)
         self._finder.provide_state_directory()
         self._secrets = KeptSecrets(self._finder, self._run)
-        self._questions = Questions(
+        self._questions = ToolQuestions(
             self._finder, self._begin_question, self._end_question, may_change_user=os.geteuid() == 0
         )
-        self._clients = Clients(self._controller_said, self._controller_changed, self._questions, self._log)
+        self._clients = ExecutorClients(self._controller_said, self._controller_changed, self._questions, self._log)
         self._supervisor = SupervisorLink(directories, self._supervisor_said, self._supervisor_changed)
-        self._traits = TraitsKeeper(self._ask_for_traits, self._no_traits)
+        self._traits = TraitsCache(self._ask_for_traits, self._no_traits)
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._noted: dict[int, NoteOperation] = {}
         """By run id, until the note is cleared."""
@@ -310,7 +310,7 @@ class Daemon:
                 self._run.clear_note(effect.run_id)
             case SignalGroup():
                 self._signal(effect)
-            case Report():
+            case ReportResult():
                 self._clients.report(effect.message)
             case SetTimer():
                 self._set_timer(effect)
@@ -335,7 +335,7 @@ class Daemon:
                 self._reboot(effect.reason)
             case Note():
                 self._log(effect)
-            case Exit():
+            case EndExecutor():
                 self._log(Note("notice", "executor.exit", f"The executor ends: {effect.reason}", {"code": effect.code}))
                 self._end(effect.code)
             case _:
@@ -359,7 +359,7 @@ class Daemon:
         try:
             operation = self._secrets.fill(self._noted[effect.run_id], operation, effect.secrets_since)
             prepared = self._finder.prepare(operation)
-            if isinstance(prepared, Answer):
+            if isinstance(prepared, ImmediateResult):
                 answer = AgentExited(
                     effect.run_id, prepared.exit_code, output=prepared.output, started_at=now, ended_at=now
                 )
@@ -391,7 +391,7 @@ class Daemon:
             self._signal(SignalGroup(run_id, signal.SIGKILL))
             self._traits.lost(run_id, f"its meta-data action did not end within {LIMIT_S:g} s")
 
-    def _begin_question(self, run: Run) -> Callable[[], None]:
+    def _begin_question(self, run: ToolRun) -> Callable[[], None]:
         self._processes.spawn(run.run_id, run.launch, run.output_bytes, run.user)
         clock = asyncio.get_running_loop().call_later(run.timeout_ms / 1000, self._questions.overdue, run.run_id)
         return clock.cancel

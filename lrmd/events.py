@@ -87,7 +87,7 @@ class SavedHead(msgspec.Struct, frozen=True):
     """Generation of the messaging layer under which this was written; 0 before the first view."""
 
 
-class Leftover(msgspec.Struct, frozen=True):
+class UnfinishedOperation(msgspec.Struct, frozen=True):
     """An operation that an earlier executor began and never saw the end of."""
 
     run_id: int
@@ -111,7 +111,7 @@ class Recovered(msgspec.Struct, frozen=True, tag=True):
     head: SavedHead | None
     resources: tuple[SavedResource, ...]
     active_order: tuple[str, ...]
-    leftovers: tuple[Leftover, ...]
+    leftovers: tuple[UnfinishedOperation, ...]
     at: int
     """Wall clock seconds."""
 
@@ -246,7 +246,7 @@ class SignalGroup(msgspec.Struct, frozen=True, tag=True):
     signal: int
 
 
-class Report(msgspec.Struct, frozen=True, tag=True):
+class ReportResult(msgspec.Struct, frozen=True, tag=True):
     """Send to the controller that is connected."""
 
     message: ExecutorToController
@@ -296,7 +296,7 @@ class RebootNode(msgspec.Struct, frozen=True, tag=True):
     reason: str
 
 
-class Exit(msgspec.Struct, frozen=True, tag=True):
+class EndExecutor(msgspec.Struct, frozen=True, tag=True):
     """End the process; nothing is active any more, or it can't be helped."""
 
     code: int
@@ -308,7 +308,7 @@ Effect = (
     | ClearNote
     | SpawnAgent
     | SignalGroup
-    | Report
+    | ReportResult
     | SaveResource
     | DropResource
     | SaveHead
@@ -319,5 +319,5 @@ Effect = (
     | Note
     | ToSupervisor
     | RebootNode
-    | Exit
+    | EndExecutor
 )

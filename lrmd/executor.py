@@ -8,7 +8,7 @@ from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
 from lrmd import as_started, presence, results
 from lrmd.actions import BEGINS, CHANGES_STATE, found_stopped, is_probe
-from lrmd.as_started import Step
+from lrmd.as_started import ExecutionStep
 from lrmd.events import (
     AgentExited,
     AgentNotRun,
@@ -17,18 +17,18 @@ from lrmd.events import (
     CrmdGone,
     CrmdMessage,
     Effect,
+    EndExecutor,
     Event,
-    Exit,
     FindAgents,
-    Leftover,
     LeftoverGone,
     RebootNode,
     Recovered,
-    Report,
+    ReportResult,
     SavedJob,
     SupervisorConnected,
     SupervisorGone,
     ToSupervisor,
+    UnfinishedOperation,
     ViewChanged,
 )
 from lrmd.messages import (
@@ -53,10 +53,10 @@ from lrmd.messages import (
 )
 from lrmd.once import OnceRuns
 from lrmd.orders import OrderGate, Refusal
-from lrmd.outcome import Outcome
+from lrmd.outcome import ExecutionOutcome
 from lrmd.registry import Registry
-from lrmd.resource import Forgetting, Job, JobKind, Recurring, Resource
-from lrmd.runs import Run, Runs, is_run_timer
+from lrmd.resource import Forgetting, JobKind, QueuedOperation, Recurring, ResourceQueue
+from lrmd.runs import ProcessRun, ProcessRuns, is_run_timer
 from lrmd.self_stop import Mode, SelfStop, probe_of, stop_of
 from lrmd.settings import ExecutorSettings
 from lrmd.timetable import Timetable, is_recurring_timer
@@ -74,7 +74,7 @@ class Executor:
         self._gate = OrderGate()
         self._out: list[Effect] = []
         self._registry = Registry(self._out)
-        self._runs = Runs(self._settings.kill_grace_ms, self._settings.stuck_ms)
+        self._runs = ProcessRuns(self._settings.kill_grace_ms, self._settings.stuck_ms)
         self._once = OnceRuns(self._runs)
         self._turns = Turns(self._out, self._registry, self._runs, self._settings.max_parallel)
         self._timetable = Timetable(self._out, self._registry, self._turns, self._report)
@@ -197,7 +197,7 @@ class Executor:
         else:
             if operation.action in CHANGES_STATE:
                 self._timetable.end_all(resource)
-            job = Job("order", call_id, operation, message.stamp, message.request, ready_at)
+            job = QueuedOperation("order", call_id, operation, message.stamp, message.request, ready_at)
             self._turns.add(resource, job)
         self._registry.save(resource)
         self._report(Accepted(message.request, call_id))
@@ -247,7 +247,7 @@ class Executor:
                 self._registry.begins(resource, job.operation, job.call_id)
             self._turns.run(resource, job, as_started.first_step(job.operation, resource.started), self._now)
 
-    def _drop_history(self, resource: Resource, forgetting: Forgetting) -> None:
+    def _drop_history(self, resource: ResourceQueue, forgetting: Forgetting) -> None:
         self._registry.forget(resource, orderer_gone=not forgetting.request, for_good=forgetting.for_good)
         if self._registry.is_doubtful(resource):
             self._look_later(resource.name)
@@ -278,14 +278,16 @@ class Executor:
         # the note goes only when the result is saved: a crash in between must not lose both
         self._out += effects
 
-    def _go_on(self, resource: Resource, job: Job, step: Step, outcome: Outcome) -> None:
+    def _go_on(
+        self, resource: ResourceQueue, job: QueuedOperation, step: ExecutionStep, outcome: ExecutionOutcome
+    ) -> None:
         """A step of a job has ended and another is needed; what a probe has found out so far is kept."""
         if is_probe(job.operation):
             self._registry.track(resource, job, outcome)
-        job.so_far = outcome if step is Step.LOOK else None
+        job.so_far = outcome if step is ExecutionStep.LOOK else None
         self._turns.run(resource, job, step, self._now)
 
-    def _job_ended(self, resource: Resource, job: Job, outcome: Outcome) -> None:
+    def _job_ended(self, resource: ResourceQueue, job: QueuedOperation, outcome: ExecutionOutcome) -> None:
         if job.recurring is not None:
             self._recurring_ended(resource, job, job.recurring, outcome)
             return
@@ -293,7 +295,7 @@ class Executor:
             self._settle(resource, job, outcome.reason, unknown=True)
             return
         self._registry.track(resource, job, outcome)
-        if is_probe(job.operation) and job.step is Step.STARTED and resource.started is not None:
+        if is_probe(job.operation) and job.step is ExecutionStep.STARTED and resource.started is not None:
             job.operation = as_started.as_found(job.operation, resource.started)
         if found_stopped(job.operation, outcome.exit_code, outcome.status):
             self._timetable.end_all(resource, but_expecting=OcfExit.NOT_RUNNING)
@@ -304,7 +306,7 @@ class Executor:
             self._self_stop_ended(resource, outcome)
         self._conclude(resource, job, outcome)
 
-    def _conclude(self, resource: Resource, job: Job, outcome: Outcome) -> None:
+    def _conclude(self, resource: ResourceQueue, job: QueuedOperation, outcome: ExecutionOutcome) -> None:
         """Save a result, then tell it."""
         result = results.finished(job, outcome)
         resource.remember(result)
@@ -313,7 +315,9 @@ class Executor:
         if (note := results.warning(result, job.agent or result.operation.agent)) is not None:
             self._out.append(note)
 
-    def _recurring_ended(self, resource: Resource, job: Job, recurring: Recurring, outcome: Outcome) -> None:
+    def _recurring_ended(
+        self, resource: ResourceQueue, job: QueuedOperation, recurring: Recurring, outcome: ExecutionOutcome
+    ) -> None:
         if recurring.cancelled:
             self._answer_cancel(recurring)
             return
@@ -361,12 +365,12 @@ class Executor:
             return
         self._order(resource, "self_probe", probe_of(resource, self._settings.self_stop_timeout_ms))
 
-    def _order(self, resource: Resource, kind: JobKind, operation: Operation) -> None:
+    def _order(self, resource: ResourceQueue, kind: JobKind, operation: Operation) -> None:
         """Have something done that nobody else ordered."""
         call_id = self._registry.new_call_id(self._gate.newest)
-        self._turns.add(resource, Job(kind, call_id, operation, None, 0, self._now))
+        self._turns.add(resource, QueuedOperation(kind, call_id, operation, None, 0, self._now))
 
-    def _report_stuck(self, run: Run) -> None:
+    def _report_stuck(self, run: ProcessRun) -> None:
         """Tell the result of an agent that can't be killed; its resource stays blocked until the process is gone."""
         operation = run.operation
         text = f"{operation.action} of {operation.resource or operation.agent} outlived SIGKILL; it is waited for"
@@ -389,7 +393,7 @@ class Executor:
             for saved in record.pending:
                 pending[saved.call_id] = saved
                 if saved.call_id not in noted:
-                    job = Job("leftover", saved.call_id, saved.operation, saved.stamp, 0, self._now)
+                    job = QueuedOperation("leftover", saved.call_id, saved.operation, saved.stamp, 0, self._now)
                     self._settle(resource, job, "it had not begun when the executor died", unknown=True)
         for leftover in event.leftovers:
             self._adopt(leftover, pending.get(leftover.call_id))
@@ -398,7 +402,7 @@ class Executor:
                 self._timetable.resume(resource, recurring, self._now)
         self._look_later(*self._registry.doubtful())
 
-    def _adopt(self, leftover: Leftover, saved: SavedJob | None) -> None:
+    def _adopt(self, leftover: UnfinishedOperation, saved: SavedJob | None) -> None:
         """Wait for what an earlier executor left running, or settle it when it is gone already."""
         operation = leftover.operation
         self._out += self._runs.adopt(leftover.run_id, operation, leftover.started, self._now)
@@ -408,7 +412,7 @@ class Executor:
             recurring = resource.recurring.get((operation.action, operation.interval_ms))
             stamp = saved.stamp if saved else None
             ordered = saved.operation if saved else operation  # the agent may have been given something else
-            job = Job("leftover", leftover.call_id, ordered, stamp, 0, self._now, recurring=recurring)
+            job = QueuedOperation("leftover", leftover.call_id, ordered, stamp, 0, self._now, recurring=recurring)
             job.begun_at = leftover.started
             # one whose result was saved only lost the race for its note
             known = leftover.call_id in {each.call_id for each in resource.history.values()}
@@ -437,7 +441,7 @@ class Executor:
                 self._answer_cancel(job.recurring)
         self._out += effects
 
-    def _settle(self, resource: Resource, job: Job, reason: str, *, unknown: bool) -> None:
+    def _settle(self, resource: ResourceQueue, job: QueuedOperation, reason: str, *, unknown: bool) -> None:
         """Report an operation that has no result; `unknown`: only a probe can tell what the resource does now."""
         result = results.lost(job, reason, self._wall)
         if unknown:
@@ -487,7 +491,7 @@ class Executor:
             self._timetable.end_all(resource)
             while resource.queue:
                 job = resource.queue.popleft()
-                if isinstance(job, Job):
+                if isinstance(job, QueuedOperation):
                     self._settle(resource, job, f"not begun: {reason}", unknown=False)
                 elif job.request:
                     self._report(Forgotten(job.request, resource.name, f"not forgotten: {reason}"))
@@ -509,7 +513,7 @@ class Executor:
             left = ", ".join(self._self_stop.failed)
             reason = f"{self._self_stop.reason}; not stopped: {left}" if left else self._self_stop.reason
             self._tell_supervisor()
-            self._out.append(Exit(1 if left else 0, reason))
+            self._out.append(EndExecutor(1 if left else 0, reason))
 
     def _leave_running(self) -> None:
         """What is not stopped here stays known to the next executor, which can't know what became of it meanwhile."""
@@ -520,7 +524,7 @@ class Executor:
             text = f"Left running, because they are not managed: {', '.join(left)}"
             self._note("notice", "self-stop.left", text, resources=", ".join(left))
 
-    def _self_stop_ended(self, resource: Resource, outcome: Outcome) -> None:
+    def _self_stop_ended(self, resource: ResourceQueue, outcome: ExecutionOutcome) -> None:
         if resource.name not in self._registry.active:
             return
         self._self_stop.failed.append(resource.name)
@@ -541,7 +545,7 @@ class Executor:
 
     def _report(self, message: Finished | Accepted | Refused | Forgotten | Ran | Agents | ResourceTable) -> None:
         if self._attached:
-            self._out.append(Report(message))
+            self._out.append(ReportResult(message))
 
     def _note(self, level: Level, event: str, text: str, **fields: str | int | bool) -> None:
         self._out.append(Note(level, event, text, fields))

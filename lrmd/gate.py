@@ -9,7 +9,7 @@ import os
 import signal
 from collections.abc import Sequence
 
-from lrmd.agent_requests import Execution
+from lrmd.agent_requests import AgentCommand
 
 SHELL = "/bin/sh"
 SIGNALS = (signal.SIGPIPE, signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGCHLD)
@@ -20,7 +20,7 @@ _WAIT = f'read -r pacekeeper_gate <&{_GATE} || exit 1; exec "$@" {_GATE}<&-'
 _LINE_BYTES = 256
 
 
-def is_simple(wanted: Execution) -> bool:
+def is_simple(wanted: AgentCommand) -> bool:
     """Whether a shell would become just that.
 
     It passes on no variable whose name it can't have, and has exit codes of its own for what can't be executed.
@@ -41,7 +41,7 @@ def _is_variable(name: str) -> bool:
     return name.isascii() and name.isidentifier()
 
 
-def begin(wanted: Execution, standard: Sequence[int], gate: int) -> int:
+def begin(wanted: AgentCommand, standard: Sequence[int], gate: int) -> int:
     """Start it with these three descriptors, as the leader of its session and group; its pid. Raises OSError."""
     return os.posix_spawn(
         SHELL,

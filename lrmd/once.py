@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from ipc.units import Milliseconds
 from lrmd.events import AgentExited, AgentNotRun, Effect
 from lrmd.messages import Operation, OperationStatus, Ran, RunOnce
-from lrmd.outcome import Outcome
-from lrmd.runs import Runs
+from lrmd.outcome import ExecutionOutcome
+from lrmd.runs import ProcessRuns
 
 
 @dataclass(slots=True)
@@ -19,7 +19,7 @@ class _Once:
 class OnceRuns:
     """They need no stamp and no queue; fencing must never wait behind resources."""
 
-    def __init__(self, runs: Runs) -> None:
+    def __init__(self, runs: ProcessRuns) -> None:
         self._runs = runs
         self._once: dict[int, _Once] = {}
 
@@ -48,7 +48,7 @@ class OnceRuns:
         for once in self._once.values():
             once.request = 0
 
-    def ended(self, event: AgentExited | AgentNotRun, outcome: Outcome) -> Ran | None:
+    def ended(self, event: AgentExited | AgentNotRun, outcome: ExecutionOutcome) -> Ran | None:
         """The answer for a run that ended, if it is one of ours and somebody waits for it."""
         once = self._once.pop(event.run_id, None)
         if once is None or not once.request:

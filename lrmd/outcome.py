@@ -10,7 +10,7 @@ def printable(text: str) -> str:
     return "".join(character if character.isprintable() else " " for character in text)
 
 
-class Outcome(NamedTuple):
+class ExecutionOutcome(NamedTuple):
     """How an execution ended, whoever asked for it."""
 
     exit_code: int

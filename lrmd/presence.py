@@ -3,13 +3,15 @@
 from lrmd.actions import STONITH, is_probe
 from lrmd.class_codes import SCRIPTS
 from lrmd.messages import OcfExit, Operation, OperationStatus
-from lrmd.outcome import Outcome
+from lrmd.outcome import ExecutionOutcome
 
 NO_STATUS = "it knows no status: all that is known is that it was started here, and nobody notices when it dies"
 """Exit reason of scripts that can't be monitored."""
 
 
-def as_known_here(operation: Operation, standard: str, outcome: Outcome, *, is_active: bool) -> Outcome:
+def as_known_here(
+    operation: Operation, standard: str, outcome: ExecutionOutcome, *, is_active: bool
+) -> ExecutionOutcome:
     """The outcome of an execution; of a monitor that says nothing, whether the resource was started here.
 
     `standard`: the class of the agent that ran.
@@ -24,7 +26,7 @@ def as_known_here(operation: Operation, standard: str, outcome: Outcome, *, is_a
     )
 
 
-def _is_untold(operation: Operation, standard: str, outcome: Outcome) -> bool:
+def _is_untold(operation: Operation, standard: str, outcome: ExecutionOutcome) -> bool:
     """Whether a monitor says nothing of its resource.
 
     A fence device is not a process: a probe does not ask whether it answers. A script may know no status.

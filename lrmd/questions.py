@@ -14,7 +14,7 @@ from ipc.secret_files import MARK
 from ipc.unix import Connection
 from lrmd.agent_processes import METADATA_BYTES, OUTPUT_BYTES, ProcessEnd
 from lrmd.agents import AgentFinder
-from lrmd.classes.agent_class import AgentNotFound, Answer, Launch
+from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.messages import Agents, ExecutorToController, ListAgents, OcfExit, Operation, OperationStatus, Ran, RunOnce
 from lrmd.runs import DEFAULT_TIMEOUT_MS
 from lrmd.wire import encode
@@ -30,7 +30,7 @@ _OF_ROOT = ("HOME", "USER", "LOGNAME")
 
 
 @dataclass(frozen=True, slots=True)
-class Run:
+class ToolRun:
     """One agent to be run for a tool."""
 
     run_id: int
@@ -49,7 +49,7 @@ class _Question:
     stop_clock: Callable[[], None]
 
 
-class Questions:
+class ToolQuestions:
     """What tools wait for.
 
     `begin` starts a run, whose end is told by `ended` or `lost`, and sees to it that `overdue` is called when its time
@@ -59,7 +59,7 @@ class Questions:
     def __init__(
         self,
         finder: AgentFinder,
-        begin: Callable[[Run], Callable[[], None]],
+        begin: Callable[[ToolRun], Callable[[], None]],
         kill: Callable[[int], None],
         *,
         may_change_user: bool,
@@ -84,7 +84,7 @@ class Questions:
             return f"{OPEN_MAX} agents run for user {user.uid} already: wait for an answer first"
         try:
             prepared = self._prepare(message, user)
-            if isinstance(prepared, Answer):
+            if isinstance(prepared, ImmediateResult):
                 done = Ran(message.request, prepared.exit_code, OperationStatus.DONE, prepared.output, "", 0)
                 _answer(connection, done)
                 return ""
@@ -99,7 +99,7 @@ class Questions:
     def _open_of(self, uid: int) -> int:
         return sum(1 for each in self._open.values() if each.user is not None and each.user.uid == uid)
 
-    def _prepare(self, message: RunOnce, user: Credentials | None) -> Launch | Answer:
+    def _prepare(self, message: RunOnce, user: Credentials | None) -> Launch | ImmediateResult:
         hidden = [name for name, value in message.parameters.items() if value == MARK]
         if user is not None and hidden:
             reason = f"the value of {hidden[0]} is in a file that only root may read: give the value, or ask as root"
@@ -109,14 +109,14 @@ class Questions:
         )
         return self._finder.prepare(operation)
 
-    def _run_of(self, message: RunOnce, launch: Launch, user: Credentials | None) -> Run:
+    def _run_of(self, message: RunOnce, launch: Launch, user: Credentials | None) -> ToolRun:
         run_id = self._next
         self._next += 1
         if user is not None:
             environment = {name: value for name, value in launch.environment.items() if name not in _OF_ROOT}
             launch = replace(launch, environment=environment)
         size = METADATA_BYTES if message.action == "meta-data" else OUTPUT_BYTES
-        return Run(run_id, launch, size, message.timeout_ms or DEFAULT_TIMEOUT_MS, user)
+        return ToolRun(run_id, launch, size, message.timeout_ms or DEFAULT_TIMEOUT_MS, user)
 
     def ended(self, end: ProcessEnd) -> None:
         """An agent has answered."""

@@ -4,7 +4,7 @@ import msgspec
 
 from ipc.note import Note
 from lrmd.actions import RELOADS, STARTS, STONITH, announces_migration, is_probe, may_be_active, says_active
-from lrmd.as_started import Step, begun_with, from_history
+from lrmd.as_started import ExecutionStep, begun_with, from_history
 from lrmd.events import (
     DropResource,
     Effect,
@@ -16,8 +16,8 @@ from lrmd.events import (
     SaveResource,
 )
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus, OrderStamp, ResourceTable
-from lrmd.outcome import Outcome
-from lrmd.resource import Job, Resource
+from lrmd.outcome import ExecutionOutcome
+from lrmd.resource import QueuedOperation, ResourceQueue
 
 
 class Registry:
@@ -29,25 +29,25 @@ class Registry:
 
     def __init__(self, out: list[Effect]) -> None:
         self._out = out
-        self._resources: dict[str, Resource] = {}
+        self._resources: dict[str, ResourceQueue] = {}
         self.active: list[str] = []
         """Resources that may be active here, oldest start first."""
         self.generation = 0
         self._next_call_id = 1
 
-    def get(self, name: str) -> Resource | None:
+    def get(self, name: str) -> ResourceQueue | None:
         """The resource of this name, if it is known."""
         return self._resources.get(name)
 
-    def all(self) -> list[Resource]:
+    def all(self) -> list[ResourceQueue]:
         """Every resource, in the order in which they became known."""
         return list(self._resources.values())
 
-    def require(self, operation: Operation) -> Resource:
+    def require(self, operation: Operation) -> ResourceQueue:
         """The resource that an operation is for, made known where it was not."""
         resource = self._resources.get(operation.resource)
         if resource is None:
-            resource = self._resources[operation.resource] = Resource(operation.resource, operation.agent)
+            resource = self._resources[operation.resource] = ResourceQueue(operation.resource, operation.agent)
         resource.learn(operation)
         return resource
 
@@ -89,14 +89,14 @@ class Registry:
         self.active.append(name)
         self._out.append(SaveOrder(tuple(self.active)))
 
-    def begins(self, resource: Resource, operation: Operation, call_id: int) -> None:
+    def begins(self, resource: ResourceQueue, operation: Operation, call_id: int) -> None:
         """An operation is about to run that may make the resource active."""
         self.mark_active(resource.name, again=operation.action == "start")
         if operation.action in STARTS or resource.started is None:
             resource.started = begun_with(operation, call_id, has_run=False)
             self.save(resource)
 
-    def track(self, resource: Resource, job: Job, outcome: Outcome) -> None:
+    def track(self, resource: ResourceQueue, job: QueuedOperation, outcome: ExecutionOutcome) -> None:
         """Keep the order of start, and what resources run with, true to what a result says."""
         operation = job.operation
         good = says_active(outcome.exit_code, outcome.status)
@@ -108,7 +108,7 @@ class Registry:
         elif is_probe(operation):
             active = may_be_active(outcome.exit_code, outcome.status)
             if active:
-                if job.step is not Step.STARTED:
+                if job.step is not ExecutionStep.STARTED:
                     resource.started = begun_with(operation, job.call_id, has_run=True) if good else None
                 self.mark_active(resource.name, again=False)
             elif active is False:
@@ -124,7 +124,7 @@ class Registry:
         elif operation.action in RELOADS and good:
             resource.started = begun_with(operation, job.call_id, has_run=True)
 
-    def lost(self, resource: Resource, operation: Operation) -> None:
+    def lost(self, resource: ResourceQueue, operation: Operation) -> None:
         """An operation has no result: only a probe can tell what the resource does now.
 
         A fence device has no process that could tell; it counts as not started, so that it is started anew.
@@ -133,7 +133,7 @@ class Registry:
             self._mark_inactive(resource)
         resource.unknown = True
 
-    def forget(self, resource: Resource, *, orderer_gone: bool, for_good: bool) -> None:
+    def forget(self, resource: ResourceQueue, *, orderer_gone: bool, for_good: bool) -> None:
         """Drop the history. A resource that may be active stays known, because a self-stop must find it.
 
         `for_good`: not even that; the log says what may be left running.
@@ -152,7 +152,7 @@ class Registry:
         resource.unknown = self.is_active(resource.name)
         self._save_or_drop(resource)
 
-    def settle_inactive(self, resource: Resource) -> None:
+    def settle_inactive(self, resource: ResourceQueue) -> None:
         """Nobody needs to hear of what was looked for and does not run.
 
         Its history went from the CIB when it became doubtful, and would tell a later controller of a start.
@@ -168,7 +168,7 @@ class Registry:
                 self._save_or_drop(resource)
                 return
 
-    def is_doubtful(self, resource: Resource) -> bool:
+    def is_doubtful(self, resource: ResourceQueue) -> bool:
         """Whether it may be active, and only a probe can tell."""
         return resource.unknown and resource.name in self.active
 
@@ -187,12 +187,12 @@ class Registry:
             resource.unknown = resource.unknown or self.is_active(resource.name) or bool(resource.unacknowledged)
             self._save_or_drop(resource)
 
-    def restore(self, event: Recovered) -> list[tuple[Resource, SavedResource]]:
+    def restore(self, event: Recovered) -> list[tuple[ResourceQueue, SavedResource]]:
         """Take over what an earlier executor wrote; every resource with its record."""
         if event.head is not None:
             self._next_call_id = event.head.next_call_id
             self.generation = event.head.generation
-        restored = [(Resource.restored(record), record) for record in event.resources]
+        restored = [(ResourceQueue.restored(record), record) for record in event.resources]
         for resource, record in restored:
             if resource.name not in event.active_order:
                 resource.started = None
@@ -225,7 +225,7 @@ class Registry:
         ]
         return sorted(waiting, key=lambda result: result.call_id)
 
-    def save(self, resource: Resource) -> None:
+    def save(self, resource: ResourceQueue) -> None:
         """Write the record of one resource."""
         self._out.append(SaveResource(resource.saved()))
 
@@ -233,14 +233,14 @@ class Registry:
         """Write the common record."""
         self._out.append(SaveHead(SavedHead(self._next_call_id, newest, self.generation)))
 
-    def _save_or_drop(self, resource: Resource) -> None:
+    def _save_or_drop(self, resource: ResourceQueue) -> None:
         if resource.is_over():
             del self._resources[resource.name]
             self._out.append(DropResource(resource.name))
         else:
             self.save(resource)
 
-    def _mark_inactive(self, resource: Resource) -> None:
+    def _mark_inactive(self, resource: ResourceQueue) -> None:
         resource.unknown = False
         resource.started = None
         if resource.name in self.active:

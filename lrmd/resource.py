@@ -8,7 +8,7 @@ import msgspec
 
 from ipc.units import Milliseconds
 from lrmd.actions import CHANGES_STATE, expected_exit, is_expected
-from lrmd.as_started import Step
+from lrmd.as_started import ExecutionStep
 from lrmd.events import AsStarted, SavedJob, SavedRecurring, SavedResource
 from lrmd.messages import (
     AgentName,
@@ -21,7 +21,7 @@ from lrmd.messages import (
     RecurringState,
     ResourceState,
 )
-from lrmd.outcome import Outcome
+from lrmd.outcome import ExecutionOutcome
 
 MAX_UNACKNOWLEDGED = 16
 """Reports of one call that are kept while nobody acknowledges them; the newest ones."""
@@ -56,7 +56,7 @@ class Recurring:
 
 
 @dataclass(slots=True)
-class Job:
+class QueuedOperation:
     """One execution, waiting or running."""
 
     kind: JobKind
@@ -68,11 +68,11 @@ class Job:
     begun_at: Milliseconds = _NOT_BEGUN
     run_id: int = 0
     recurring: Recurring | None = None
-    step: Step = Step.ORDERED
+    step: ExecutionStep = ExecutionStep.ORDERED
     """What the execution that runs was given."""
     agent: AgentName | None = None
     """The agent that runs."""
-    so_far: Outcome | None = None
+    so_far: ExecutionOutcome | None = None
     """Of an earlier step, where that is the result unless a later one says otherwise."""
     reported: bool = False
     """Its result was given although the process could not be killed: the rest of its life is only waited for."""
@@ -87,7 +87,7 @@ class Forgetting:
 
 
 @dataclass(slots=True)
-class Resource:
+class ResourceQueue:
     """Owns the rule that at most one job runs, in the order in which they came."""
 
     name: str
@@ -98,8 +98,8 @@ class Resource:
     unknown: bool = False
     started: AsStarted | None = None
     """What it runs with, as long as it may be active."""
-    queue: deque[Job | Forgetting] = field(default_factory=deque)
-    running: Job | None = None
+    queue: deque[QueuedOperation | Forgetting] = field(default_factory=deque)
+    running: QueuedOperation | None = None
     recurring: dict[RecurringKey, Recurring] = field(default_factory=dict)
     history: dict[tuple[str, int, bool], Finished] = field(default_factory=dict)
     """By action, interval, and whether the result was the expected one."""
@@ -170,12 +170,12 @@ class Resource:
 
     def is_pending(self, recurring: Recurring) -> bool:
         """Whether an execution of this recurring operation waits or runs."""
-        jobs = [job for job in (self.running, *self.queue) if isinstance(job, Job)]
+        jobs = [job for job in (self.running, *self.queue) if isinstance(job, QueuedOperation)]
         return any(job.recurring is recurring for job in jobs)
 
     def unqueue(self, recurring: Recurring) -> None:
         """Take a waiting execution of it out of the queue."""
-        kept = [job for job in self.queue if not (isinstance(job, Job) and job.recurring is recurring)]
+        kept = [job for job in self.queue if not (isinstance(job, QueuedOperation) and job.recurring is recurring)]
         self.queue = deque(kept)
 
     def is_over(self) -> bool:
@@ -184,7 +184,11 @@ class Resource:
 
     def saved(self) -> SavedResource:
         """The record for the run directory."""
-        waiting = [job for job in (self.running, *self.queue) if isinstance(job, Job) and job.kind in _PENDING_KINDS]
+        waiting = [
+            job
+            for job in (self.running, *self.queue)
+            if isinstance(job, QueuedOperation) and job.kind in _PENDING_KINDS
+        ]
         return SavedResource(
             resource=self.name,
             agent=self.agent,
@@ -209,7 +213,7 @@ class Resource:
         )
 
     @classmethod
-    def restored(cls, record: SavedResource) -> "Resource":
+    def restored(cls, record: SavedResource) -> "ResourceQueue":
         """What `saved` wrote, without the pending jobs: they need more than memory."""
         resource = cls(
             name=record.resource,
@@ -243,7 +247,7 @@ class Resource:
 
     def state(self) -> ResourceState:
         """What a controller that attaches is told."""
-        jobs = [job for job in (self.running, *self.queue) if isinstance(job, Job)]
+        jobs = [job for job in (self.running, *self.queue) if isinstance(job, QueuedOperation)]
         return ResourceState(
             resource=self.name,
             agent=self.agent,

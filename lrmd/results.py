@@ -8,10 +8,10 @@ from ipc.secret_files import MARK
 from ipc.units import Milliseconds
 from lrmd.events import AgentExited, AgentNotRun
 from lrmd.messages import AgentName, Cancel, Finished, OcfExit, Operation, OperationStatus
-from lrmd.outcome import Outcome, printable
+from lrmd.outcome import ExecutionOutcome, printable
 from lrmd.presence import NO_STATUS
-from lrmd.resource import Job
-from lrmd.runs import Run
+from lrmd.resource import QueuedOperation
+from lrmd.runs import ProcessRun
 
 _NO_FAILURES = (OcfExit.OK, OcfExit.NOT_RUNNING, OcfExit.RUNNING_PROMOTED)
 _SAID_LINES = 5
@@ -19,10 +19,12 @@ _SAID_LENGTH = 1000
 _REASON_LENGTH = 200
 
 
-def outcome_of(event: AgentExited | AgentNotRun, run: Run) -> Outcome:
+def outcome_of(event: AgentExited | AgentNotRun, run: ProcessRun) -> ExecutionOutcome:
     """Judge the end of a run. A run over its limit is TIMEOUT, a signal from elsewhere an ERROR, as in Pacemaker."""
     if isinstance(event, AgentNotRun):
-        return Outcome(event.exit_code, event.status, event.reason, "", 0, event.at, is_known=not event.is_lost)
+        return ExecutionOutcome(
+            event.exit_code, event.status, event.reason, "", 0, event.at, is_known=not event.is_lost
+        )
     output = "\n".join(part for part in (event.output.rstrip("\n"), event.errors.rstrip("\n")) if part)
     exit_code: int
     if run.timed_out:
@@ -42,7 +44,7 @@ def outcome_of(event: AgentExited | AgentNotRun, run: Run) -> Outcome:
             is_device = run.operation.agent.standard == "stonith"
             reason = printable(complaint(event.errors))[:_REASON_LENGTH] if is_device else ""
             reason = reason or _last_words(event)
-    return Outcome(exit_code, status, reason, output, event.exec_ms, event.started_at, event.traits)
+    return ExecutionOutcome(exit_code, status, reason, output, event.exec_ms, event.started_at, event.traits)
 
 
 def _last_words(event: AgentExited) -> str:
@@ -54,7 +56,7 @@ def _last_words(event: AgentExited) -> str:
     return ""
 
 
-def finished(job: Job, outcome: Outcome) -> Finished:
+def finished(job: QueuedOperation, outcome: ExecutionOutcome) -> Finished:
     """The report of a job's end."""
     return Finished(
         request=job.request,
@@ -73,15 +75,15 @@ def finished(job: Job, outcome: Outcome) -> Finished:
     )
 
 
-def lost(job: Job, reason: str, at: int) -> Finished:
+def lost(job: QueuedOperation, reason: str, at: int) -> Finished:
     """The report of an operation whose result nobody will ever know."""
-    return finished(job, Outcome(OcfExit.UNKNOWN, OperationStatus.ERROR, reason, "", 0, at))
+    return finished(job, ExecutionOutcome(OcfExit.UNKNOWN, OperationStatus.ERROR, reason, "", 0, at))
 
 
-def stuck(run: Run, now: Milliseconds, begun_at: Milliseconds, at: int) -> Outcome:
+def stuck(run: ProcessRun, now: Milliseconds, begun_at: Milliseconds, at: int) -> ExecutionOutcome:
     """The outcome of an agent that outlived SIGKILL."""
     reason = f"{run.operation.action} did not complete within {run.operation.timeout_ms} ms and can't be killed"
-    return Outcome(OcfExit.GENERIC, OperationStatus.TIMEOUT, reason, "", now - begun_at, at)
+    return ExecutionOutcome(OcfExit.GENERIC, OperationStatus.TIMEOUT, reason, "", now - begun_at, at)
 
 
 def nothing_to_cancel(order: Cancel, agent: AgentName | None) -> Finished:

@@ -21,7 +21,7 @@ from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
 from ipc.note import Note
 from ipc.units import Milliseconds
-from lrmd.events import Leftover, NoteOperation, Recovered, SavedHead, SavedResource
+from lrmd.events import NoteOperation, Recovered, SavedHead, SavedResource, UnfinishedOperation
 from lrmd.messages import Operation
 
 T = TypeVar("T")
@@ -196,9 +196,9 @@ def process_start_time(pid: int) -> int | None:
     return None if fields[0] in (b"Z", b"X") else int(fields[19])
 
 
-def _leftover(note: OperationNote) -> Leftover:
+def _leftover(note: OperationNote) -> UnfinishedOperation:
     alive = note.pid > 0 and process_start_time(note.pid) == note.start_time
-    return Leftover(note.run_id, note.call_id, note.operation, note.pid, Milliseconds(note.started), alive)
+    return UnfinishedOperation(note.run_id, note.call_id, note.operation, note.pid, Milliseconds(note.started), alive)
 
 
 def _current_life() -> str:

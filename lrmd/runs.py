@@ -18,7 +18,7 @@ DEFAULT_TIMEOUT_MS = 20_000
 _TIMER = "run:"
 
 
-class Phase(Enum):
+class KillPhase(Enum):
     """How far the end of an execution has been forced."""
 
     RUNNING = "running"
@@ -32,28 +32,28 @@ class Phase(Enum):
 
 
 @dataclass(slots=True)
-class Run:
+class ProcessRun:
     """One process group that is waited for."""
 
     run_id: int
     operation: Operation
     patience: Patience | None = None
     """Its time limit, where that does not count a pause of the machine."""
-    phase: Phase = Phase.RUNNING
+    phase: KillPhase = KillPhase.RUNNING
 
     @property
     def timed_out(self) -> bool:
         """Whether the limit was reached; then the result is TIMEOUT whatever the agent says in the end."""
-        return self.phase is not Phase.RUNNING
+        return self.phase is not KillPhase.RUNNING
 
 
-class Runs:
+class ProcessRuns:
     """Every run has exactly one timer, from its begin to its end."""
 
     def __init__(self, kill_grace_ms: int, stuck_ms: int) -> None:
         self._kill_grace_ms = kill_grace_ms
         self._stuck_ms = stuck_ms
-        self._runs: dict[int, Run] = {}
+        self._runs: dict[int, ProcessRun] = {}
         self.next_run_id = 1
 
     def __len__(self) -> int:
@@ -91,36 +91,36 @@ class Runs:
         that it does not act later."""
         limit_ms = operation.timeout_ms or DEFAULT_TIMEOUT_MS
         patience = Patience(_name(run_id), limit_ms, since) if operation.resource else None
-        self._runs[run_id] = Run(run_id, operation, patience)
+        self._runs[run_id] = ProcessRun(run_id, operation, patience)
         return patience.step(now) if patience else SetTimer(_name(run_id), Milliseconds(max(now, since + limit_ms)))
 
     def give_up(self, run_id: int, now: Milliseconds) -> list[Effect]:
         """End it at once, without the grace of SIGTERM."""
         run = self._runs[run_id]
-        run.phase = Phase.KILLED
+        run.phase = KillPhase.KILLED
         return [SignalGroup(run_id, SIGKILL), SetTimer(_name(run_id), Milliseconds(now + self._stuck_ms))]
 
-    def timer(self, name: str, now: Milliseconds) -> tuple[Run | None, list[Effect]]:
+    def timer(self, name: str, now: Milliseconds) -> tuple[ProcessRun | None, list[Effect]]:
         """A run's timer fired: force it one step further. The run is returned when it has just become stuck."""
         run = self._runs.get(int(name.removeprefix(_TIMER)))
         if run is None:
             return None, []
         match run.phase:
-            case Phase.RUNNING if run.patience is not None and (step := run.patience.fired(now)) is not None:
+            case KillPhase.RUNNING if run.patience is not None and (step := run.patience.fired(now)) is not None:
                 return None, [step]
-            case Phase.RUNNING:
-                run.phase = Phase.TERMINATED
+            case KillPhase.RUNNING:
+                run.phase = KillPhase.TERMINATED
                 return None, [SignalGroup(run.run_id, SIGTERM), self._again(run, now, self._kill_grace_ms)]
-            case Phase.TERMINATED:
-                run.phase = Phase.KILLED
+            case KillPhase.TERMINATED:
+                run.phase = KillPhase.KILLED
                 return None, [SignalGroup(run.run_id, SIGKILL), self._again(run, now, self._stuck_ms)]
-            case Phase.KILLED:
-                run.phase = Phase.STUCK
+            case KillPhase.KILLED:
+                run.phase = KillPhase.STUCK
                 return run, []
-            case Phase.STUCK:
+            case KillPhase.STUCK:
                 return None, []
 
-    def end(self, run_id: int) -> tuple[Run | None, list[Effect]]:
+    def end(self, run_id: int) -> tuple[ProcessRun | None, list[Effect]]:
         """The leader has exited. What a forced end left of its group is killed, then the note is removed."""
         run = self._runs.pop(run_id, None)
         if run is None:
@@ -130,7 +130,7 @@ class Runs:
             effects.append(SignalGroup(run_id, SIGKILL))
         return run, [*effects, ClearNote(run_id)]
 
-    def _again(self, run: Run, now: Milliseconds, after_ms: int) -> SetTimer:
+    def _again(self, run: ProcessRun, now: Milliseconds, after_ms: int) -> SetTimer:
         return SetTimer(_name(run.run_id), Milliseconds(now + after_ms))
 
 

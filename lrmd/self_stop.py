@@ -4,7 +4,7 @@ from enum import Enum
 
 from lrmd.messages import Operation
 from lrmd.orders import Refusal
-from lrmd.resource import Resource
+from lrmd.resource import ResourceQueue
 
 SELF_STOP_KEY = "0:0:0:stopped-by-the-executor"
 """No transition's, but it tells what was expected (0), without which a result counts as a failure in the CIB."""
@@ -13,17 +13,17 @@ SELF_PROBE_KEY = "0:0:7:probed-by-the-executor"
 """As that of every probe: what is expected is that nothing runs."""
 
 
-def stop_of(resource: Resource, default_timeout_ms: int) -> Operation:
+def stop_of(resource: ResourceQueue, default_timeout_ms: int) -> Operation:
     """The stop that the executor orders itself, with what it learnt from the last operation."""
     return _own(resource, "stop", resource.stop_timeout_ms or default_timeout_ms, SELF_STOP_KEY)
 
 
-def probe_of(resource: Resource, timeout_ms: int) -> Operation:
+def probe_of(resource: ResourceQueue, timeout_ms: int) -> Operation:
     """The probe that the executor orders itself."""
     return _own(resource, "monitor", timeout_ms, SELF_PROBE_KEY)
 
 
-def _own(resource: Resource, action: str, timeout_ms: int, key: str) -> Operation:
+def _own(resource: ResourceQueue, action: str, timeout_ms: int, key: str) -> Operation:
     meta = {**resource.meta, "CRM_meta_name": action, "CRM_meta_timeout": str(timeout_ms)}
     meta.pop("CRM_meta_interval", None)
     started = resource.started

@@ -7,7 +7,7 @@ from ipc.units import Milliseconds
 from lrmd.events import Effect
 from lrmd.messages import Finished, OcfExit, OperationStatus
 from lrmd.registry import Registry
-from lrmd.resource import Job, Recurring, Resource
+from lrmd.resource import QueuedOperation, Recurring, ResourceQueue
 from lrmd.results import without_result
 from lrmd.turns import Turns
 
@@ -27,7 +27,7 @@ class Timetable:
         self._registry = registry
         self._turns = turns
 
-    def add(self, resource: Resource, recurring: Recurring, now: Milliseconds) -> None:
+    def add(self, resource: ResourceQueue, recurring: Recurring, now: Milliseconds) -> None:
         """Begin with a recurring operation, in the place of an older one of its action and interval."""
         if (old := resource.recurring.get(recurring.key)) is not None:
             self.end(resource, old)
@@ -36,7 +36,7 @@ class Timetable:
         if recurring.anchor <= now:
             self.execute(resource, recurring, now)
 
-    def resume(self, resource: Resource, recurring: Recurring, now: Milliseconds) -> None:
+    def resume(self, resource: ResourceQueue, recurring: Recurring, now: Milliseconds) -> None:
         """Go on with the next instant of the grid: nothing is repeated, nothing is skipped but what is past."""
         following = next_on_grid(recurring.anchor, recurring.operation.interval_ms, now)
         self._out.append(SetTimer(_timer(resource, recurring), following))
@@ -44,17 +44,19 @@ class Timetable:
             # its first result is still owed to whoever ordered it
             self.execute(resource, recurring, now)
 
-    def execute(self, resource: Resource, recurring: Recurring, now: Milliseconds) -> None:
+    def execute(self, resource: ResourceQueue, recurring: Recurring, now: Milliseconds) -> None:
         """Queue an execution, unless the last one still waits or runs, and set the timer for the next."""
         due = Milliseconds(max(recurring.anchor, now))
         following = next_on_grid(recurring.anchor, recurring.operation.interval_ms, due)
         self._out.append(SetTimer(_timer(resource, recurring), following))
         if not resource.is_pending(recurring):
             operation = recurring.operation
-            job = Job("recurring", recurring.call_id, operation, recurring.stamp, 0, due, recurring=recurring)
+            job = QueuedOperation(
+                "recurring", recurring.call_id, operation, recurring.stamp, 0, due, recurring=recurring
+            )
             self._turns.add(resource, job)
 
-    def end(self, resource: Resource, recurring: Recurring) -> None:
+    def end(self, resource: ResourceQueue, recurring: Recurring) -> None:
         """No execution begins any more. One in flight is waited for, its result counts for nothing."""
         del resource.recurring[recurring.key]
         recurring.cancelled = True
@@ -63,7 +65,7 @@ class Timetable:
         if recurring.last_status is OperationStatus.PENDING:  # whoever ordered it waits for its first result
             self._report(without_result(recurring.request, recurring.call_id, recurring.operation))
 
-    def end_all(self, resource: Resource, but_expecting: OcfExit | None = None) -> None:
+    def end_all(self, resource: ResourceQueue, but_expecting: OcfExit | None = None) -> None:
         """End those of a resource, except for what expects this exit code."""
         for recurring in resource.recurring_but_expecting(but_expecting):
             self.end(resource, recurring)
@@ -92,6 +94,6 @@ def next_on_grid(anchor: Milliseconds, interval_ms: int, now: Milliseconds) -> M
     return Milliseconds(anchor + ((now - anchor) // interval_ms + 1) * interval_ms)
 
 
-def _timer(resource: Resource, recurring: Recurring) -> str:
+def _timer(resource: ResourceQueue, recurring: Recurring) -> str:
     action, interval_ms = recurring.key
     return f"{_TIMER}{action}:{interval_ms}:{resource.name}"

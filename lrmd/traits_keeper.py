@@ -37,7 +37,7 @@ class _Asked:
     waiting: list[Waiting] = field(default_factory=list)
 
 
-class TraitsKeeper:
+class TraitsCache:
     """Owns what is known of agents. `spawn(run_id, launch)` begins a run, whose end is told by `ended` or `lost`."""
 
     def __init__(self, spawn: Callable[[int, Launch], None], failed: Callable[[AgentName, str], None]) -> None:

@@ -4,12 +4,12 @@ from ipc.note import Note
 from ipc.timers import SetTimer
 from ipc.units import Milliseconds
 from lrmd import as_started
-from lrmd.as_started import Step
+from lrmd.as_started import ExecutionStep
 from lrmd.events import Effect
 from lrmd.messages import Operation
 from lrmd.registry import Registry
-from lrmd.resource import Forgetting, Job, Resource
-from lrmd.runs import Runs
+from lrmd.resource import Forgetting, QueuedOperation, ResourceQueue
+from lrmd.runs import ProcessRuns
 
 _TIMER = "delay:"
 
@@ -22,24 +22,24 @@ class Turns:
     there (`occupy`) before anything new has its turn.
     """
 
-    def __init__(self, out: list[Effect], registry: Registry, runs: Runs, max_parallel: int) -> None:
+    def __init__(self, out: list[Effect], registry: Registry, runs: ProcessRuns, max_parallel: int) -> None:
         """`out` is the executor's list of effects."""
         self._out = out
         self._registry = registry
         self._runs = runs
         self._max_parallel = max_parallel
-        self._startable: dict[str, Resource] = {}
+        self._startable: dict[str, ResourceQueue] = {}
         """Resources that may have something to begin, by name, those that have waited longest first."""
-        self._owners: dict[int, Resource] = {}
+        self._owners: dict[int, ResourceQueue] = {}
         """Run id to the resource whose `running` it is."""
 
-    def add(self, resource: Resource, job: Job | Forgetting) -> None:
+    def add(self, resource: ResourceQueue, job: QueuedOperation | Forgetting) -> None:
         """Have it done when all that was asked of this resource before is done."""
         resource.queue.append(job)
         if resource.running is None and len(resource.queue) == 1:
             self._startable[resource.name] = resource
 
-    def next(self, now: Milliseconds) -> tuple[Resource, Job | Forgetting] | None:
+    def next(self, now: Milliseconds) -> tuple[ResourceQueue, QueuedOperation | Forgetting] | None:
         """What is to be done now, for the caller to do at once; None when everything else has to wait."""
         while self._startable:
             resource = next(iter(self._startable.values()))
@@ -66,9 +66,9 @@ class Turns:
         if resource is not None:
             self._startable[resource.name] = resource
 
-    def run(self, resource: Resource, job: Job, step: Step, now: Milliseconds) -> None:
+    def run(self, resource: ResourceQueue, job: QueuedOperation, step: ExecutionStep, now: Milliseconds) -> None:
         """Run the agent for a job that begins or goes on; all its steps share one time limit."""
-        started = resource.started if step in (Step.STARTED, Step.LOOK) else None
+        started = resource.started if step in (ExecutionStep.STARTED, ExecutionStep.LOOK) else None
         operation = as_started.given(job.operation, step, resource.started)
         if started is not None and operation.action == "stop":
             self._note_changes(job.operation, as_started.changed(job.operation, started))
@@ -78,18 +78,18 @@ class Turns:
         self.occupy(resource, job, run_id)
         self._out += effects
 
-    def occupy(self, resource: Resource, job: Job, run_id: int) -> None:
+    def occupy(self, resource: ResourceQueue, job: QueuedOperation, run_id: int) -> None:
         """This run is what the resource does now."""
         job.run_id = run_id
         resource.running = job
         self._owners[run_id] = resource
 
-    def owner(self, run_id: int) -> tuple[Resource, Job] | None:
+    def owner(self, run_id: int) -> tuple[ResourceQueue, QueuedOperation] | None:
         """The resource that a run belongs to, and the job."""
         resource = self._owners.get(run_id)
         return (resource, resource.running) if resource is not None and resource.running is not None else None
 
-    def release(self, run_id: int) -> tuple[Resource, Job] | None:
+    def release(self, run_id: int) -> tuple[ResourceQueue, QueuedOperation] | None:
         """A run's process is gone: the next in the queue has its turn, unless this job goes on with another run."""
         owner = self.owner(run_id)
         if owner is not None:

@@ -27,7 +27,7 @@ from typing import NoReturn
 import msgspec
 
 from ipc.rights import become_user
-from lrmd.agent_requests import DESCRIPTORS, GO, Execution
+from lrmd.agent_requests import DESCRIPTORS, GO, AgentCommand
 from lrmd.gate import SHELL, SIGNALS
 from ocf import agent
 
@@ -43,7 +43,7 @@ _SPACES = ("net", "mnt")
 _given: dict[str, str] = {}
 """The environment of this process. Our agents read theirs and change nothing in it."""
 _INT = struct.Struct("i")
-_execution = msgspec.msgpack.Decoder(Execution)
+_execution = msgspec.msgpack.Decoder(AgentCommand)
 
 
 def serve(worker: socket.socket) -> NoReturn:
@@ -101,7 +101,7 @@ def _call(descriptors: Sequence[int]) -> int:
     return _perform(wanted)
 
 
-def _perform(wanted: Execution) -> int:
+def _perform(wanted: AgentCommand) -> int:
     try:
         if wanted.rights is not None:
             become_user(*wanted.rights)  # who can't look into it: the kernel protects what changes its user

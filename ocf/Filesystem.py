@@ -15,9 +15,9 @@ from ocf.agent import Action, Agent, Call, Exit, fail
 from ocf.devices import path_of
 from ocf.Filesystem_checks import check_by_file, check_by_reading
 from ocf.Filesystem_parameters import PARAMETERS
-from ocf.mount_identity import Wanted, is_surely_other
+from ocf.mount_identity import WantedMount, is_surely_other
 from ocf.mounts import mounted_at, mounted_below, read_mounts
-from ocf.unmounting import Limits, Unmounting, claim_of, last_line
+from ocf.unmounting import Deadlines, Unmounting, claim_of, last_line
 
 _NEEDS_FSCK = frozenset({"ext2", "msdos", "vfat", "minix"})
 """Without a journal; the others look after themselves at the mount."""
@@ -47,11 +47,11 @@ def _directory(call: Call) -> str:
     return patience.answer(lambda: os.path.realpath(given), _LOOK_S) or given
 
 
-def _wanted(call: Call) -> Wanted:
+def _wanted(call: Call) -> WantedMount:
     device = call.text("device")
     if _is_bind(call):
         device = patience.answer(lambda: os.path.realpath(device), _LOOK_S) or device
-    return Wanted(device, call.text("fstype"), _is_bind(call))
+    return WantedMount(device, call.text("fstype"), _is_bind(call))
 
 
 def _options(call: Call) -> list[str]:
@@ -171,7 +171,7 @@ def _stop(call: Call) -> Exit:
         return Exit.OK
     time_s = _time_s(call)
     time_s -= min(_RESERVE_S, time_s / 3)
-    limits = Limits(kill=begun + time_s / 2, end=begun + time_s)
+    limits = Deadlines(kill=begun + time_s / 2, end=begun + time_s)
     may_kill = call.text("force_unmount") == "safe" or call.flag("force_unmount")
     Unmounting(claim, wanted, limits, may_kill=may_kill).run()
     return Exit.OK

@@ -15,7 +15,7 @@ from pathlib import Path
 from ocf import agent, arp
 from ocf.agent import Action, Agent, Call, Exit, fail
 from ocf.IPaddr2_parameters import PARAMETERS
-from ocf.netlink import LOOPBACK, Address, Interface, Kernel
+from ocf.netlink import LOOPBACK, Address, Kernel, KernelInterface
 
 _LABEL_BYTES = 15
 _COLLISION_WAIT_MS = 500
@@ -24,7 +24,7 @@ _FOREVER = 2**32 - 1
 
 
 @dataclass(frozen=True, slots=True)
-class Wanted:
+class WantedAddress:
     """What the parameters say, as far as no kernel is needed to understand them."""
 
     ip: str
@@ -35,13 +35,13 @@ class Wanted:
     version: int
 
 
-def _wanted(call: Call) -> Wanted:
+def _wanted(call: Call) -> WantedAddress:
     ip = _ip(call)
     nic, _, label = call.text("nic").partition(":")
     label = label or call.text("iflabel")
     # stop and probe find the address whatever its mask is said to be
     prefix = None if call.tolerant else _prefix(call.text("cidr_netmask"), ip.max_prefixlen)
-    return Wanted(str(ip), nic, label, prefix, ip.version)
+    return WantedAddress(str(ip), nic, label, prefix, ip.version)
 
 
 def _ip(call: Call) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
@@ -105,7 +105,7 @@ def _kernel(call: Call) -> Kernel:
     return Kernel(call.text("network_namespace"))
 
 
-def _present(kernel: Kernel, wanted: Wanted) -> list[Address]:
+def _present(kernel: Kernel, wanted: WantedAddress) -> list[Address]:
     """Where the address is, on the interface that is asked for if one is."""
     found = kernel.addresses(wanted.ip)
     if not found or not wanted.nic:
@@ -115,7 +115,7 @@ def _present(kernel: Kernel, wanted: Wanted) -> list[Address]:
     return [each for each in found if interface is not None and each.index == interface.index]
 
 
-def _place(kernel: Kernel, wanted: Wanted) -> tuple[Interface, int]:
+def _place(kernel: Kernel, wanted: WantedAddress) -> tuple[KernelInterface, int]:
     """Interface and prefix length for a start. Raises AgentError where they can't be found."""
     interface = kernel.interface(wanted.nic) if wanted.nic else None
     if interface is None and wanted.nic:
@@ -130,7 +130,7 @@ def _place(kernel: Kernel, wanted: Wanted) -> tuple[Interface, int]:
     return interface, prefix
 
 
-def _broadcast(call: Call, wanted: Wanted, prefix: int) -> str:
+def _broadcast(call: Call, wanted: WantedAddress, prefix: int) -> str:
     """The broadcast address: as given, or with the host bits set (+, the default) or cleared (-)."""
     given = call.text("broadcast")
     if wanted.version == 6 or (given in ("", "+") and prefix > 30):
@@ -163,7 +163,9 @@ def _start(call: Call) -> Exit:
     return Exit.OK
 
 
-def _add(call: Call, kernel: Kernel, wanted: Wanted, interface: Interface, prefix: int, station: arp.Station) -> None:
+def _add(
+    call: Call, kernel: Kernel, wanted: WantedAddress, interface: KernelInterface, prefix: int, station: arp.Station
+) -> None:
     label = f"{interface.name}:{wanted.label}" if wanted.label else ""
     if len(label) > _LABEL_BYTES:
         fail(Exit.NOT_CONFIGURED, f"the label {label} has more than {_LABEL_BYTES} characters")
@@ -189,14 +191,14 @@ def _announce(call: Call, station: arp.Station) -> None:
     if count <= 0:
         return
     try:
-        announcer = arp.Announcer(station)
+        announcer = arp.ArpAnnouncer(station)
         announcer.announce()
         announcer.repeat_in_background(count - 1, call.number("arp_interval"))
     except OSError as error:
         sys.stderr.write(f"the neighbours could not be told of {station.ip}: {error.strerror}\n")
 
 
-def _wait_for_duplicate_detection(kernel: Kernel, wanted: Wanted) -> None:
+def _wait_for_duplicate_detection(kernel: Kernel, wanted: WantedAddress) -> None:
     deadline = time.monotonic() + _DAD_LIMIT_S
     while time.monotonic() < deadline:
         found = _present(kernel, wanted)
@@ -238,7 +240,7 @@ def _monitor(call: Call) -> Exit:
     refresh = call.number("arp_count_refresh")
     if refresh > 0 and not call.is_probe and interface.resolves:
         station = arp.Station(interface.name, interface.index, interface.mac, wanted.ip)
-        arp.Announcer(station).repeat_in_background(refresh, call.number("arp_interval"))
+        arp.ArpAnnouncer(station).repeat_in_background(refresh, call.number("arp_interval"))
     return Exit.OK
 
 

@@ -12,10 +12,10 @@ from pathlib import Path
 
 from ocf import agent, web_server
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.page_check import Check, check_url, expression, read_check
+from ocf.page_check import PageCheck, check_url, expression, read_check
 from ocf.shell_words import words_of
 from ocf.system_programs import run
-from ocf.web_server import PAGE_S, Plan, Running, Server, base_of, find_program
+from ocf.web_server import PAGE_S, RunningServer, Server, StartCommand, base_of, find_program
 
 _PROGRAMS = ("/usr/sbin/apache2", "/usr/sbin/httpd2", "/usr/sbin/httpd", "/usr/sbin/apache", "/usr/local/sbin/httpd")
 _CONFIGURATIONS = ("/etc/apache2/httpd.conf", "/etc/apache2/apache2.conf", "/etc/httpd/conf/httpd.conf")
@@ -61,13 +61,13 @@ def _make_directories(call: Call) -> None:
 def _server(call: Call) -> Server:
     program = find_program(call, _PROGRAMS)
 
-    def plan() -> Plan:
+    def plan() -> StartCommand:
         _check_files(call, program)
         text = run(_command(call, program, "-t", "-D", "DUMP_RUN_CFG"), "the configuration is refused")
         found = _PIDFILE.search(text)
         if found is None:
             fail(Exit.GENERIC, f"{program} does not tell its pid file")
-        return Plan(_command(call, program), Path(found[1]))
+        return StartCommand(_command(call, program), Path(found[1]))
 
     # SIGWINCH: no new requests, and the end after the last one
     return Server("apache", program, plan, signal.SIGWINCH)
@@ -89,7 +89,7 @@ def _validate(call: Call) -> None:
     words_of(call, "options")
 
 
-def _check(call: Call, found: Running) -> None:
+def _check(call: Call, found: RunningServer) -> None:
     """The page that this monitor is to look at."""
     if call.check_level >= 10:
         _deeper_check(call, found).run(PAGE_S)
@@ -100,16 +100,16 @@ def _check(call: Call, found: Running) -> None:
         web_server.answers(call, found, _STATUS_PAGE)
         return
     url = url or _STATUS_PAGE
-    Check(base_of(call, found) + url if url.startswith("/") else url, match or _HTML).run(PAGE_S)
+    PageCheck(base_of(call, found) + url if url.startswith("/") else url, match or _HTML).run(PAGE_S)
 
 
-def _deeper_check(call: Call, found: Running) -> Check:
+def _deeper_check(call: Call, found: RunningServer) -> PageCheck:
     if file := call.text("testconffile"):
         return read_check(Path(file), call.text("testname"), base_of(call, found))
     url, match = call.text("testurl"), call.text("testregex10")
     if not url or not match:
         fail(Exit.NOT_CONFIGURED, "a monitor of level 10 needs testurl and testregex10, or testconffile")
-    return Check(base_of(call, found) + url if url.startswith("/") else url, match)
+    return PageCheck(base_of(call, found) + url if url.startswith("/") else url, match)
 
 
 def _start(call: Call) -> Exit:

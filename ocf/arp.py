@@ -52,7 +52,7 @@ def gratuitous_frames(mac: bytes, ip: str) -> list[bytes]:
     ]
 
 
-class Announcer:
+class ArpAnnouncer:
     """Tells all neighbours of a link where an address lives.
 
     Its socket is never closed here: to close a packet socket the kernel waits for all processors, some 10 ms, which

@@ -26,7 +26,7 @@ class Target:
 
 
 @dataclass(frozen=True, slots=True)
-class Patience:
+class EchoSchedule:
     """How often an address is asked, how long apart, and how long the last question may remain without an answer."""
 
     attempts: int
@@ -34,7 +34,7 @@ class Patience:
     timeout_s: float
 
 
-def answering(targets: list[Target], patience: Patience, source: str = "") -> set[int]:
+def answering(targets: list[Target], patience: EchoSchedule, source: str = "") -> set[int]:
     """Which of the targets (their indexes) answer.
 
     `source`: an address of this node or an interface that the requests leave by. Raises OSError where this process may

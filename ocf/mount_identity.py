@@ -9,7 +9,7 @@ from ocf.mounts import Mount, is_within
 
 
 @dataclass(frozen=True, slots=True)
-class Wanted:
+class WantedMount:
     """What is to be mounted."""
 
     device: str
@@ -18,7 +18,7 @@ class Wanted:
     """A directory, with what is mounted there, is to be seen at a second place."""
 
 
-def is_surely_other(mount: Mount, wanted: Wanted, mounts: Sequence[Mount]) -> bool:
+def is_surely_other(mount: Mount, wanted: WantedMount, mounts: Sequence[Mount]) -> bool:
     """Whether a mount is certainly not the wanted one; in doubt it is. `mounts` is the table that it is from."""
     if wanted.bind:
         return _is_other_tree(mount, wanted.device, mounts)

@@ -19,7 +19,7 @@ _MAPPED = re.compile(r"^(\S+) \S+ \S+ \S+ \d+ +(/.*)$", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
-class Busy:
+class BusyMounts:
     """The mounts whose users are looked for."""
 
     numbers: frozenset[int]
@@ -34,7 +34,7 @@ class Busy:
     """Our own table, to see which paths must not be touched."""
 
 
-def users_of(busy: Busy) -> list[int]:
+def users_of(busy: BusyMounts) -> list[int]:
     """Processes with a working directory, root, program, open or mapped file there; not ourselves nor who called us.
 
     Some files are looked at, which may hang on somebody else's dead server: then less is found, and nothing wrong.
@@ -81,7 +81,7 @@ def _ourselves() -> Iterator[int]:
         pid = parent_of(pid)
 
 
-def _search(busy: Busy, spared: set[int], *, touch: bool) -> Iterator[int]:
+def _search(busy: BusyMounts, spared: set[int], *, touch: bool) -> Iterator[int]:
     for name in os.listdir("/proc"):
         if not name.isdigit() or int(name) in spared:
             continue
@@ -103,7 +103,7 @@ def _mapped(process: str) -> list[str]:
     return list(files.values())
 
 
-def _leads_there(busy: Busy, process: str, link: str, touch: bool) -> bool:
+def _leads_there(busy: BusyMounts, process: str, link: str, touch: bool) -> bool:
     try:
         holder = mount_of(busy.table, os.readlink(link))
         if not touch or (holder is not None and is_network(holder.fstype)):
@@ -118,7 +118,7 @@ def _leads_there(busy: Busy, process: str, link: str, touch: bool) -> bool:
         os.close(descriptor)
 
 
-def _opens(busy: Busy, process: str, touch: bool) -> bool:
+def _opens(busy: BusyMounts, process: str, touch: bool) -> bool:
     try:
         files = os.listdir(f"/proc/{process}/fd")
     except OSError:
@@ -134,7 +134,7 @@ def _opens(busy: Busy, process: str, touch: bool) -> bool:
     return False
 
 
-def _is_there(busy: Busy, mount: int, look: Callable[[], os.stat_result] | None) -> bool:
+def _is_there(busy: BusyMounts, mount: int, look: Callable[[], os.stat_result] | None) -> bool:
     if mount in busy.known or look is None or not busy.filesystems:
         return mount in busy.numbers
     device = look().st_dev

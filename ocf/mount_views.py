@@ -20,7 +20,7 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 @dataclass(frozen=True, slots=True)
-class View:
+class MountTable:
     """A table of mounts, and a process that sees it."""
 
     process: str
@@ -51,10 +51,10 @@ class View:
         return "" if self.is_ours else f" in the mount namespace of process {describe(int(self.process))}"
 
 
-def all_views() -> list[View]:
+def all_views() -> list[MountTable]:
     """Our own view first, then one for each other namespace, and for each root directory that is used in it."""
     own = os.readlink("/proc/self/ns/mnt")
-    views = [View(_OURSELVES, own, tuple(read_mounts()))]
+    views = [MountTable(_OURSELVES, own, tuple(read_mounts()))]
     seen = set()
     for pid in sorted(int(name) for name in os.listdir("/proc") if name.isdigit()):
         try:
@@ -63,14 +63,14 @@ def all_views() -> list[View]:
                 continue
             place = namespace, os.readlink(f"/proc/{pid}/root")
             if place not in seen:
-                views.append(View(str(pid), namespace, tuple(read_mounts(str(pid)))))
+                views.append(MountTable(str(pid), namespace, tuple(read_mounts(str(pid)))))
                 seen.add(place)
         except OSError:
             continue  # it has ended, or is a kernel thread's
     return views
 
 
-def unmount_there(view: View, directory: str) -> str:
+def unmount_there(view: MountTable, directory: str) -> str:
     """Unmount what this process sees at the directory; why that failed, empty when it is done.
 
     By the system call: a container need not have the command.

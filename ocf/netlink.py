@@ -60,7 +60,7 @@ class KernelRefused(OSError):
 
 
 @dataclass(frozen=True, slots=True)
-class Interface:
+class KernelInterface:
     """A network interface."""
 
     name: str
@@ -193,7 +193,7 @@ class Kernel:
         found = [each for each in self._kernel.ask(_GET_ADDRESS, _DUMP, ifaddrmsg()) if each["index"] != LOOPBACK]
         return [each.get_attr("IFA_LOCAL") or each.get_attr("IFA_ADDRESS") for each in found]
 
-    def interface(self, name: str) -> Interface | None:
+    def interface(self, name: str) -> KernelInterface | None:
         """The interface of this name, which may be an alternative one."""
         question = ifinfmsg()
         question["attrs"] = [("IFLA_IFNAME" if len(name) <= _NAME_BYTES else "IFLA_ALT_IFNAME", name)]
@@ -204,7 +204,7 @@ class Kernel:
                 return None
             raise KernelRefused(error.errno, f"{name}: {error.strerror}") from error
 
-    def route_to(self, ip: str, interface: Interface | None = None) -> tuple[str, int] | None:
+    def route_to(self, ip: str, interface: KernelInterface | None = None) -> tuple[str, int] | None:
         """Interface and prefix length of the most specific route of the main table that covers the address.
 
         A default route names its interface, but no network: its prefix length is that of a single host.
@@ -222,7 +222,7 @@ class Kernel:
 
     def add(
         self,
-        interface: Interface,
+        interface: KernelInterface,
         ip: str,
         prefix: int,
         *,
@@ -284,7 +284,7 @@ class Kernel:
         settings = families.get_attr("AF_INET") if families is not None else None
         return bool(settings and settings[promote_secondaries.SETTING])
 
-    def set_up(self, interface: Interface) -> None:
+    def set_up(self, interface: KernelInterface) -> None:
         """Bring an interface up. Raises KernelRefused."""
         order = ifinfmsg()
         order["index"], order["flags"], order["change"] = interface.index, _IFF_UP, _IFF_UP
@@ -312,10 +312,10 @@ class Kernel:
             duplicate=bool(flags & _IFA_F_DADFAILED),
         )
 
-    def _interface(self, link: _Message) -> Interface:
+    def _interface(self, link: _Message) -> KernelInterface:
         mac = bytes.fromhex((link.get_attr("IFLA_ADDRESS") or "").replace(":", ""))
         flags = link["flags"]
-        return Interface(
+        return KernelInterface(
             name=link.get_attr("IFLA_IFNAME"),
             index=link["index"],
             up=bool(flags & _IFF_UP),

@@ -13,10 +13,10 @@ from pathlib import Path
 
 from ocf import agent, processes, web_server
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.page_check import Check, check_url, expression, read_check
+from ocf.page_check import PageCheck, check_url, expression, read_check
 from ocf.shell_words import words_of
 from ocf.system_programs import run
-from ocf.web_server import PAGE_S, Plan, Running, Server, base_of, find_program
+from ocf.web_server import PAGE_S, RunningServer, Server, StartCommand, base_of, find_program
 
 _PROGRAMS = ("/usr/sbin/nginx", "/usr/local/sbin/nginx", "/usr/local/nginx/sbin/nginx")
 _PIDFILE = re.compile(r"(?:^|[;\s])pid\s+([^;]+);", re.MULTILINE)
@@ -50,12 +50,12 @@ def _named_pidfile(call: Call, program: str) -> str:
 def _server(call: Call) -> Server:
     program = find_program(call, _PROGRAMS)
 
-    def plan() -> Plan:
+    def plan() -> StartCommand:
         _check_files(call, program)
         if named := _named_pidfile(call, program):
-            return Plan([program, *_arguments(call)], Path(named))
+            return StartCommand([program, *_arguments(call)], Path(named))
         own = call.state_directory / f"nginx-{call.instance}.pid"
-        return Plan([program, *_arguments(call, f"pid {own};")], own)
+        return StartCommand([program, *_arguments(call, f"pid {own};")], own)
 
     return Server("nginx", program, plan, signal.SIGQUIT)
 
@@ -76,7 +76,7 @@ def _validate(call: Call) -> None:
     words_of(call, "options")
 
 
-def _check(call: Call, found: Running) -> None:
+def _check(call: Call, found: RunningServer) -> None:
     """What a monitor of this level looks at, besides the process."""
     if call.check_level >= 30:
         _run_command(call)
@@ -88,10 +88,10 @@ def _check(call: Call, found: Running) -> None:
         _look_at(call, found, call.text("status10url") or _STATUS_PAGE, call.text("status10regex"))
 
 
-def _look_at(call: Call, found: Running, url: str, match: str) -> None:
+def _look_at(call: Call, found: RunningServer, url: str, match: str) -> None:
     if not url or not match:
         fail(Exit.NOT_CONFIGURED, "a monitor of level 20 needs test20url and test20regex, or test20conffile")
-    Check(base_of(call, found) + url if url.startswith("/") else url, match).run(PAGE_S)
+    PageCheck(base_of(call, found) + url if url.startswith("/") else url, match).run(PAGE_S)
 
 
 def _run_command(call: Call) -> None:

@@ -13,7 +13,7 @@ _READ_BYTES = 65536
 
 
 @dataclass(frozen=True, slots=True)
-class Ended:
+class CommandEnded:
     """How a command ended."""
 
     code: int | None
@@ -44,7 +44,7 @@ def answer(question: Callable[[], str], limit_s: float) -> str | None:
     return data[1:].decode("utf-8", "surrogateescape") if data else None
 
 
-def run(command: Sequence[str], limit_s: float) -> Ended:
+def run(command: Sequence[str], limit_s: float) -> CommandEnded:
     """Run a command that may hang. Raises FileNotFoundError where it is not installed."""
     with contextlib.ExitStack() as stack:
         process = subprocess.Popen(
@@ -56,8 +56,8 @@ def run(command: Sequence[str], limit_s: float) -> Ended:
         if data is None:
             process.kill()
             process.poll()
-            return Ended(None, "")
-        return Ended(process.wait(), data.decode("utf-8", "replace"))
+            return CommandEnded(None, "")
+        return CommandEnded(process.wait(), data.decode("utf-8", "replace"))
 
 
 def _tell(question: Callable[[], str], reader: int, writer: int) -> None:

@@ -60,7 +60,7 @@ def _validate(call: Call) -> None:
 def _reached(call: Call) -> list[str]:
     """The hosts that answer. Raises AgentError where none can be asked."""
     timeout_s = _seconds(call, "timeout") or _TIMEOUT_S
-    patience = icmp.Patience(call.number("attempts"), _seconds(call, "interval"), timeout_s)
+    patience = icmp.EchoSchedule(call.number("attempts"), _seconds(call, "interval"), timeout_s)
     addresses = look_up(_hosts(call), patience.timeout_s)
     asked = [(host, target) for host, targets in addresses.items() for target in targets][: icmp.TARGETS_MAX]
     try:

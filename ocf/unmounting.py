@@ -18,10 +18,10 @@ from dataclasses import dataclass
 from ocf import devices, patience
 from ocf.agent import Exit, fail
 from ocf.mount_holders import holders_of
-from ocf.mount_identity import Wanted, is_surely_other
+from ocf.mount_identity import WantedMount, is_surely_other
 from ocf.mount_sources import is_network
-from ocf.mount_users import Busy, lives, parent_of, signal_all, users_of
-from ocf.mount_views import View, all_views, describe, unmount_there
+from ocf.mount_users import BusyMounts, lives, parent_of, signal_all, users_of
+from ocf.mount_views import MountTable, all_views, describe, unmount_there
 from ocf.mounts import Mount, is_within, mounted_at, mounted_below
 
 _SYSTEM = frozenset(
@@ -45,7 +45,7 @@ class Claim:
     whole: bool
     """Whether the filesystem is the resource's alone."""
 
-    def covers(self, view: View, mount: Mount) -> bool:
+    def covers(self, view: MountTable, mount: Mount) -> bool:
         """Whether this mount must be gone after the stop."""
         if mount.filesystem != self.mount.filesystem:
             return False
@@ -56,7 +56,7 @@ class Claim:
 
 
 @dataclass(frozen=True, slots=True)
-class Limits:
+class Deadlines:
     """Moments of the monotonic clock."""
 
     kill: float
@@ -64,7 +64,7 @@ class Limits:
     end: float
 
 
-def claim_of(directory: str, wanted: Wanted, part: str | None) -> Claim | None:
+def claim_of(directory: str, wanted: WantedMount, part: str | None) -> Claim | None:
     """What a stop has to end; None when there is nothing.
 
     `part` is what of the filesystem is to be mounted where the parameters say it, None where that is unknown.
@@ -93,7 +93,7 @@ def _detached(device: str, directory: str, fstype: str) -> Mount:
     return Mount(-1, -1, directory, device, fstype, "/", os.major(number), os.minor(number), "", passes_on=False)
 
 
-def _is_ours_alone(mount: Mount, wanted: Wanted, ours: Sequence[Mount]) -> bool:
+def _is_ours_alone(mount: Mount, wanted: WantedMount, ours: Sequence[Mount]) -> bool:
     """Whether every mount of its filesystem is the resource's: it is on a disk, and not on one of the system's."""
     if wanted.bind or mount.fstype not in devices.disk_types():
         return False
@@ -103,7 +103,7 @@ def _is_ours_alone(mount: Mount, wanted: Wanted, ours: Sequence[Mount]) -> bool:
 class Unmounting:
     """One stop: it knows whom it has asked to go, and which servers are dead."""
 
-    def __init__(self, claim: Claim, wanted: Wanted, limits: Limits, *, may_kill: bool) -> None:
+    def __init__(self, claim: Claim, wanted: WantedMount, limits: Deadlines, *, may_kill: bool) -> None:
         self._claim = claim
         self._wanted = wanted
         self._limits = limits
@@ -136,7 +136,7 @@ class Unmounting:
         # what should have gone with it has to be gone
         return self._unmount_others(all_views()) or self._still_active()
 
-    def _unmount_others(self, views: list[View]) -> str:
+    def _unmount_others(self, views: list[MountTable]) -> str:
         """Unmount all but the mount on our directory, and the copies that go with it; the first reason of a failure."""
         at_home = any(self._is_home(mount) for mount in views[0].mounts)
         reasons = [
@@ -151,7 +151,7 @@ class Unmounting:
     def _is_home(self, mount: Mount) -> bool:
         return mount.directory == self._claim.directory and mount.filesystem == self._claim.mount.filesystem
 
-    def _unmount(self, view: View, mount: Mount) -> str:
+    def _unmount(self, view: MountTable, mount: Mount) -> str:
         """Unmount it after everything that is mounted below it; why that failed."""
         for each in (*mounted_below(view.mounts, mount.directory), mount):
             top = mounted_at(view.mounts, each.directory)
@@ -207,10 +207,10 @@ class Unmounting:
             for mount in view.mounts
         )
 
-    def _busy(self) -> Busy:
+    def _busy(self) -> BusyMounts:
         views = all_views()
         alone = self._claim.whole and not self._shared()
-        return Busy(
+        return BusyMounts(
             numbers=frozenset(
                 each.number
                 for view in views
@@ -248,7 +248,7 @@ class Unmounting:
             if users and not any(lives(pid) for pid in users):
                 return
 
-    def _in_use_by(self, busy: Busy, users: list[int]) -> str:
+    def _in_use_by(self, busy: BusyMounts, users: list[int]) -> str:
         names = [describe(pid) for pid in users[:_NAMED_USERS]]
         names += [f"{len(users) - _NAMED_USERS} more"] if len(users) > _NAMED_USERS else []
         if not names:
@@ -258,7 +258,7 @@ class Unmounting:
         return f"; in use by {', '.join(names)}" if names else ""
 
 
-def _numbers(views: Sequence[View]) -> frozenset[int]:
+def _numbers(views: Sequence[MountTable]) -> frozenset[int]:
     return frozenset(mount.number for view in views for mount in view.mounts)
 
 

@@ -32,7 +32,7 @@ PAGE_S = 10.0
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class StartCommand:
     """The command that starts a server, and where its pid will be then."""
 
     command: Sequence[str]
@@ -46,14 +46,14 @@ class Server:
     kind: str
     program: str
     """Empty where it is not installed."""
-    plan: Callable[[], Plan]
+    plan: Callable[[], StartCommand]
     """Asks the program, which reads its configuration for that. Raises AgentError when it can't."""
     graceful: signal.Signals
     """Lets it finish what it is doing, and end."""
 
 
 @dataclass(frozen=True, slots=True)
-class Running:
+class RunningServer:
     """A server that runs."""
 
     main: Process
@@ -63,7 +63,7 @@ class Running:
     """Its address as the beginning of a URL; empty until it is known."""
 
 
-def running(call: Call, server: Server) -> Running | None:
+def running(call: Call, server: Server) -> RunningServer | None:
     """The server, whoever has started it. None where it does not run, or could not on this node."""
     noted = _noted(call, server)
     if noted is not None and processes.lives(noted.main):
@@ -79,7 +79,7 @@ def running(call: Call, server: Server) -> Running | None:
         return None  # without its configuration, which may lie on a disk that is elsewhere, it can't have been started
 
 
-def start(call: Call, server: Server, check: Callable[[Running], None]) -> Exit:
+def start(call: Call, server: Server, check: Callable[[RunningServer], None]) -> Exit:
     """Start it, and wait until the check is satisfied, which raises AgentError as long as it is not."""
     deadline = time.monotonic() + call.limit_s - _RESERVE_S
     found = running(call, server)
@@ -124,7 +124,7 @@ def stop(call: Call, server: Server) -> Exit:
     return Exit.OK
 
 
-def monitor(call: Call, server: Server, check: Callable[[Running], None]) -> Exit:
+def monitor(call: Call, server: Server, check: Callable[[RunningServer], None]) -> Exit:
     """Whether it runs and satisfies the check, which raises AgentError otherwise."""
     found = running(call, server)
     if found is None:
@@ -140,7 +140,7 @@ def monitor(call: Call, server: Server, check: Callable[[Running], None]) -> Exi
     return Exit.OK
 
 
-def _follow_rotation(call: Call, server: Server, found: Running) -> None:
+def _follow_rotation(call: Call, server: Server, found: RunningServer) -> None:
     """Have it open its logs anew where they were renamed or removed.
 
     Distributions tell that to their own unit after a rotation, which does not run: the disk would fill with a file
@@ -161,7 +161,7 @@ def _follow_rotation(call: Call, server: Server, found: Running) -> None:
         _note_logs(call, server, found)
 
 
-def _logs(found: Running) -> set[str]:
+def _logs(found: RunningServer) -> set[str]:
     """The files that it appends to, by the names that they have now."""
     names = set()
     for handle in Path(f"/proc/{found.main.pid}/fd").glob("*"):
@@ -172,7 +172,7 @@ def _logs(found: Running) -> set[str]:
     return {name for name in names if name.isprintable()}
 
 
-def _note_logs(call: Call, server: Server, found: Running) -> None:
+def _note_logs(call: Call, server: Server, found: RunningServer) -> None:
     write_state(_logs_state(call, server), "".join(f"{name}\n" for name in sorted(_logs(found))))
 
 
@@ -180,7 +180,7 @@ def _logs_state(call: Call, server: Server) -> Path:
     return _state(call, server).with_suffix(".logs")
 
 
-def answers(call: Call, found: Running, path: str) -> None:
+def answers(call: Call, found: RunningServer, path: str) -> None:
     """Raises AgentError where the server has no answer at all, be it a refusal."""
     base = base_of(call, found)
     try:
@@ -189,7 +189,7 @@ def answers(call: Call, found: Running, path: str) -> None:
         fail(Exit.GENERIC, f"{base}{path}: {error}")
 
 
-def base_of(call: Call, found: Running) -> str:
+def base_of(call: Call, found: RunningServer) -> str:
     """What is put before a path for a URL of this server."""
     port = call.text("port")
     return f"http://127.0.0.1:{port}" if port and not found.base.endswith(f":{port}") else found.base
@@ -202,10 +202,10 @@ def find_program(call: Call, known: Sequence[str]) -> str:
     )
 
 
-def _look(pidfile: Path, program: str, ended: Process | None = None) -> Running | None:
+def _look(pidfile: Path, program: str, ended: Process | None = None) -> RunningServer | None:
     """The process that the file names, if it is one of this program: the number may be another's by now."""
     main = processes.successor_in(pidfile, ended)
-    return Running(main, pidfile, program) if main and processes.program_of(main.pid) == program else None
+    return RunningServer(main, pidfile, program) if main and processes.program_of(main.pid) == program else None
 
 
 def _end_rest(call: Call, server: Server) -> None:
@@ -222,7 +222,7 @@ def _state(call: Call, server: Server) -> Path:
     return call.state_directory / f"{server.kind}-{call.instance}.state"
 
 
-def _note(call: Call, server: Server, found: Running) -> Running:
+def _note(call: Call, server: Server, found: RunningServer) -> RunningServer:
     """Write it down, with the address at which it listens."""
     if not found.base:
         places = sorted(listeners(found.main.pid), key=lambda place: (place[1] != 80, place[1] == 443))
@@ -233,7 +233,7 @@ def _note(call: Call, server: Server, found: Running) -> Running:
     return found
 
 
-def _noted(call: Call, server: Server) -> Running | None:
+def _noted(call: Call, server: Server) -> RunningServer | None:
     lines = (read_state(_state(call, server)) or "").splitlines()
     main = processes.read_process(lines[0]) if len(lines) == 4 else None
-    return Running(main, Path(lines[1]), lines[2], lines[3]) if main is not None else None
+    return RunningServer(main, Path(lines[1]), lines[2], lines[3]) if main is not None else None

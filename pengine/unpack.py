@@ -22,11 +22,11 @@ from pengine.document.constraints import ConstraintReader, Constraints, ping_ban
 from pengine.document.nodes import NodeReader
 from pengine.document.parts import reader
 from pengine.document.references import References
-from pengine.document.resources import ResourceReader, Resources
-from pengine.document.reuse import Changes
+from pengine.document.resources import ResourceReader, ResourceSection
+from pengine.document.reuse import ElementChanges
 from pengine.document.sets import SetReader, attributes_of
 from pengine.document.state import EMPTY_BLOCK, ClusterState, NameValueBlock, NodeDefinition, Source
-from pengine.document.status import StatusReader
+from pengine.document.status import StatusSectionReader
 
 if TYPE_CHECKING:
     from cib.upgrade import present_form
@@ -69,7 +69,7 @@ class LiveDocument(Source):
     def _begin(self, configured: Element, told: tuple[str, ...]) -> None:
         """Read the document as it is now, of which nothing has been read."""
         root = self._document.root
-        self.changes = Changes()
+        self.changes = ElementChanges()
         self._claim = root.get("validate-with", "")
         self._seen_at = 0
         """Up to which change the configuration has the form that is read."""
@@ -178,7 +178,7 @@ class DocumentReader:
         self,
         root: Element,
         zone: tzinfo,
-        changes: Changes | None,
+        changes: ElementChanges | None,
         configured: Element | None = None,
         *,
         as_run: bool = False,
@@ -196,7 +196,7 @@ class DocumentReader:
         self._nodes = NodeReader(changes, sets)
         self._resources = ResourceReader(changes, sets, as_run)
         self._constraints = ConstraintReader(changes, sets)
-        self._status = StatusReader(changes, sets)
+        self._status = StatusSectionReader(changes, sets)
         self.last: ClusterState | None = None
         """The state that was returned last, of which the next one takes what is equal."""
 
@@ -242,7 +242,7 @@ class DocumentReader:
     def _read_defaults(self, section: Element) -> NameValueBlock:
         return self._sets.block(section, "meta_attributes")
 
-    def _all_tags(self, resources: Resources, section: Element | None) -> Tags:
+    def _all_tags(self, resources: ResourceSection, section: Element | None) -> Tags:
         return {**resources.derived, **(self._tags(section) if section is not None else {})}
 
 

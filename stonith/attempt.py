@@ -1,9 +1,9 @@
 """One way to fence a target that is being tried: its steps, one after the other."""
 
-from stonith.plan import Alternative, Step
+from stonith.plan import Alternative, DeviceStep
 
 
-class Attempt:
+class FencingAttempt:
     """Owns the steps that are left, the one that is going on at the front.
 
     Safety: a step leaves the list by a success only, or where it may fail: then all devices have confirmed that the
@@ -23,7 +23,7 @@ class Attempt:
         self._begin()
 
     @property
-    def step(self) -> Step | None:
+    def step(self) -> DeviceStep | None:
         """What is to be done now; None when all is done."""
         return self._steps[0] if self._steps else None
 

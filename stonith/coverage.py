@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 
 import msgspec
 
-from stonith.device import Level, is_same_node
+from stonith.device import TopologyLevel, is_same_node
 from stonith.messages import DeviceAnswer
 from stonith.topology import UnreadableLevel, levels_for
 
@@ -14,7 +14,7 @@ Answers = Mapping[str, Iterable[DeviceAnswer]]
 """By the member that asked."""
 
 
-def out_of_reach(nodes: Iterable[str], levels: tuple[Level, ...], answers: Answers) -> list[str]:
+def out_of_reach(nodes: Iterable[str], levels: tuple[TopologyLevel, ...], answers: Answers) -> list[str]:
     """The nodes that no member can fence, as far as another member has asked: no node fences itself."""
     return [
         node
@@ -24,7 +24,7 @@ def out_of_reach(nodes: Iterable[str], levels: tuple[Level, ...], answers: Answe
     ]
 
 
-def _suffices(node: str, levels: tuple[Level, ...], told: Iterable[DeviceAnswer]) -> bool:
+def _suffices(node: str, levels: tuple[TopologyLevel, ...], told: Iterable[DeviceAnswer]) -> bool:
     """Whether what one member was answered is enough to fence a node from there."""
     good = {each.device for each in told if each.ok and each.target and is_same_node(each.target, node)}
     try:
@@ -34,7 +34,7 @@ def _suffices(node: str, levels: tuple[Level, ...], told: Iterable[DeviceAnswer]
     return bool(good) if mine is None else any(level.devices and good.issuperset(level.devices) for level in mine)
 
 
-class Trouble(msgspec.Struct, frozen=True):
+class DeviceTrouble(msgspec.Struct, frozen=True):
     """Something that is wrong with a device, wherever it was noticed."""
 
     device: str
@@ -50,7 +50,7 @@ class Trouble(msgspec.Struct, frozen=True):
         return f"fencing device {self.device} {what} (asked on {', '.join(self.members)}): {self.text}"
 
 
-def troubles(answers: Answers, *, only_new: bool = False) -> list[Trouble]:
+def troubles(answers: Answers, *, only_new: bool = False) -> list[DeviceTrouble]:
     """What is wrong; `only_new`: what was well the last time. A device that does not answer is told of once."""
     noticed: dict[tuple[str, str, str], list[str]] = {}
     for member, told in answers.items():
@@ -58,7 +58,7 @@ def troubles(answers: Answers, *, only_new: bool = False) -> list[Trouble]:
         for each in told:
             if not each.ok and (each.worse or not only_new) and not (each.target and each.device in silent):
                 noticed.setdefault((each.device, each.target, each.text), []).append(member)
-    return [Trouble(device, target, tuple(members), text) for (device, target, text), members in noticed.items()]
+    return [DeviceTrouble(device, target, tuple(members), text) for (device, target, text), members in noticed.items()]
 
 
 def of_no_use(nodes: Collection[str], answers: Answers) -> list[str]:

@@ -91,7 +91,7 @@ class Device(msgspec.Struct, frozen=True):
         return None if limit is not None and limit < 0 else limit or 1
 
 
-class Level(msgspec.Struct, frozen=True):
+class TopologyLevel(msgspec.Struct, frozen=True):
     """One `fencing-level`: all its devices have to succeed, in this order, or the next level is tried."""
 
     target: str

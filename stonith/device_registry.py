@@ -1,9 +1,9 @@
 """What the fencer has to fence with: devices, levels, and what is known of their agents."""
 
-from stonith.device import AgentAction, Device, FenceAction, HostCheck, Level
+from stonith.device import AgentAction, Device, FenceAction, HostCheck, TopologyLevel
 from stonith.events import DevicesChanged
 from stonith.hosts import agent_parameters, device_name_of, host_check, parse_list_output, spelled_in
-from stonith.metadata import ASSUMED, Metadata, MetadataError, parse_metadata
+from stonith.metadata import ASSUMED, FenceAgentMetadata, MetadataError, parse_metadata
 from stonith.plan import Alternative, alternatives, unfencing
 from stonith.runs import describe_end
 from stonith.topology import levels_for
@@ -21,8 +21,8 @@ class DeviceRegistry:
     def __init__(self) -> None:
         self.devices: tuple[Device, ...] = ()
         self.concurrent = True
-        self._levels: tuple[Level, ...] = ()
-        self._metadata: dict[str, Metadata] = {}
+        self._levels: tuple[TopologyLevel, ...] = ()
+        self._metadata: dict[str, FenceAgentMetadata] = {}
         self._listed: dict[str, tuple[str, ...]] = {}
         """By device: the names that it listed when it last answered."""
 
@@ -94,5 +94,5 @@ class DeviceRegistry:
             usable = [device for device in usable if on_target or not metadata[device.agent].on_target]
         return alternatives(action, usable, levels_for(target, self._levels), metadata)
 
-    def _known(self, device: Device) -> Metadata:
+    def _known(self, device: Device) -> FenceAgentMetadata:
         return self._metadata.get(device.agent, ASSUMED)

@@ -5,7 +5,7 @@ import msgspec
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds, WallSeconds
-from stonith.device import Device, FenceAction, Level
+from stonith.device import Device, FenceAction, TopologyLevel
 from stonith.messages import FenceRecord, FencerMessage
 
 
@@ -13,7 +13,7 @@ class DevicesChanged(msgspec.Struct, frozen=True, tag=True):
     """Event: the devices and levels of the CIB now are these, in the document's order."""
 
     devices: tuple[Device, ...]
-    levels: tuple[Level, ...] = ()
+    levels: tuple[TopologyLevel, ...] = ()
     concurrent: bool = True
     """concurrent-fencing: whether several targets may be fenced at the same time."""
     watchdog_ms: int = 0
@@ -23,7 +23,7 @@ class DevicesChanged(msgspec.Struct, frozen=True, tag=True):
     """The nodes that a configured device of the agent fence_watchdog names; None: all."""
 
 
-class MembersChanged(msgspec.Struct, frozen=True, tag=True):
+class FencerMembers(msgspec.Struct, frozen=True, tag=True):
     """Event: the members of the view, ourselves included."""
 
     members: tuple[str, ...]
@@ -106,7 +106,7 @@ class PeerSaid(msgspec.Struct, frozen=True, tag=True):
 
 FencerEvent = (
     DevicesChanged
-    | MembersChanged
+    | FencerMembers
     | OwnResetsKnown
     | FenceRequested
     | AgentRan

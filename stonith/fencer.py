@@ -8,7 +8,7 @@ from ipc.note import Level as NoteLevel
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds, WallSeconds
-from stonith.attempt import Attempt
+from stonith.attempt import FencingAttempt
 from stonith.checkup import OFF
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Chance, Device, FenceAction, is_same_node
 from stonith.device_registry import DeviceRegistry
@@ -20,18 +20,18 @@ from stonith.events import (
     FencerEffect,
     FenceRequested,
     FencerEvent,
+    FencerMembers,
     FencingDone,
     HistoryCleaned,
-    MembersChanged,
     OwnReset,
     OwnResetsKnown,
     PeerSaid,
     ResetOrdered,
     SendFencer,
 )
-from stonith.history import History
+from stonith.history import FencingHistory
 from stonith.inquiry import Inquiry, ask_strangers
-from stonith.job import Job, LocalWaiter, RemoteWaiter, Stage, Waiter
+from stonith.job import FencingJob, JobStage, LocalWaiter, RemoteWaiter, Waiter
 from stonith.messages import (
     CLUSTER,
     MANUAL,
@@ -45,7 +45,7 @@ from stonith.messages import (
 )
 from stonith.metadata import MetadataError
 from stonith.own_resets import NotCertain, OwnResets
-from stonith.runs import Run, Runs, describe_end
+from stonith.runs import DeviceRun, DeviceRuns, describe_end
 from stonith.topology import UnreadableLevel, unreadable
 
 MAX_WAITING = 256
@@ -70,16 +70,16 @@ class Fencer:
         self._life = life
         self._chance = chance
         self._out: list[FencerEffect] = []
-        self._history = History(node, self._out)
+        self._history = FencingHistory(node, self._out)
         self._device_registry = DeviceRegistry()
-        self._runs = Runs()
+        self._runs = DeviceRuns()
         self._own_resets = OwnResets()
         self._members: tuple[str, ...] = (node,)
         self._introduced = False
         """Whether the others were asked for what happened before this controller was started."""
         self._lives: dict[str, int] = {}
         """The life in which each node was last seen."""
-        self._jobs: dict[int, Job] = {}
+        self._jobs: dict[int, FencingJob] = {}
         self._last_job = 0
         self._unanswered: dict[int, str] = {}
         """Runs whose end nobody will tell while their device may still act: which node is meant. That another run has
@@ -95,11 +95,11 @@ class Fencer:
         match event:
             case DevicesChanged():
                 self._devices_changed(event)
-            case MembersChanged():
+            case FencerMembers():
                 self._members_changed(event)
             case OwnResetsKnown(nodes):
                 self._own_resets.know(nodes)
-                for job in [job for job in self._jobs.values() if job.stage is Stage.OWN_RESET]:
+                for job in [job for job in self._jobs.values() if job.stage is JobStage.OWN_RESET]:
                     self._await_own_reset(job)
             case FenceRequested():
                 self._read_wall(event.wall)
@@ -146,10 +146,10 @@ class Fencer:
                 "error", "fence.level", f"{problem}; nodes that it may mean can't be fenced until it is corrected"
             )
         for job in self._jobs.values():
-            job.outdated = job.stage is not Stage.QUEUED
+            job.outdated = job.stage is not JobStage.QUEUED
         ask_strangers(self._device_registry, self._runs)  # now, so that an emergency does not wait for it
 
-    def _members_changed(self, event: MembersChanged) -> None:
+    def _members_changed(self, event: FencerMembers) -> None:
         before, self._members = self._members, event.members
         self._lives = dict(event.lives)
         self._history.members_changed(event.members, self._lives.get(self._node))
@@ -166,7 +166,7 @@ class Fencer:
     def _repeat_requests(self, members: tuple[str, ...]) -> None:
         """Ask these once more for what they are to do; who did it, or is at it, knows the key."""
         for job in self._jobs.values():
-            if job.stage is Stage.FORWARDED and job.asked[-1] in members:
+            if job.stage is JobStage.FORWARDED and job.asked[-1] in members:
                 self._out.append(SendFencer((job.asked[-1],), self._forward_request(job)))
 
     def _drop_outlived(self) -> None:
@@ -185,7 +185,7 @@ class Fencer:
         for job in self._jobs.values():
             job.waiters = [w for w in job.waiters if not (isinstance(w, RemoteWaiter) and w.sender in gone)]
         for job in list(self._jobs.values()):
-            if job.stage is Stage.FORWARDED and job.asked[-1] in gone:
+            if job.stage is JobStage.FORWARDED and job.asked[-1] in gone:
                 self._forward_failed(job, f"{job.asked[-1]}, which was asked to do it, left the cluster")
 
     def _peer_said(self, event: PeerSaid) -> None:
@@ -201,7 +201,7 @@ class Fencer:
             case ForwardResult():
                 key = event.message.key
                 job = next((each for each in self._jobs.values() if each.record.key == key), None)
-                expected = job is not None and job.stage is Stage.FORWARDED
+                expected = job is not None and job.stage is JobStage.FORWARDED
                 if job is None or not expected or job.asked[-1] != event.sender:
                     self._note("warning", "fence.late", f"the answer of {event.sender} came too late and is ignored")
                 elif event.message.ok:
@@ -259,7 +259,7 @@ class Fencer:
             # What a device has begun may have ended an earlier life than the one that is meant now: that one needs a
             # job of its own, or a node that runs would be taken for dead.
             if same and (not job.begun or job.life == life):
-                if isinstance(waiter, RemoteWaiter) and job.stage is Stage.FORWARDED:
+                if isinstance(waiter, RemoteWaiter) and job.stage is JobStage.FORWARDED:
                     self._answer(waiter, target, action, False, "", _HELPLESS)
                 else:
                     job.waiters.append(waiter)
@@ -279,7 +279,7 @@ class Fencer:
             client=client, executed_by="", device="", asked_at=wall, completed_at=WallSeconds(0), why=why,
         )  # fmt: skip
         keys = [waiter.key] if isinstance(waiter, RemoteWaiter) else []
-        job = Job(number, target, action, timeout_ms, delay_ms, record, [waiter], keys, life, client != CLUSTER)
+        job = FencingJob(number, target, action, timeout_ms, delay_ms, record, [waiter], keys, life, client != CLUSTER)
         self._jobs[number] = job
         if job.local:
             self._history.keep(record)
@@ -294,29 +294,29 @@ class Fencer:
         while (job := self._startable()) is not None:
             self._start(job)
 
-    def _startable(self) -> Job | None:
-        busy = [job.target.lower() for job in self._jobs.values() if job.stage is not Stage.QUEUED]
+    def _startable(self) -> FencingJob | None:
+        busy = [job.target.lower() for job in self._jobs.values() if job.stage is not JobStage.QUEUED]
         if busy and not self._device_registry.concurrent:
             return None
-        queued = (job for job in self._jobs.values() if job.stage is Stage.QUEUED)
+        queued = (job for job in self._jobs.values() if job.stage is JobStage.QUEUED)
         return next((job for job in queued if job.target.lower() not in busy), None)
 
-    def _start(self, job: Job) -> None:
+    def _start(self, job: FencingJob) -> None:
         if is_same_node(job.target, self._node) and job.action != "on":
             job.problems.append("a node does not fence itself")
             self._forward(job)
             return
-        job.stage = Stage.GATHERING
+        job.stage = JobStage.GATHERING
         if not self._device_registry.devices:
             job.problems.append("no fencing device is configured")
         job.inquiry = Inquiry(self._device_registry, self._runs, job.number, job.target)
         self._inquire(job, job.inquiry)
 
-    def _inquire(self, job: Job, inquiry: Inquiry) -> None:
+    def _inquire(self, job: FencingJob, inquiry: Inquiry) -> None:
         if inquiry.go_on():
             self._plan(job, inquiry.reaching)
 
-    def _plan(self, job: Job, usable: list[Device]) -> None:
+    def _plan(self, job: FencingJob, usable: list[Device]) -> None:
         try:
             job.plan = self._device_registry.alternatives(
                 job.target,
@@ -339,25 +339,25 @@ class Fencer:
             if delay_ms:
                 self._look(job, job.plan[0][0].device)
         if delay_ms > 0:
-            job.stage = Stage.DELAYING
+            job.stage = JobStage.DELAYING
             self._note("info", "fence.delay", f"fencing of {job.target} starts after its delay", delay_ms=delay_ms)
             self._out.append(SetTimer(job.delay_timer, Milliseconds(self._now + delay_ms)))
         else:
             self._next_alternative(job)
 
-    def _look(self, job: Job, device: Device) -> None:
+    def _look(self, job: FencingJob, device: Device) -> None:
         """A target that is off needs no head start."""
         parameters = self._device_registry.parameters(device, "status", job.target)
         self._runs.begin(job.number, "look", device, "status", parameters, job.head_start_ms)
 
     # Acting
 
-    def _next_alternative(self, job: Job) -> None:
+    def _next_alternative(self, job: FencingJob) -> None:
         if not job.plan:
             self._forward(job)
             return
-        job.stage = Stage.ACTING
-        job.attempt = Attempt(job.plan.pop(0), job.timeout_ms)
+        job.stage = JobStage.ACTING
+        job.attempt = FencingAttempt(job.plan.pop(0), job.timeout_ms)
         self._act(job, job.attempt)
 
     def _start_runs(self) -> None:
@@ -371,12 +371,12 @@ class Fencer:
                 if job.attempt.is_decisive:
                     self._begin(job)
 
-    def _begin(self, job: Job) -> None:
+    def _begin(self, job: FencingJob) -> None:
         """From now on the target may be reset at any moment: success will end the life that is known by now."""
         job.begun = True
         job.life = max(job.life, self._lives.get(job.target, 0))
 
-    def _act(self, job: Job, attempt: Attempt) -> None:
+    def _act(self, job: FencingJob, attempt: FencingAttempt) -> None:
         step = attempt.step
         if step is None:
             # Safe: every step that has to succeed has done so, see Attempt.
@@ -386,7 +386,7 @@ class Fencer:
         self._runs.begin(job.number, "act", step.device, step.action, parameters, attempt.left_ms)
         self._tell_who(job, self._node, step.device.id)
 
-    def _step_failed(self, job: Job, attempt: Attempt, run: Run, problem: str) -> None:
+    def _step_failed(self, job: FencingJob, attempt: FencingAttempt, run: DeviceRun, problem: str) -> None:
         text = f"{run.action} by {run.device.id}: {problem}"
         tries, again = attempt.tries, attempt.failed(run.took_ms(self._now))
         self._note(
@@ -399,7 +399,7 @@ class Fencer:
             job.problems.append(text)
             self._next_alternative(job)
 
-    def _forward(self, job: Job) -> None:
+    def _forward(self, job: FencingJob) -> None:
         """Ask the next other member; without one the job has failed. What was corrected meanwhile goes first."""
         if not job.by_people and self._is_outlived(job.target, job.life):
             self._finish(job, ok=False, device="", by=self._node, reason=_BACK, needless=True)
@@ -422,7 +422,7 @@ class Fencer:
         for waiter in [waiter for waiter in job.waiters if isinstance(waiter, RemoteWaiter)]:
             job.waiters.remove(waiter)
             self._answer(waiter, job.target, job.action, False, "", "; ".join(job.problems))
-        job.stage = Stage.FORWARDED
+        job.stage = JobStage.FORWARDED
         self._begin(job)
         job.asked.append(others[0])
         limit = job.timeout_ms * 3 + DEFAULT_QUERY_TIMEOUT_MS * 2 + job.delay_ms
@@ -432,7 +432,7 @@ class Fencer:
 
     # The target's own doing
 
-    def _leave_to_target(self, job: Job) -> None:
+    def _leave_to_target(self, job: FencingJob) -> None:
         """Nothing that is here can do it, and nobody else is to be asked: perhaps the target resets itself.
 
         Of a request that another member made, that one waits for it; unless it is the target.
@@ -450,8 +450,8 @@ class Fencer:
                 return
         self._finish(job, ok=False, device="", by=self._node, reason="; ".join(job.problems))
 
-    def _begin_own_reset(self, job: Job, promise: OwnReset) -> None:
-        job.stage = Stage.OWN_RESET
+    def _begin_own_reset(self, job: FencingJob, promise: OwnReset) -> None:
+        job.stage = JobStage.OWN_RESET
         self._tell_who(job, WATCHDOG, WATCHDOG)
         if self._is_here(job.target):
             # It is heard, and not lost: nobody else makes it go.
@@ -469,7 +469,7 @@ class Fencer:
     def _is_here(self, target: str) -> bool:
         return any(is_same_node(member, target) for member in self._members)
 
-    def _await_own_reset(self, job: Job) -> None:
+    def _await_own_reset(self, job: FencingJob) -> None:
         """Look whether the target must have reset itself by now."""
         if self._is_here(job.target):
             if not job.begun or self._is_outlived(job.target, job.life):
@@ -485,13 +485,13 @@ class Fencer:
         else:
             self._out.append(SetTimer(job.reset_timer, at))
 
-    def _tell_who(self, job: Job, by: str, device: str) -> None:
+    def _tell_who(self, job: FencingJob, by: str, device: str) -> None:
         """Let the history say who is at it, and by what."""
         if job.local:
             job.record = replace(job.record, executed_by=by, device=device)
             self._history.keep(job.record)
 
-    def _forward_request(self, job: Job) -> ForwardRequest:
+    def _forward_request(self, job: FencingJob) -> ForwardRequest:
         record = job.record
         client = "tool" if job.by_people and record.client == CLUSTER else record.client
         delay_ms = job.delay_ms if job.attempt is None else 0
@@ -499,7 +499,7 @@ class Fencer:
             record.key, job.target, job.action, job.timeout_ms, client, job.life, delay_ms, record.why
         )
 
-    def _forward_failed(self, job: Job, problem: str) -> None:
+    def _forward_failed(self, job: FencingJob, problem: str) -> None:
         self._out.append(CancelTimer(job.forward_timer))
         job.problems.append(problem)
         self._forward(job)
@@ -524,7 +524,7 @@ class Fencer:
                 self._doubt(run)
                 self._settle(run, None, "", "the executor that ran the agent died")
 
-    def _doubt(self, run: Run) -> None:
+    def _doubt(self, run: DeviceRun) -> None:
         """A device was told to act, and its answer goes to nobody: it may do so until its time is over."""
         job = self._jobs.get(run.job)
         if run.purpose == "act" and run.action != "on" and run.started is not None and job is not None:
@@ -538,7 +538,7 @@ class Fencer:
         if run is not None:
             self._settle(run, None, "", "the executor did not answer in time")
 
-    def _settle(self, run: Run, exit_code: int | None, output: str, errors: str) -> None:
+    def _settle(self, run: DeviceRun, exit_code: int | None, output: str, errors: str) -> None:
         """A run is over: whoever waits for it goes on."""
         if run.purpose == "metadata":
             self._learn(run, exit_code, output)
@@ -547,7 +547,7 @@ class Fencer:
         if job is None:
             return
         if run.purpose == "look":
-            if exit_code == OFF and job.stage is Stage.DELAYING:
+            if exit_code == OFF and job.stage is JobStage.DELAYING:
                 self._out.append(CancelTimer(job.delay_timer))
                 self._next_alternative(job)
             return
@@ -564,7 +564,7 @@ class Fencer:
         else:
             self._step_failed(job, job.attempt, run, describe_end(exit_code, errors or output))
 
-    def _learn(self, run: Run, exit_code: int | None, output: str) -> None:
+    def _learn(self, run: DeviceRun, exit_code: int | None, output: str) -> None:
         device = run.device
         try:
             self._device_registry.learn(device, exit_code, output)
@@ -586,14 +586,14 @@ class Fencer:
         job = self._jobs.get(int(number))
         if job is None:
             return
-        if kind == "delay" and job.stage is Stage.DELAYING:
+        if kind == "delay" and job.stage is JobStage.DELAYING:
             self._out += self._runs.kill(job.number)
             self._next_alternative(job)
-        elif kind == "forward" and job.stage is Stage.FORWARDED:
+        elif kind == "forward" and job.stage is JobStage.FORWARDED:
             self._forward_failed(job, f"{job.asked[-1]} did not answer in time")
-        elif kind == "reset" and job.stage is Stage.OWN_RESET and self._is_here(job.target):
+        elif kind == "reset" and job.stage is JobStage.OWN_RESET and self._is_here(job.target):
             self._finish(job, ok=False, device="", by=self._node, reason="it was told to reset itself, and did not")
-        elif kind == "reset" and job.stage is Stage.OWN_RESET:
+        elif kind == "reset" and job.stage is JobStage.OWN_RESET:
             self._await_own_reset(job)
 
     # The end
@@ -628,7 +628,7 @@ class Fencer:
         )  # fmt: skip
         self._out.append(FencingDone(event.id, event.target, "off", True, MANUAL, self._node, "", life))
 
-    def _finish(self, job: Job, *, ok: bool, device: str, by: str, reason: str, needless: bool = False) -> None:
+    def _finish(self, job: FencingJob, *, ok: bool, device: str, by: str, reason: str, needless: bool = False) -> None:
         """Tell everybody who waits; `needless`: it is given up because nobody needs it any more."""
         del self._jobs[job.number]
         self._out += self._runs.kill(job.number)
@@ -658,7 +658,7 @@ class Fencer:
         if ok:
             self._satisfy(job, device, by)
 
-    def _satisfy(self, done: Job, device: str, by: str) -> None:
+    def _satisfy(self, done: FencingJob, device: str, by: str) -> None:
         """What waited to end the same life, or an earlier one, has nothing left to do."""
         for other in list(self._jobs.values()):
             same = is_same_node(other.target, done.target) and other.action == done.action != "on"

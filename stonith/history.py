@@ -13,7 +13,7 @@ MAX_CLEANED = 2 * MAX_RECORDS
 """Keys that stay known as cleaned up; the records of older ones are dropped everywhere by then."""
 
 
-class History:
+class FencingHistory:
     """Records by key, oldest first. A record that is over is never changed again, and one that was cleaned up never
     comes back, though a member that was away, or of an older release, still has it."""
 

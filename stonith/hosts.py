@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable
 
 from stonith.device import Device, HostCheck, is_same_node
-from stonith.metadata import Metadata
+from stonith.metadata import FenceAgentMetadata
 
 _SEPARATORS = re.compile(r"[\s,;]+")
 _MAP_SEPARATORS = re.compile(r"[\s;]+")
@@ -49,7 +49,7 @@ def parse_list_output(output: str) -> tuple[str, ...]:
     return tuple(found)
 
 
-def host_check(device: Device, metadata: Metadata) -> HostCheck:
+def host_check(device: Device, metadata: FenceAgentMetadata) -> HostCheck:
     """How it is found out whether the device can fence a node.
 
     pcmk_host_check says so; without it a device with pcmk_host_list or pcmk_host_map fences those, one whose agent can
@@ -91,7 +91,7 @@ def device_name_of(device: Device, target: str) -> str:
 
 
 def agent_parameters(
-    device: Device, metadata: Metadata, target: str | None, listed: tuple[str, ...] = ()
+    device: Device, metadata: FenceAgentMetadata, target: str | None, listed: tuple[str, ...] = ()
 ) -> dict[str, str]:
     """What the agent gets besides its action: its own parameters, and which node is meant (None: no node).
 

@@ -3,7 +3,7 @@
 from stonith.device import DEFAULT_QUERY_TIMEOUT_MS, Device, QueryAction
 from stonith.device_registry import DeviceRegistry
 from stonith.hosts import in_static_list
-from stonith.runs import Run, Runs, describe_end
+from stonith.runs import DeviceRun, DeviceRuns, describe_end
 
 
 class Inquiry:
@@ -12,7 +12,7 @@ class Inquiry:
     Only a clear answer counts: a device that gives none is asked in another way, and in the end does not reach it.
     """
 
-    def __init__(self, device_registry: DeviceRegistry, runs: Runs, job: int, target: str) -> None:
+    def __init__(self, device_registry: DeviceRegistry, runs: DeviceRuns, job: int, target: str) -> None:
         """`job`: the number of the one that wants to know."""
         self._device_registry = device_registry
         self._runs = runs
@@ -55,7 +55,7 @@ class Inquiry:
         self._wanted.discard(run)
         return True
 
-    def answered(self, run: Run, exit_code: int | None, output: str, errors: str) -> str:
+    def answered(self, run: DeviceRun, exit_code: int | None, output: str, errors: str) -> str:
         """A device was asked and this came of it; why it does not reach the target, where it failed to say so."""
         device = run.device
         self._wanted.discard(run.number)
@@ -82,7 +82,7 @@ class Inquiry:
         self._wanted.add(self._runs.begin(self._job, "query", device, action, parameters, timeout_ms))
 
 
-def ask_strangers(device_registry: DeviceRegistry, runs: Runs) -> set[int]:
+def ask_strangers(device_registry: DeviceRegistry, runs: DeviceRuns) -> set[int]:
     """Ask agents of which nothing is known for their metadata; the runs that will tell."""
     return {
         runs.metadata_run(device.agent) or runs.begin(0, "metadata", device, "metadata", {}, DEFAULT_QUERY_TIMEOUT_MS)

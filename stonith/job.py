@@ -5,14 +5,14 @@ from enum import Enum
 
 import msgspec
 
-from stonith.attempt import Attempt
+from stonith.attempt import FencingAttempt
 from stonith.device import FenceAction
 from stonith.inquiry import Inquiry
 from stonith.messages import FenceRecord
 from stonith.plan import Alternative
 
 
-class Stage(Enum):
+class JobStage(Enum):
     """How far a job is; it only moves down this list, except that FORWARDED follows any before it."""
 
     QUEUED = "queued"
@@ -46,7 +46,7 @@ Waiter = LocalWaiter | RemoteWaiter
 
 
 @dataclass(slots=True)
-class Job:
+class FencingJob:
     """One target, one action, everybody who waits for it."""
 
     number: int
@@ -64,11 +64,11 @@ class Job:
     """Whether a device may have begun, here or where the request was given to."""
     by_people: bool = False
     """Whether a person or a tool wants it; otherwise the cluster alone does."""
-    stage: Stage = Stage.QUEUED
+    stage: JobStage = JobStage.QUEUED
     inquiry: Inquiry | None = None
     """Which devices reach the target; None before it begins."""
     plan: list[Alternative] = field(default_factory=list)
-    attempt: Attempt | None = None
+    attempt: FencingAttempt | None = None
     """The alternative that is being tried; None before the first one."""
     asked: list[str] = field(default_factory=list)
     """Members that were asked to do it, the last one being asked now."""

@@ -14,7 +14,7 @@ class MetadataError(ValueError):
     """An agent's metadata can't be read; the message says why."""
 
 
-class Metadata(msgspec.Struct, frozen=True):
+class FenceAgentMetadata(msgspec.Struct, frozen=True):
     """The part of an agent's metadata that decides how it is asked."""
 
     actions: tuple[str, ...]
@@ -38,13 +38,13 @@ class Metadata(msgspec.Struct, frozen=True):
         return None
 
 
-ASSUMED = Metadata(actions=("off", "reboot", "metadata"), parameters=("port",))
+ASSUMED = FenceAgentMetadata(actions=("off", "reboot", "metadata"), parameters=("port",))
 """Of an agent whose metadata can't be had: it can be asked to act, and not for anything else; nor to switch on what it
 switched off, since that may be unfencing."""
 _UNFENCING = ("automatic", "required", "on_target")
 
 
-def parse_metadata(text: str) -> Metadata:
+def parse_metadata(text: str) -> FenceAgentMetadata:
     """Read the XML that an agent prints for `metadata`.
 
     Raises MetadataError when it is not the XML of a resource agent or lists no action.
@@ -65,7 +65,7 @@ def parse_metadata(text: str) -> Metadata:
     if not actions:
         raise MetadataError("it lists no actions")
     on = root.findall("actions/action[@name='on']")
-    return Metadata(
+    return FenceAgentMetadata(
         actions,
         parameters,
         on_is_unfencing=any(_is_set(element.get(name)) for element in on for name in _UNFENCING),

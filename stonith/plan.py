@@ -4,11 +4,11 @@ from collections.abc import Mapping
 
 import msgspec
 
-from stonith.device import Device, FenceAction, Level
-from stonith.metadata import Metadata
+from stonith.device import Device, FenceAction, TopologyLevel
+from stonith.metadata import FenceAgentMetadata
 
 
-class Step(msgspec.Struct, frozen=True):
+class DeviceStep(msgspec.Struct, frozen=True):
     """One action on one device. Where it may fail, the node is down already and only stays off."""
 
     device: Device
@@ -16,7 +16,7 @@ class Step(msgspec.Struct, frozen=True):
     may_fail: bool = False
 
 
-Alternative = tuple[Step, ...]
+Alternative = tuple[DeviceStep, ...]
 _MEANS_OFF = ("off", "poweroff", "disable")
 """What agents call switching off, where pcmk_reboot_action names it."""
 
@@ -24,8 +24,8 @@ _MEANS_OFF = ("off", "poweroff", "disable")
 def alternatives(
     action: FenceAction,
     usable: list[Device],
-    levels: list[Level] | None,
-    metadata: Mapping[str, Metadata],
+    levels: list[TopologyLevel] | None,
+    metadata: Mapping[str, FenceAgentMetadata],
 ) -> list[Alternative]:
     """All ways to do `action` to `target`, the one to be tried first at the front.
 
@@ -42,37 +42,37 @@ def alternatives(
     return [_sequence(devices, action, metadata) for devices in sets if devices]
 
 
-def unfencing(usable: list[Device], metadata: Mapping[str, Metadata]) -> Alternative:
+def unfencing(usable: list[Device], metadata: Mapping[str, FenceAgentMetadata]) -> Alternative:
     """The steps that give a node back what devices took from it; none where no device takes anything but power.
 
     All of them, whatever the levels say: each opens the way to other disks or ports, and the node needs all of these.
     """
     return tuple(
-        Step(device, "on")
+        DeviceStep(device, "on")
         for device in usable
         if device.provides == "unfencing" or metadata[device.agent].on_is_unfencing
     )
 
 
-def _sequence(devices: list[Device], action: FenceAction, metadata: Mapping[str, Metadata]) -> Alternative:
+def _sequence(devices: list[Device], action: FenceAction, metadata: Mapping[str, FenceAgentMetadata]) -> Alternative:
     """The steps for devices that all have to act.
 
     A reboot with several devices is off with all, then on with those that may: rebooting one power supply after the
     other would leave the node running all the time. A device that can't reboot is switched off, and stays so.
     """
     if action != "reboot" or (len(devices) == 1 and _can_reboot(devices[0], metadata)):
-        return tuple(Step(device, action) for device in devices)
-    off = tuple(Step(device, "off") for device in devices)
+        return tuple(DeviceStep(device, action) for device in devices)
+    off = tuple(DeviceStep(device, "off") for device in devices)
     if len(devices) == 1:
         return off
-    return off + tuple(Step(device, "on", may_fail=True) for device in devices if _comes_back(device, metadata))
+    return off + tuple(DeviceStep(device, "on", may_fail=True) for device in devices if _comes_back(device, metadata))
 
 
-def _can_reboot(device: Device, metadata: Mapping[str, Metadata]) -> bool:
+def _can_reboot(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> bool:
     return metadata[device.agent].supports("reboot") or "pcmk_reboot_action" in device.parameters
 
 
-def _comes_back(device: Device, metadata: Mapping[str, Metadata]) -> bool:
+def _comes_back(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> bool:
     """Whether a reboot with this device ends with the node switched on.
 
     Not where the configuration says that a reboot is to be off, nor where the agent can't reboot: its `on` is no part

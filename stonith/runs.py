@@ -17,7 +17,7 @@ Purpose = Literal["metadata", "query", "look", "act"]
 
 
 @dataclass(slots=True)
-class Run:
+class DeviceRun:
     """An agent that is running, or waits until its device has a free place."""
 
     number: int
@@ -35,14 +35,14 @@ class Run:
         return now - self.started if self.started is not None else 0
 
 
-class Runs:
+class DeviceRuns:
     """Owns the numbers of runs: each is answered, lost or killed once, and an answer to any other means nothing.
 
     What is begun waits for its turn on its device: most take one session at a time, and refuse or mix up a second.
     """
 
     def __init__(self) -> None:
-        self._runs: dict[int, Run] = {}
+        self._runs: dict[int, DeviceRun] = {}
         self._last = 0
 
     def begin(
@@ -57,12 +57,12 @@ class Runs:
         """Have an agent run as soon as its device has a free place; the number of the run."""
         self._last += 1
         order = RunAgent(self._last, device.id, device.agent, device.command(action), parameters, timeout_ms)
-        self._runs[self._last] = Run(self._last, purpose, device, action, job, order)
+        self._runs[self._last] = DeviceRun(self._last, purpose, device, action, job, order)
         return self._last
 
-    def start(self, now: Milliseconds) -> tuple[list[Run], list[RunEffect]]:
+    def start(self, now: Milliseconds) -> tuple[list[DeviceRun], list[RunEffect]]:
         """Start what has waited and may run now: first what fences, then what asks."""
-        started: list[Run] = []
+        started: list[DeviceRun] = []
         effects: list[RunEffect] = []
         waiting = [run for run in self._runs.values() if run.started is None]
         for run in sorted(waiting, key=lambda run: run.purpose != "act"):
@@ -87,12 +87,12 @@ class Runs:
         """The run that asks this agent for its metadata, if there is one."""
         return next((n for n, r in self._runs.items() if r.purpose == "metadata" and r.device.agent == agent), None)
 
-    def end(self, number: int) -> tuple[Run | None, list[RunEffect]]:
+    def end(self, number: int) -> tuple[DeviceRun | None, list[RunEffect]]:
         """A run was answered; None if nobody waits for it any more."""
         run = self._runs.pop(number, None)
         return run, [CancelTimer(_guard(number))] if run is not None else []
 
-    def expire(self, number: int) -> tuple[Run | None, list[RunEffect]]:
+    def expire(self, number: int) -> tuple[DeviceRun | None, list[RunEffect]]:
         """A run's guard fired: it is given up."""
         run = self._runs.pop(number, None)
         return run, [KillAgent(number)] if run is not None else []

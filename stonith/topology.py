@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from cib.values.posix_pattern import posix_pattern
 from cib.values.posix_syntax import PatternError
-from stonith.device import Level, is_same_node
+from stonith.device import TopologyLevel, is_same_node
 
 
 class UnreadableLevel(ValueError):
     """A level that can't be read may mean the node, so that no device is known to be enough for it."""
 
 
-def levels_for(target: str, levels: tuple[Level, ...]) -> list[Level] | None:
+def levels_for(target: str, levels: tuple[TopologyLevel, ...]) -> list[TopologyLevel] | None:
     """The levels of a node in the order in which they are tried; None: it has none, and each device is enough.
 
     Levels that name the node count before those that mean it by a pattern or an attribute, as in Pacemaker.
@@ -30,7 +30,7 @@ def levels_for(target: str, levels: tuple[Level, ...]) -> list[Level] | None:
     return None
 
 
-def unreadable(levels: tuple[Level, ...]) -> list[str]:
+def unreadable(levels: tuple[TopologyLevel, ...]) -> list[str]:
     """What is wrong with patterns that can't be read, in the document's order."""
     return [
         f"the target-pattern '{level.target}' of fencing level {level.index} ({','.join(level.devices)}) "
@@ -49,7 +49,7 @@ def pattern_problem(pattern: str) -> str:
     return ""
 
 
-def _means(level: Level, target: str) -> bool:
+def _means(level: TopologyLevel, target: str) -> bool:
     if level.means == "attribute":
         return is_same_node(level.target, target)
     return not pattern_problem(level.target) and posix_pattern(level.target).is_in(target)

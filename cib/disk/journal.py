@@ -31,7 +31,7 @@ _HEAD = struct.Struct(">4sI16s")
 _MAGIC = b"PKJ1"
 
 
-class Entry(msgspec.Struct, frozen=True):
+class JournalEntry(msgspec.Struct, frozen=True):
     """One version of the configuration."""
 
     number: int
@@ -63,7 +63,7 @@ class Journal:
         self.number = number
         """The greatest number that was given to an entry."""
 
-    def newest(self) -> Entry | None:
+    def newest(self) -> JournalEntry | None:
         """Return the last of the whole entries that follow each other from the beginning of the file."""
         data = self._files.read(JOURNAL) or b""
         found = None
@@ -81,7 +81,7 @@ class Journal:
             found, last = content, number
         if found is None:
             return None
-        entry = msgspec.msgpack.decode(found, type=Entry)
+        entry = msgspec.msgpack.decode(found, type=JournalEntry)
         self.number = max(self.number, entry.number)
         return entry
 
@@ -92,7 +92,7 @@ class Journal:
     def append(self, point: HistoryPoint, document: bytes) -> None:
         """Bring a version to the disk. Raises `OSError`."""
         self.number += 1
-        content = msgspec.msgpack.encode(Entry(self.number, point, document))
+        content = msgspec.msgpack.encode(JournalEntry(self.number, point, document))
         data = _HEAD.pack(_MAGIC, len(content), _checksum(content)) + content
         # Until it is known to be whole, nothing may stand behind it.
         self._is_open = False

@@ -45,7 +45,7 @@ class StoreRecord(msgspec.Struct, frozen=True):
 FORMAT = 1
 
 
-class Origin(Enum):
+class DocumentOrigin(Enum):
     """Where the document that is used comes from."""
 
     OURS = "the version that was written last"
@@ -55,7 +55,7 @@ class Origin(Enum):
     EMPTY = "a new, empty document"
 
 
-class Aside(msgspec.Struct, frozen=True):
+class DivergentDocument(msgspec.Struct, frozen=True):
     """A document that is not used, to be kept aside for people."""
 
     content: bytes
@@ -68,8 +68,8 @@ class Start(msgspec.Struct, frozen=True):
 
     document: bytes
     point: HistoryPoint
-    origin: Origin
-    aside: Aside | None = None
+    origin: DocumentOrigin
+    aside: DivergentDocument | None = None
     warnings: tuple[str, ...] = ()
 
 
@@ -130,14 +130,14 @@ def decide(
     digest = document.configuration_digest()
     if record is None:
         point = start(_on_disk(document.version), digest)
-        return Start(found, point, Origin.IMPORTED, warnings=warnings)
+        return Start(found, point, DocumentOrigin.IMPORTED, warnings=warnings)
     known = point_of(record, digest)
     if known is not None:
-        return Start(found, known, Origin.OURS)
+        return Start(found, known, DocumentOrigin.OURS)
     return _edited(document, record, archives, source)
 
 
-class Unfinished(msgspec.Struct, frozen=True):
+class UnstoredVersion(msgspec.Struct, frozen=True):
     """The journal has a version that the store's files have not."""
 
     base: HistoryPoint | None
@@ -146,7 +146,7 @@ class Unfinished(msgspec.Struct, frozen=True):
     """The last entry of the journal that cib.xml contains."""
 
 
-def unfinished(record: StoreRecord | None, found: bytes | None, newest: int) -> Unfinished | None:
+def unfinished(record: StoreRecord | None, found: bytes | None, newest: int) -> UnstoredVersion | None:
     """Say whether entry `newest` of the journal was acknowledged after what the files hold.
 
     Without a record nothing is known of the journal either: somebody made a new beginning. A document that was restored
@@ -156,16 +156,16 @@ def unfinished(record: StoreRecord | None, found: bytes | None, newest: int) -> 
         return None
     digest = _digest_of(found)
     if digest == record.point.digest:
-        base = Unfinished(record.point, record.journal)
+        base = UnstoredVersion(record.point, record.journal)
     elif record.before is not None and digest == record.before.digest:
-        base = Unfinished(record.before, record.journal_before)
+        base = UnstoredVersion(record.before, record.journal_before)
     elif digest and (known := point_of(record, digest)) is not None:
         if record.before is None or known.version <= record.before.version:
             return None
         # Of a write that the disk refused after the document had its name: whether that was safe was not known.
-        base = Unfinished(known, record.journal_before)
+        base = UnstoredVersion(known, record.journal_before)
     else:
-        base = Unfinished(None, record.journal)
+        base = UnstoredVersion(None, record.journal)
     return base if newest > base.number else None
 
 
@@ -198,7 +198,7 @@ def _own(found: bytes, record: StoreRecord | None, source: str) -> Start | None:
         # The digest says nothing of what else stands in it.
         return None
     known = point_of(record, document.configuration_digest()) if record is not None else None
-    return Start(found, known, Origin.OURS) if known is not None else None
+    return Start(found, known, DocumentOrigin.OURS) if known is not None else None
 
 
 def _require_valid(document: Document, content: bytes, validator: Validator, source: str) -> None:
@@ -240,17 +240,17 @@ def _edited(document: Document, record: StoreRecord, archives: Archives, source:
             f"{source} was edited, but from version {claimed.configuration}; "
             f"the newest one here is {newest.version.configuration}"
         )
-        aside = Aside(document.to_bytes(), reason, str(claimed.configuration))
+        aside = DivergentDocument(document.to_bytes(), reason, str(claimed.configuration))
         good = _newest_good(record, archives)
         if good is None:
             raise UnusableError(f"{reason}, and no copy of that one is left")
-        return Start(good[0], good[1], Origin.ARCHIVE, aside, (f"{reason}: it is kept aside and not used",))
+        return Start(good[0], good[1], DocumentOrigin.ARCHIVE, aside, (f"{reason}: it is kept aside and not used",))
     if claimed.configuration == newest.version.configuration:
         document.root.set("epoch", str(newest.version.epoch + 1))
     document.root.set("num_updates", "0")
     point = extend(newest, document.version, document.configuration_digest(), newest.members, forced=True)
     text = f"{source} was edited while the cluster was stopped: it is taken as version {document.version.configuration}"
-    return Start(document.to_bytes(), point, Origin.EDITED, warnings=(text,))
+    return Start(document.to_bytes(), point, DocumentOrigin.EDITED, warnings=(text,))
 
 
 def _instead(
@@ -266,7 +266,7 @@ def _instead(
         raise UnusableError(f"{source} can't be used: {error.text}", details)
     reason = f"{source} can't be used: {error.text}"
     text = f"{reason}; it is kept aside, version {good[1].version.configuration} is used instead"
-    return Start(good[0], good[1], Origin.ARCHIVE, Aside(found, reason), (text, *details[1:]))
+    return Start(good[0], good[1], DocumentOrigin.ARCHIVE, DivergentDocument(found, reason), (text, *details[1:]))
 
 
 def _without_document(
@@ -278,10 +278,10 @@ def _without_document(
     good = _newest_good(record, archives) if record is not None else None
     if good is not None:
         text = f"{source} is missing, the archived version {good[1].version.configuration} is used"
-        return Start(good[0], good[1], Origin.ARCHIVE, warnings=(text,))
+        return Start(good[0], good[1], DocumentOrigin.ARCHIVE, warnings=(text,))
     document = empty()
     point = start(document.version, document.configuration_digest())
-    return Start(document.to_bytes(), point, Origin.EMPTY)
+    return Start(document.to_bytes(), point, DocumentOrigin.EMPTY)
 
 
 def _newest_good(record: StoreRecord | None, archives: Archives) -> tuple[bytes, HistoryPoint] | None:

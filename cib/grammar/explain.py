@@ -12,10 +12,10 @@ from difflib import get_close_matches
 from cib.grammar.patterns import (
     NOT_ALLOWED,
     After,
-    Attribute,
-    Choice,
+    AttributePattern,
+    ChoicePattern,
     ElementPattern,
-    Group,
+    GroupPattern,
     Interleave,
     OneOrMore,
     Pattern,
@@ -171,9 +171,9 @@ def _element_names(pattern: Pattern) -> list[str]:
         current = waiting.pop()
         if isinstance(current, ElementPattern):
             names.add(current.name or "any")
-        elif isinstance(current, Choice | Interleave):
+        elif isinstance(current, ChoicePattern | Interleave):
             waiting += [current.left, current.right]
-        elif isinstance(current, Group):
+        elif isinstance(current, GroupPattern):
             waiting += [current.left, current.right] if current.left.nullable else [current.left]
         elif isinstance(current, OneOrMore):
             waiting.append(current.inner)
@@ -182,15 +182,15 @@ def _element_names(pattern: Pattern) -> list[str]:
     return sorted(names)
 
 
-def _open_attributes(pattern: Pattern) -> list[Attribute]:
+def _open_attributes(pattern: Pattern) -> list[AttributePattern]:
     """Return the attributes that may still come in a start tag."""
-    found: list[Attribute] = []
+    found: list[AttributePattern] = []
     waiting = [pattern]
     while waiting:
         current = waiting.pop()
-        if isinstance(current, Attribute):
+        if isinstance(current, AttributePattern):
             found.append(current)
-        elif isinstance(current, Choice | Interleave | Group):
+        elif isinstance(current, ChoicePattern | Interleave | GroupPattern):
             waiting += [current.right, current.left]
         elif isinstance(current, OneOrMore):
             waiting.append(current.inner)
@@ -210,7 +210,7 @@ def _needed(pattern: Pattern, *, attributes: bool) -> list[_Names]:
 
 
 def _alternatives(pattern: Pattern, *, attributes: bool) -> list[_Names]:
-    if isinstance(pattern, Attribute):
+    if isinstance(pattern, AttributePattern):
         return [(pattern.name or "any",)] if attributes else [()]
     if isinstance(pattern, ElementPattern):
         return [()] if attributes else [(pattern.name or "any",)]
@@ -218,11 +218,11 @@ def _alternatives(pattern: Pattern, *, attributes: bool) -> list[_Names]:
         return _alternatives(pattern.left, attributes=attributes)
     if isinstance(pattern, OneOrMore):
         return _alternatives(pattern.inner, attributes=attributes)
-    if isinstance(pattern, Choice):
+    if isinstance(pattern, ChoicePattern):
         return _few(
             [*_alternatives(pattern.left, attributes=attributes), *_alternatives(pattern.right, attributes=attributes)]
         )
-    if isinstance(pattern, Group | Interleave):
+    if isinstance(pattern, GroupPattern | Interleave):
         left = _alternatives(pattern.left, attributes=attributes)
         right = _alternatives(pattern.right, attributes=attributes)
         return _few([(*one, *two) for one in left for two in right])

@@ -53,7 +53,7 @@ class Data(Pattern):
     banned: tuple[str, ...]
 
 
-class Attribute(Pattern):
+class AttributePattern(Pattern):
     """An attribute; `name` None: any."""
 
     __slots__ = ("content", "name")
@@ -75,13 +75,13 @@ class _Pair(Pattern):
     right: Pattern
 
 
-class Choice(_Pair):
+class ChoicePattern(_Pair):
     """Either of two."""
 
     __slots__ = ()
 
 
-class Group(_Pair):
+class GroupPattern(_Pair):
     """Both, one after the other (attributes in any order)."""
 
     __slots__ = ()
@@ -139,11 +139,11 @@ def choice(left: Pattern, right: Pattern) -> Pattern:
         return left
     if _among(right, left):
         return left
-    return _pair(Choice, left, right, nullable=left.nullable or right.nullable)
+    return _pair(ChoicePattern, left, right, nullable=left.nullable or right.nullable)
 
 
 def _among(pattern: Pattern, alternatives: Pattern) -> bool:
-    while isinstance(alternatives, Choice):
+    while isinstance(alternatives, ChoicePattern):
         if alternatives.right is pattern:
             return True
         alternatives = alternatives.left
@@ -152,7 +152,7 @@ def _among(pattern: Pattern, alternatives: Pattern) -> bool:
 
 def group(left: Pattern, right: Pattern) -> Pattern:
     """One pattern after the other."""
-    return _both(Group, left, right)
+    return _both(GroupPattern, left, right)
 
 
 def interleave(left: Pattern, right: Pattern) -> Pattern:
@@ -193,14 +193,14 @@ def apply_after(function: Callable[[Pattern], Pattern], pattern: Pattern) -> Pat
     """Change what follows the element in an `After`."""
     if isinstance(pattern, After):
         return after(pattern.left, function(pattern.right))
-    if isinstance(pattern, Choice):
+    if isinstance(pattern, ChoicePattern):
         return choice(apply_after(function, pattern.left), apply_after(function, pattern.right))
     return NOT_ALLOWED
 
 
 def open_tag(pattern: Pattern, name: str) -> Pattern:
     """Return what is allowed after the beginning of an element's start tag."""
-    if isinstance(pattern, Choice):
+    if isinstance(pattern, ChoicePattern):
         return choice(open_tag(pattern.left, name), open_tag(pattern.right, name))
     if isinstance(pattern, ElementPattern):
         return after(pattern.content(), EMPTY) if pattern.name in (None, name) else NOT_ALLOWED
@@ -210,7 +210,7 @@ def open_tag(pattern: Pattern, name: str) -> Pattern:
     if isinstance(pattern, After):
         following = pattern.right
         return apply_after(lambda rest: after(rest, following), open_tag(pattern.left, name))
-    if isinstance(pattern, Group):
+    if isinstance(pattern, GroupPattern):
         left, right = pattern.left, pattern.right
         first = apply_after(lambda rest: group(rest, right), open_tag(left, name))
         return choice(first, open_tag(right, name)) if left.nullable else first
@@ -225,16 +225,16 @@ def open_tag(pattern: Pattern, name: str) -> Pattern:
 
 def take_attribute(pattern: Pattern, name: str, fits: Callable[[Pattern], bool]) -> Pattern:
     """Return what is allowed after an attribute; `fits` says whether its value has a pattern."""
-    if isinstance(pattern, Attribute):
+    if isinstance(pattern, AttributePattern):
         return EMPTY if pattern.name in (None, name) and fits(pattern.content) else NOT_ALLOWED
     if isinstance(pattern, After):
         return after(take_attribute(pattern.left, name, fits), pattern.right)
-    if isinstance(pattern, Choice):
+    if isinstance(pattern, ChoicePattern):
         return choice(take_attribute(pattern.left, name, fits), take_attribute(pattern.right, name, fits))
     if isinstance(pattern, OneOrMore):
         return group(take_attribute(pattern.inner, name, fits), choice(pattern, EMPTY))
-    if isinstance(pattern, Group | Interleave):
-        combine = group if isinstance(pattern, Group) else interleave
+    if isinstance(pattern, GroupPattern | Interleave):
+        combine = group if isinstance(pattern, GroupPattern) else interleave
         return choice(
             combine(take_attribute(pattern.left, name, fits), pattern.right),
             combine(pattern.left, take_attribute(pattern.right, name, fits)),
@@ -244,15 +244,15 @@ def take_attribute(pattern: Pattern, name: str, fits: Callable[[Pattern], bool])
 
 def close_tag(pattern: Pattern, *, lenient: bool = False) -> Pattern:
     """Return what is allowed after a complete start tag; lenient: as if missing attributes were there."""
-    if isinstance(pattern, Attribute):
+    if isinstance(pattern, AttributePattern):
         return EMPTY if lenient else NOT_ALLOWED
     if isinstance(pattern, After):
         return after(close_tag(pattern.left, lenient=lenient), pattern.right)
-    if isinstance(pattern, Choice):
+    if isinstance(pattern, ChoicePattern):
         return choice(close_tag(pattern.left, lenient=lenient), close_tag(pattern.right, lenient=lenient))
     if isinstance(pattern, OneOrMore):
         return one_or_more(close_tag(pattern.inner, lenient=lenient))
-    if isinstance(pattern, Group):
+    if isinstance(pattern, GroupPattern):
         return group(close_tag(pattern.left, lenient=lenient), close_tag(pattern.right, lenient=lenient))
     if isinstance(pattern, Interleave):
         return interleave(close_tag(pattern.left, lenient=lenient), close_tag(pattern.right, lenient=lenient))
@@ -261,7 +261,7 @@ def close_tag(pattern: Pattern, *, lenient: bool = False) -> Pattern:
 
 def end_tag(pattern: Pattern, *, lenient: bool = False) -> Pattern:
     """Return what is allowed after an element; lenient: as if missing children were there."""
-    if isinstance(pattern, Choice):
+    if isinstance(pattern, ChoicePattern):
         return choice(end_tag(pattern.left, lenient=lenient), end_tag(pattern.right, lenient=lenient))
     if isinstance(pattern, After):
         return pattern.right if lenient or pattern.left.nullable else NOT_ALLOWED
@@ -272,11 +272,11 @@ def take_element(pattern: Pattern, taken: Pattern) -> Pattern:
     """Return what is allowed after an element that matches `taken`."""
     if isinstance(pattern, ElementPattern):
         return EMPTY if pattern is taken else NOT_ALLOWED
-    if isinstance(pattern, Choice):
+    if isinstance(pattern, ChoicePattern):
         return choice(take_element(pattern.left, taken), take_element(pattern.right, taken))
     if isinstance(pattern, OneOrMore):
         return group(take_element(pattern.inner, taken), choice(pattern, EMPTY))
-    if isinstance(pattern, Group):
+    if isinstance(pattern, GroupPattern):
         first = group(take_element(pattern.left, taken), pattern.right)
         return choice(first, take_element(pattern.right, taken)) if pattern.left.nullable else first
     if isinstance(pattern, Interleave):

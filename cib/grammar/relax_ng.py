@@ -11,8 +11,8 @@ from cib.grammar.patterns import (
     EMPTY,
     NOT_ALLOWED,
     TEXT,
-    Attribute,
-    Choice,
+    AttributePattern,
+    ChoicePattern,
     Data,
     ElementPattern,
     Pattern,
@@ -46,7 +46,7 @@ _TYPES: dict[str, tuple[Callable[[str], bool], str]] = {
 
 def fits(pattern: Pattern, text: str) -> bool:
     """Say whether an attribute's value has a pattern."""
-    if isinstance(pattern, Choice):
+    if isinstance(pattern, ChoicePattern):
         return fits(pattern.left, text) or fits(pattern.right, text)
     if isinstance(pattern, Value):
         return pattern.text == " ".join(text.split())
@@ -65,7 +65,7 @@ def _fits_expression(pattern: Data, text: str) -> bool:
 
 def described(pattern: Pattern) -> list[str]:
     """Return in words what values a pattern has, one entry for each alternative."""
-    if isinstance(pattern, Choice):
+    if isinstance(pattern, ChoicePattern):
         return [*described(pattern.left), *described(pattern.right)]
     if isinstance(pattern, Value):
         return [pattern.text]
@@ -151,7 +151,7 @@ class Grammar:
                 raise AssertionError(f"our grammars do not use {element.tag!r}")
 
     def _attribute(self, element: Element) -> Pattern:
-        pattern = Attribute()
+        pattern = AttributePattern()
         pattern.name = element.get("name")
         content = self._sequence(element)
         pattern.content = TEXT if content is EMPTY else content

@@ -21,7 +21,7 @@ def compare(before: Element, after: Element, unchanged: Element | None = None) -
 
     `unchanged` is an element of `before` whose partner in `after` only stands for it.
     """
-    return Comparison(unchanged).changes(before, after)
+    return DocumentComparison(unchanged).changes(before, after)
 
 
 def compare_by_journal(before: Element, tree: Tree) -> tuple[Change, ...]:
@@ -63,7 +63,7 @@ class Touched:
         return element in self._new or not self._new.isdisjoint(element.iterancestors())
 
 
-class Comparison:
+class DocumentComparison:
     """How two documents are compared; a subclass may describe the same difference in other changes."""
 
     def __init__(self, unchanged: Element | None = None) -> None:
@@ -137,7 +137,7 @@ class Comparison:
         return not (is_comment(after) or before is self._unchanged or serialise(before) == serialise(after))
 
 
-class _JournalComparison(Comparison):
+class _JournalComparison(DocumentComparison):
     def __init__(self, touched: Touched) -> None:
         super().__init__()
         self._touched = touched

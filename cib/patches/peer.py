@@ -11,12 +11,12 @@ from __future__ import annotations
 from bisect import bisect_left, insort
 from collections.abc import Iterable
 
-from cib.patches.diff import Comparison, match_by_key
+from cib.patches.diff import DocumentComparison, match_by_key
 from cib.patches.patch import Attributes, Modify
 from cib.tree.xml import Element, is_comment
 
 
-class PeerComparison(Comparison):
+class PeerComparison(DocumentComparison):
     """Compares as `crm_diff` does; with `ordered` false the order of attributes does not count."""
 
     def __init__(self, *, ordered: bool = True) -> None:

@@ -16,7 +16,7 @@ from cib.errors import CibError, ParseError, RefusedError
 from cib.operations import Origin, Validator, perform, seal
 from cib.patches.apply import apply_patch
 from cib.patches.patch import Modify, Patch, touches_configuration
-from cib.replication.parts import Parts
+from cib.replication.parts import ConfigurationParts
 from cib.requests import Request
 from cib.tree.xml import new_element
 from cib.values.reports import Report
@@ -51,7 +51,7 @@ class TryOut(msgspec.Struct, frozen=True, tag=True):
     """Whose access lists hold, as `cib.access.lists.Subject` writes it."""
 
 
-class ApplyPatch(msgspec.Struct, frozen=True, tag=True):
+class PatchCopy(msgspec.Struct, frozen=True, tag=True):
     """Apply a large patch of the DC's to a copy; answered with DocumentRead of the same `token`."""
 
     token: int
@@ -66,7 +66,7 @@ class ApplyPatch(msgspec.Struct, frozen=True, tag=True):
 class Tried(msgspec.Struct, frozen=True):
     """What requests made of the copy."""
 
-    parts: Parts
+    parts: ConfigurationParts
     """The copy, which is the replica's alone from now on."""
     patch: Patch
     results: tuple[bytes, ...]
@@ -92,22 +92,22 @@ class DocumentRead(msgspec.Struct, frozen=True, tag=True):
     """A document that is the replica's alone from now on; None: `problem` says why there is none."""
 
     token: int
-    parts: Parts | None
+    parts: ConfigurationParts | None
     problem: str = ""
 
 
-ApartWork = Examine | TryOut | ReadDocument | ApplyPatch
+ApartWork = Examine | TryOut | ReadDocument | PatchCopy
 ApartResult = Examined | TriedOut | DocumentRead
 
 
-def read_document(data: bytes) -> Parts:
+def read_document(data: bytes) -> ConfigurationParts:
     """Read what another node sent, and all that will be asked of it. Raises `ParseError`."""
     return _looked_at(Document.from_bytes(data, "the document of another node"))
 
 
-def _looked_at(document: Document, *, is_valid: bool = False) -> Parts:
+def _looked_at(document: Document, *, is_valid: bool = False) -> ConfigurationParts:
     """Return the parts of what the DC has, with everything at hand that is asked for when it comes into force."""
-    parts = Parts(document)
+    parts = ConfigurationParts(document)
     parts.digest()
     parts.text()
     # To know of each part that it is valid saves the next change a look at all of them.
@@ -138,20 +138,20 @@ def work_apart(work: ApartWork, validator: Validator | None) -> ApartResult:
                 return DocumentRead(token, read_document(data))
             except ParseError as error:
                 return DocumentRead(token, None, error.text)
-        case ApplyPatch():
+        case PatchCopy():
             return _apply(work)
         case _:
             assert_never(work)
 
 
-def _copy_of(work: TryOut | ApplyPatch) -> Document:
+def _copy_of(work: TryOut | PatchCopy) -> Document:
     document = Document.from_bytes(work.document, "the document")
     document.root.set("num_updates", str(work.num_updates))
     document.root.append(new_element("status"))
     return document
 
 
-def _apply(work: ApplyPatch) -> DocumentRead:
+def _apply(work: PatchCopy) -> DocumentRead:
     document = _copy_of(work)
     try:
         apply_patch(document, work.patch, with_digest=False)

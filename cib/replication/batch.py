@@ -29,7 +29,7 @@ _OF_THE_MOMENT = ("have-quorum", "dc-uuid", "no-quorum-panic", "execution-date")
 """Attributes that change without a new configuration."""
 
 
-class Accepted(msgspec.Struct, frozen=True):
+class AcceptedWrite(msgspec.Struct, frozen=True):
     """A write that was carried out. `forced`: the operator wanted it whatever stands against it."""
 
     settled: Settled
@@ -62,7 +62,7 @@ class Batch:
         self._holding = holding
         self._role = role
         self._obstacle = obstacle
-        self._accepted: list[Accepted] = []
+        self._accepted: list[AcceptedWrite] = []
         self._source = holding.version
         self._voters = voters(holding.document)
         self._settings = settings
@@ -133,7 +133,7 @@ class Batch:
     def _count(self, forward: Forward, results: tuple[bytes, ...], *, configuration: bool) -> None:
         """A write is in the document."""
         settled = Settled(forward.id, forward.floor, self._holding.version, configuration, results)
-        self._accepted.append(Accepted(settled, forward.force))
+        self._accepted.append(AcceptedWrite(settled, forward.force))
 
     def _validate(self, document: Document) -> tuple[Report, ...]:
         """Say what is wrong with the configuration: quickly where nothing is, as it should be."""
@@ -168,7 +168,7 @@ class Batch:
         # The digest of the configuration, which `Update` has, is had without going through the status of all nodes.
         return seal(document, 0, self._source, with_digest=False)
 
-    def take(self) -> tuple[tuple[Accepted, ...], CibVersion]:
+    def take(self) -> tuple[tuple[AcceptedWrite, ...], CibVersion]:
         """Return what was carried out and the version before it, and begin anew."""
         accepted, source = tuple(self._accepted), self._source
         self._accepted.clear()

@@ -41,7 +41,7 @@ class WriteId(msgspec.Struct, frozen=True, order=True, array_like=True):
     number: int
 
 
-class HistoryEntry(msgspec.Struct, frozen=True):
+class ChainEntry(msgspec.Struct, frozen=True):
     """One configuration version of the chain."""
 
     version: ConfigurationVersion
@@ -63,7 +63,7 @@ class HistoryPoint(msgspec.Struct, frozen=True):
     stamp: Stamp = NO_STAMP
     confirmed: ConfigurationVersion = ConfigurationVersion(0, 0)
     """The newest version that a DC that might write made or confirmed under the stamp; what is later was forced."""
-    recent: tuple[HistoryEntry, ...] = ()
+    recent: tuple[ChainEntry, ...] = ()
     """The newest configuration versions, oldest first, the present one included."""
     members: tuple[str, ...] = ()
     """The members of the view in which the newest configuration version was made or confirmed."""
@@ -143,7 +143,7 @@ def extend(
     forced: bool = False,
 ) -> HistoryPoint:
     """Return the history with a new configuration version at its end, under the same stamp."""
-    entry = HistoryEntry(version.configuration, digest, point.stamp, forced, writes)
+    entry = ChainEntry(version.configuration, digest, point.stamp, forced, writes)
     confirmed = point.confirmed if forced else version.configuration
     return HistoryPoint(version, digest, point.stamp, confirmed, (*point.recent, entry)[-RECENT_MAX:], members)
 
@@ -153,7 +153,7 @@ def confirm(point: HistoryPoint, stamp: Stamp, members: tuple[str, ...]) -> Hist
     return msgspec.structs.replace(point, stamp=stamp, confirmed=point.version.configuration, members=members)
 
 
-def cut(entries: tuple[HistoryEntry, ...]) -> HistoryPoint:
+def cut(entries: tuple[ChainEntry, ...]) -> HistoryPoint:
     """Return the history that ends with the last of these versions.
 
     Only the stamp under which it was made is sure: a later one may have confirmed versions that are missing here.
@@ -173,7 +173,7 @@ def at_version(point: HistoryPoint, version: CibVersion) -> HistoryPoint:
 
 def start(version: CibVersion, digest: str) -> HistoryPoint:
     """Return the history of a document of which nothing is known but its present state."""
-    entry = HistoryEntry(version.configuration, digest)
+    entry = ChainEntry(version.configuration, digest)
     return HistoryPoint(version, digest, NO_STAMP, version.configuration, (entry,))
 
 

@@ -11,7 +11,7 @@ from cib.patches.apply import apply_patch
 from cib.replica_messages import Settled, Update
 from cib.replication.events import Adopted, Diverged
 from cib.replication.history import RECENT_MAX, HistoryPoint, Relation, WriteId, at_version, extend, relation
-from cib.replication.parts import Parts
+from cib.replication.parts import ConfigurationParts
 from cib.replication.write_ledger import WriteLedger
 from cib.tree.elements import attributes_of
 from cib.values.version import CibVersion
@@ -46,7 +46,7 @@ class ReplicaSettings(msgspec.Struct, frozen=True):
 class Holding:
     """The document and what belongs to it; they change together."""
 
-    def __init__(self, parts: Parts, point: HistoryPoint, validator: Validator | None) -> None:
+    def __init__(self, parts: ConfigurationParts, point: HistoryPoint, validator: Validator | None) -> None:
         assert point.version == parts.document.version, "a history belongs to its document"
         self.parts = parts
         self.point = point
@@ -71,7 +71,7 @@ class Holding:
         self._token += 1
         return self._token
 
-    def follow(self, update: Update, members: tuple[str, ...], applied: Parts | None = None) -> None:
+    def follow(self, update: Update, members: tuple[str, ...], applied: ConfigurationParts | None = None) -> None:
         """Apply a patch of the DC's; raises `PatchError` or `OldDataError` and then changes nothing.
 
         `applied`: what it made of a copy of this document.
@@ -91,7 +91,7 @@ class Holding:
         document.forget_journal()
         self.advance(update.settled, update.configuration_digest, members, forced=update.forced)
 
-    def exchange_configuration(self, parts: Parts) -> None:
+    def exchange_configuration(self, parts: ConfigurationParts) -> None:
         """Let the configuration of another document take the place of ours; its parts are the replica's from now on."""
         parts.move_to(self.document)
         self.parts = parts
@@ -133,7 +133,12 @@ class Holding:
         return max(writes, key=lambda write: (write.incarnation, write.number), default=None)
 
     def take(
-        self, parts: Parts, point: HistoryPoint, settled: tuple[Settled, ...] | None, *, count_past: bool = False
+        self,
+        parts: ConfigurationParts,
+        point: HistoryPoint,
+        settled: tuple[Settled, ...] | None,
+        *,
+        count_past: bool = False,
     ) -> list[Diverged | Adopted | Note]:
         """Replace everything by another node's document; ours is kept aside when it is not part of the other's past.
 

@@ -6,7 +6,7 @@ from cib.patches.patch import Patch
 from cib.replication.events import TIMER_PREFIX, Persist
 from cib.replication.history import HistoryPoint, at_version
 from cib.replication.holding import ReplicaSettings
-from cib.replication.parts import Parts
+from cib.replication.parts import ConfigurationParts
 from cib.values.version import CibVersion
 from ipc.note import Note
 from ipc.timers import SetTimer
@@ -17,7 +17,7 @@ RETRY_TIMER = f"{TIMER_PREFIX}persist"
 KeeperEffect = Persist | SetTimer | Note
 
 
-class Keeper:
+class Persister:
     """Knows what is on disk, what is being written and whether something newer waits.
 
     While one write is under way further versions only wait: the next write takes the newest and so keeps them all
@@ -35,13 +35,13 @@ class Keeper:
         self._dirty = False
         self._patches: list[Patch | None] = []
 
-    def keep(self, parts: Parts, point: HistoryPoint, patch: Patch | None) -> list[KeeperEffect]:
+    def keep(self, parts: ConfigurationParts, point: HistoryPoint, patch: Patch | None) -> list[KeeperEffect]:
         """Keep the document as it is now; `patch` led to it (None: it came as a whole)."""
         self._patches.append(patch)
         self._dirty = True
         return [] if self._writing is not None else self._write(parts, point)
 
-    def persisted(self, token: int, parts: Parts, point: HistoryPoint) -> list[KeeperEffect]:
+    def persisted(self, token: int, parts: ConfigurationParts, point: HistoryPoint) -> list[KeeperEffect]:
         """The disk has what was asked for; goes on with what waits."""
         if token != self._token or self._writing is None:
             return []
@@ -62,11 +62,11 @@ class Keeper:
         note = Note("error", "cib.disk.failed", f"the CIB cannot be written to disk, going on from memory: {reason}")
         return [*([note] if new else []), SetTimer(RETRY_TIMER, Milliseconds(now + self._retry_ms))]
 
-    def retry(self, parts: Parts, point: HistoryPoint) -> list[KeeperEffect]:
+    def retry(self, parts: ConfigurationParts, point: HistoryPoint) -> list[KeeperEffect]:
         """RETRY_TIMER fired."""
         return self._write(parts, point) if self._dirty and self._writing is None else []
 
-    def _write(self, parts: Parts, point: HistoryPoint) -> list[KeeperEffect]:
+    def _write(self, parts: ConfigurationParts, point: HistoryPoint) -> list[KeeperEffect]:
         version = parts.document.version
         self._token += 1
         self._writing = at_version(point, CibVersion(version.admin_epoch, version.epoch, 0))

@@ -22,7 +22,7 @@ class Waiting(msgspec.Struct, frozen=True):
     deadline: Milliseconds
 
 
-class Outbox:
+class OpenWrites:
     """Writes by their number, oldest first."""
 
     def __init__(self, node: str, incarnation: int, deadline_ms: int) -> None:

@@ -67,7 +67,7 @@ class _Section:
         return self._canonical
 
 
-class Parts:
+class ConfigurationParts:
     """Follows a document, whose changes all have to go through the methods of `Tree`."""
 
     def __init__(self, document: Document) -> None:

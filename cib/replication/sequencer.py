@@ -32,9 +32,9 @@ from cib.replication.batch import Batch, ExamineApart, origin_of
 from cib.replication.events import TIMER_PREFIX, Changed, Committed, Effect, RoleChanged, SendTo
 from cib.replication.history import Stamp, WriteId, confirm
 from cib.replication.holding import Holding, ReplicaSettings
-from cib.replication.keeper import Keeper
+from cib.replication.keeper import Persister
 from cib.tree.elements import Attributes, attributes_of
-from cib.tree.room import Room
+from cib.tree.room import SizeLimit
 from cib.values.version import CibVersion, ConfigurationVersion
 from ipc.timers import SetTimer
 from ipc.units import Milliseconds
@@ -62,7 +62,7 @@ QUEUE_MAX = 8192
 class Sequencer:
     """Exists from when this node becomes DC until it is not; all its promises end with it."""
 
-    def __init__(self, settings: ReplicaSettings, holding: Holding, keeper: Keeper, role: RoleChanged) -> None:
+    def __init__(self, settings: ReplicaSettings, holding: Holding, keeper: Persister, role: RoleChanged) -> None:
         assert role.role == "dc"
         self._settings = settings
         self._holding = holding
@@ -77,7 +77,7 @@ class Sequencer:
         """A large write that can't be tried out on a copy."""
         self._acknowledgements = Acknowledgements()
         self._committed: ConfigurationVersion | None = None
-        self._room = Room(settings.document_max)
+        self._room = SizeLimit(settings.document_max)
 
     @property
     def stamp(self) -> Stamp:

@@ -21,7 +21,7 @@ _LEFT_TO_THE_CLUSTER = 16
 """One part in so many."""
 
 
-class Room:
+class SizeLimit:
     """Owns what is known of one document's size."""
 
     def __init__(self, document_max: int) -> None:

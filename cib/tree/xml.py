@@ -13,7 +13,7 @@ from typing import TypeAlias, cast
 from lxml import etree
 
 from cib.errors import InvalidRequestError, ParseError
-from cib.tree.xpath_cost import CostlyExpression, Guard, is_costly
+from cib.tree.xpath_cost import CostGuard, CostlyExpression, is_costly
 from cib.values.element import described as described
 from cib.values.element import name_of as name_of  # elements that can be changed have a name as well
 from ipc.limits import LARGEST_MIB, MIB
@@ -334,7 +334,7 @@ def _quicker(expression: str) -> str:
 
 def _refuse_costly(root: Element, expression: str) -> None:
     """Raise `CostlyExpression` where others would wait for it."""
-    if Guard.on and is_costly(expression, lambda: sum(1 for _ in root.iter())):
+    if CostGuard.on and is_costly(expression, lambda: sum(1 for _ in root.iter())):
         etree.XPath(expression)  # a wrong one matches nothing, at once
         raise CostlyExpression(expression)
 

@@ -93,7 +93,7 @@ def is_costly(expression: str, elements: Callable[[], int], *, answered: bool = 
         return True
 
 
-class Guard:
+class CostGuard:
     """Whether this process refuses costly expressions wherever one is evaluated: others wait for its event loop."""
 
     on = False

@@ -13,7 +13,7 @@ from cib.typed.transient import transient_values
 from cib.values.scalars import is_true, leading_integer
 
 
-class NodeState(msgspec.Struct, frozen=True):
+class NodeStateView(msgspec.Struct, frozen=True):
     """The attributes of a `node_state`. Times are wall clock seconds; 0: it is not, 1: it is, since when is unknown."""
 
     id: str
@@ -50,13 +50,13 @@ class ShutdownLock(msgspec.Struct, frozen=True):
     """Wall clock seconds."""
 
 
-def node_states(document: Document) -> tuple[NodeState, ...]:
+def node_states(document: Document) -> tuple[NodeStateView, ...]:
     """All node states of cluster nodes (remote nodes have none of these values), in the document's order."""
     status = document.section("status")
     if status is None:
         return ()
     return tuple(
-        NodeState(
+        NodeStateView(
             element.get("id", ""),
             element.get("uname", element.get("id", "")),
             _since(element.get("in_ccm")),

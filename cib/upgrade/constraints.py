@@ -5,10 +5,10 @@ from __future__ import annotations
 import copy
 
 from cib.tree.xml import Element, elements, new_element
-from cib.upgrade.told import Told
+from cib.upgrade.told import UpgradeReports
 
 
-def spell_out_locations(configuration: Element, prefix: str, told: Told) -> None:
+def spell_out_locations(configuration: Element, prefix: str, told: UpgradeReports) -> None:
     """Make a location of each rule, and a condition of each lifetime. `prefix` begins all new ids."""
     section = configuration.find("constraints")
     assert section is not None, "a valid document has them"
@@ -27,7 +27,7 @@ def spell_out_locations(configuration: Element, prefix: str, told: Told) -> None
             _lifetime_as_rule(part, prefix)
 
 
-def _drop_lifetime(constraint: Element, told: Told) -> None:
+def _drop_lifetime(constraint: Element, told: UpgradeReports) -> None:
     for lifetime in constraint.findall("lifetime"):
         told.lost(constraint, "its lifetime is dropped, so that it always holds; only locations can depend on time")
         constraint.remove(lifetime)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from cib.tree.xml import Element, name_of, remove_element
-from cib.upgrade.told import Told
+from cib.upgrade.told import UpgradeReports
 
 _GONE_CLASSES = frozenset({"nagios", "upstart"})
 _REFERENCES = ("rsc", "with-rsc", "first", "then")
 
 
-def remove_unsupported(configuration: Element, told: Told) -> None:
+def remove_unsupported(configuration: Element, told: UpgradeReports) -> None:
     """Remove resources that no version from 4.0 on can run."""
     gone: set[str] = set()
     for resource in [*configuration.iter("template"), *configuration.iter("primitive")]:

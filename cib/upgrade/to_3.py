@@ -20,7 +20,7 @@ from cib.catalogue.former_names import (
     fencing_parameter,
 )
 from cib.tree.xml import Element, elements, name_of, new_element, remove_element, replace_element
-from cib.upgrade.told import Told
+from cib.upgrade.told import UpgradeReports
 from cib.values.reports import Report
 
 _SETS = ("cluster_property_set", "instance_attributes", "meta_attributes")
@@ -35,7 +35,7 @@ def upgrade_to_3(root: Element) -> list[Report]:
     configuration = root.find("configuration")
     assert configuration is not None, "a valid document has one"
     _write_out(configuration)
-    told = Told()
+    told = UpgradeReports()
     step = _Step(configuration, told)
     step.cluster_options()
     for node in configuration.iterfind("nodes/node[@type='normal']"):
@@ -104,7 +104,7 @@ def _names(holders: list[Element]) -> set[str]:
 class _Step:
     """Changes one configuration."""
 
-    def __init__(self, configuration: Element, told: Told) -> None:
+    def __init__(self, configuration: Element, told: UpgradeReports) -> None:
         self._configuration = configuration
         self._defaults: dict[str, list[Element]] = {"op_defaults": [], "rsc_defaults": []}
         """What becomes a default, by section."""

@@ -12,7 +12,7 @@ from cib.catalogue.former_names import CLUSTER_NAMES_OF_3
 from cib.tree.xml import Element, elements, name_of, new_element, remove_element, replace_element
 from cib.upgrade.constraints import spell_out_locations
 from cib.upgrade.removals import remove_unsupported
-from cib.upgrade.told import Told
+from cib.upgrade.told import UpgradeReports
 from cib.values.reports import Report
 from cib.values.scalars import ValueFormatError, parse_score
 
@@ -32,7 +32,7 @@ def upgrade_to_4(root: Element) -> list[Report]:
     """Change a document in place; returns what was lost or means something else now."""
     configuration = root.find("configuration")
     assert configuration is not None, "a valid document has one"
-    told = Told()
+    told = UpgradeReports()
     before = copy.deepcopy(configuration)
     _write_out_named_pairs(configuration)
     for parent in list(configuration.iter("*")):
@@ -92,7 +92,7 @@ def _precedence(holder: Element) -> tuple[bool, int]:
     return original.get("id") != _FIRST_SET, -score
 
 
-def _change_pairs(configuration: Element, told: Told) -> None:
+def _change_pairs(configuration: Element, told: UpgradeReports) -> None:
     for holder in list(configuration.iter(*sorted(_SETS))):
         parent = holder.getparent()
         section = name_of(parent) if parent is not None else ""
@@ -112,7 +112,7 @@ def _change_pairs(configuration: Element, told: Told) -> None:
             parent.remove(reference)
 
 
-def _change_cluster_option(holder: Element, pair: Element, told: Told) -> None:
+def _change_cluster_option(holder: Element, pair: Element, told: UpgradeReports) -> None:
     name, value = pair.get("name", ""), pair.get("value", "")
     if name in CLUSTER_NAMES_OF_3:
         pair.set("name", CLUSTER_NAMES_OF_3[name])
@@ -123,7 +123,7 @@ def _change_cluster_option(holder: Element, pair: Element, told: Told) -> None:
         pair.set("value", "off")
 
 
-def _drop_meta_attribute(holder: Element, pair: Element, place: str, told: Told) -> None:
+def _drop_meta_attribute(holder: Element, pair: Element, place: str, told: UpgradeReports) -> None:
     name = pair.get("name", "")
     if name in _GONE_META[place]:
         told.lost(pair, f"{name}={pair.get('value', '')} is dropped: {_GONE_META[place][name]}")
@@ -173,7 +173,7 @@ def _change_resources(configuration: Element) -> None:
             container.set("promoted-max", number)
 
 
-def _drop_high_levels(configuration: Element, told: Told) -> None:
+def _drop_high_levels(configuration: Element, told: UpgradeReports) -> None:
     for level in configuration.findall("fencing-topology/fencing-level"):
         index = level.get("index", "0")
         if int(index) > _LEVELS_MAX:
@@ -198,7 +198,7 @@ def _restore_referenced(configuration: Element, before: Element) -> None:
             known |= {each.get("id") for each in content.iter("*")}
 
 
-def _repair_permissions(configuration: Element, told: Told) -> None:
+def _repair_permissions(configuration: Element, told: UpgradeReports) -> None:
     """A permission for something that is gone is one for nothing: were it left out, another might count instead."""
     known = {each.get("id") for each in configuration.iter("*")}
     permissions = list(configuration.iter("acl_permission"))

@@ -6,7 +6,7 @@ from cib.tree.xml import Element, name_of
 from cib.values.reports import Report
 
 
-class Told:
+class UpgradeReports:
     """Collects reports in the order in which things are met."""
 
     def __init__(self) -> None:

@@ -30,7 +30,7 @@ class _Ways(msgspec.Struct):
     """By the next character, empty at the end of the text; None: the expression was found."""
 
 
-class Pattern:
+class PosixPattern:
     """One expression. Raises PatternError for a text that is none."""
 
     def __init__(self, text: str) -> None:
@@ -188,6 +188,6 @@ def _reach(starts: list[Point], before: str, after: str, reached: dict[Point, No
 
 
 @lru_cache(maxsize=64)
-def posix_pattern(text: str) -> Pattern:
+def posix_pattern(text: str) -> PosixPattern:
     """The pattern of a text; it is kept for a while with what it has learnt. Raises PatternError."""
-    return Pattern(text)
+    return PosixPattern(text)

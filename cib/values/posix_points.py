@@ -9,9 +9,9 @@ from cib.values.posix_syntax import (
     START,
     WORD_END,
     WORD_START,
+    Alternation,
     Anchor,
-    Choice,
-    Group,
+    Capture,
     Letter,
     Repeat,
     Sequence,
@@ -71,13 +71,13 @@ class Points:
                 made = following
                 for part in reversed(parts):
                     made = self._before(part, made, optional=False)
-            case Choice(branches=branches):
+            case Alternation(branches=branches):
                 # glibc goes through an empty branch last, wherever it stands.
                 filled = [branch for branch in branches if not _is_empty(branch)]
                 made = self._make(*(self._before(branch, following, optional=False) for branch in filled))
                 if len(filled) < len(branches):
                     made.ways.append(following)
-            case Group(number=number, inner=inner):
+            case Capture(number=number, inner=inner):
                 end = self._make(following)
                 end.closes, end.optional = number, optional
                 made = self._make(self._before(inner, end, optional=False))

@@ -46,13 +46,13 @@ class Sequence(msgspec.Struct):
     parts: tuple[Tree, ...]
 
 
-class Choice(msgspec.Struct):
+class Alternation(msgspec.Struct):
     """Any one of several."""
 
     branches: tuple[Tree, ...]
 
 
-class Group(msgspec.Struct):
+class Capture(msgspec.Struct):
     """What stands in parentheses, from 1."""
 
     number: int
@@ -67,7 +67,7 @@ class Repeat(msgspec.Struct):
     high: int | None
 
 
-Tree = Letter | Anchor | Sequence | Choice | Group | Repeat
+Tree = Letter | Anchor | Sequence | Alternation | Capture | Repeat
 
 
 def is_word(character: str) -> bool:
@@ -105,9 +105,9 @@ _PLACES = {"<": WORD_START, ">": WORD_END, "b": AT_WORD, "B": IN_WORD, "`": STAR
 def size_of(tree: Tree) -> int:
     """How large an expression is with its bounds written out."""
     match tree:
-        case Sequence(parts=parts) | Choice(branches=parts):
+        case Sequence(parts=parts) | Alternation(branches=parts):
             return 1 + sum(map(size_of, parts))
-        case Group(inner=inner):
+        case Capture(inner=inner):
             return 2 + size_of(inner)
         case Repeat(inner=inner, low=low, high=high):
             return 1 + (size_of(inner) + 1) * max(1, low if high is None else high)
@@ -139,7 +139,7 @@ class Reader:
         while self._next() == "|":
             self._at += 1
             branches.append(self._branch())
-        return branches[0] if len(branches) == 1 else Choice(tuple(branches))
+        return branches[0] if len(branches) == 1 else Alternation(tuple(branches))
 
     def _branch(self) -> Tree:
         parts: list[Tree] = []
@@ -193,7 +193,7 @@ class Reader:
         if self._next() != ")":
             raise PatternError(f"the '(' at character {opened} is not closed")
         self._at += 1
-        return Group(number, inner)
+        return Capture(number, inner)
 
     def _escaped(self) -> Tree:
         character = self._next()

@@ -16,7 +16,7 @@ VALID_S = 300
 Version = tuple[int, int, int]
 
 
-class Agreement(msgspec.Struct, frozen=True):
+class Confirmation(msgspec.Struct, frozen=True):
     """Who was shown what an order interrupts. `until` in seconds since the epoch; `number` lets it count once."""
 
     user: str
@@ -44,14 +44,14 @@ class Signer:
     def sign(self, user: str, shown: Preview, now: int, version: Version = (0, 0, 0)) -> str:
         """What the browser sends back when its user agrees."""
         number = secrets.token_urlsafe(9)
-        agreement = Agreement(
+        agreement = Confirmation(
             user, shown.order, shown.interrupts, now + VALID_S, number, version, shown.confirm, shown.is_unseen,
             shown.promised, shown.is_partial,
         )  # fmt: skip
         content = msgspec.json.encode(agreement)
         return base64.urlsafe_b64encode(hmac.digest(self._key, content, "sha256") + content).decode()
 
-    def read(self, text: str) -> Agreement | None:
+    def read(self, text: str) -> Confirmation | None:
         """The agreement; None where it was not made here."""
         try:
             data = base64.b64decode(text, altchars=b"-_", validate=True)
@@ -60,4 +60,4 @@ class Signer:
         digest, content = data[:32], data[32:]
         if not hmac.compare_digest(digest, hmac.digest(self._key, content, "sha256")):
             return None
-        return msgspec.json.decode(content, type=Agreement)
+        return msgspec.json.decode(content, type=Confirmation)

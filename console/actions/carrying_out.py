@@ -10,9 +10,9 @@ from cib.errors import CibError
 from cib.requests import Request
 from cib.tree.xml import parse_xml
 from console.actions.jobs import DONE, FAILED, Change, Job
-from console.actions.kinds import Kind, Order, rehearse
+from console.actions.kinds import Order, OrderKind, rehearse
 from console.actions.outcome import missed
-from console.actions.trying import Trial
+from console.actions.trying import MemoryBackend
 from crmd.client import Client, ClientError
 from crmsh.actions.outcome import Before, outcome
 from crmsh.actions.waiting import StillToDo, wait_until_idle
@@ -63,7 +63,7 @@ class _Completed(_Written):
         return completed(super().read(), self.client().state())
 
 
-def carry_out(backend: Backend, job: Job, kind: Kind, keep: Callable[[Change], None]) -> None:
+def carry_out(backend: Backend, job: Job, kind: OrderKind, keep: Callable[[Change], None]) -> None:
     """Do it and follow it to its end. `keep` gets what it has changed.
 
     What others see of the job is complete before its state says so. Raises what is no refusal but a fault of ours.
@@ -106,7 +106,7 @@ def _compare(backend: Backend, job: Job, before: Before) -> None:
     job.told += job.mishaps
 
 
-def _work(backend: Backend, job: Job, kind: Kind, keep: Callable[[Change], None], before: bytes) -> None:
+def _work(backend: Backend, job: Job, kind: OrderKind, keep: Callable[[Change], None], before: bytes) -> None:
     def written() -> None:
         job.written = job.written or int(time.time())
 
@@ -116,7 +116,7 @@ def _work(backend: Backend, job: Job, kind: Kind, keep: Callable[[Change], None]
     _remember(job, kind, before, keep, is_live=backend.live)
 
 
-def _remember(job: Job, kind: Kind, before: bytes, keep: Callable[[Change], None], *, is_live: bool) -> None:
+def _remember(job: Job, kind: OrderKind, before: bytes, keep: Callable[[Change], None], *, is_live: bool) -> None:
     """Keep what takes the job back. What others changed meanwhile is not in it: the order is repeated on a copy."""
     if kind.back:
         job.back = Order(kind.back, job.order.name)
@@ -127,7 +127,7 @@ def _remember(job: Job, kind: Kind, before: bytes, keep: Callable[[Change], None
         here = active_nodes(parse_xml(before), job.order.name)
         job.back = Order(job.order.action, job.order.name, here[0]) if len(here) == 1 else None
         return
-    trial = Trial(Document.from_bytes(before))
+    trial = MemoryBackend(Document.from_bytes(before))
     change_before = trial.document.to_bytes_without_status()
     rehearse(kind, trial, job.order, lambda sentence: None)
     change = Change(change_before, trial.document.to_bytes_without_status())

@@ -11,7 +11,7 @@ from threading import Lock
 from msgspec import Struct
 from msgspec.structs import replace
 
-from console.actions.agreement import Agreement, Signer, Version
+from console.actions.agreement import Confirmation, Signer, Version
 from console.actions.carrying_out import TAKING_BACK as TAKING_BACK  # a part of this module for who follows jobs
 from console.actions.carrying_out import carry_out
 from console.actions.jobs import DONE as DONE
@@ -19,10 +19,10 @@ from console.actions.jobs import FAILED as FAILED
 from console.actions.jobs import WORKING as WORKING
 from console.actions.jobs import Job as Job
 from console.actions.jobs import Jobs
-from console.actions.kinds import Kind, Order, Tell, needs_cluster
+from console.actions.kinds import Order, OrderKind, Tell, needs_cluster
 from console.actions.orders import kind_of
 from console.actions.preview import Preview, preview, unseen
-from console.actions.record import Asker, Say, begun, ended, to_the_journal
+from console.actions.record import OrderGiver, Say, begun, ended, to_the_journal
 from console.picture import Picture
 from crmsh.actions.taking_back import take_back
 from crmsh.backend import Backend
@@ -47,10 +47,10 @@ class Shown(Struct, frozen=True):
     why: str = ""
 
 
-class Agreed(Struct, frozen=True):
+class ConfirmedOrder(Struct, frozen=True):
     """An order that can begin: it interrupts no more than its user was shown."""
 
-    agreement: Agreement
+    agreement: Confirmation
     preview: Preview
 
 
@@ -59,12 +59,12 @@ def version_of(picture: Picture) -> Version:
     return picture.reading.document.version if picture.reading.live is not None else UNKNOWN
 
 
-class Desk:
+class OrderQueue:
     """Takes the orders of one console. `preview` and `agreed` belong to the thread that makes pictures."""
 
     def __init__(
         self,
-        others: Mapping[str, Callable[[Order, str], Kind]] | None = None,
+        others: Mapping[str, Callable[[Order, str], OrderKind]] | None = None,
         say: Say = to_the_journal,
         memory: int | None = None,
     ) -> None:
@@ -83,7 +83,7 @@ class Desk:
         """What became of a user's order. Raises Failure where he gave none, or long ago."""
         return self._jobs.job(name, user)
 
-    def kind(self, order: Order, user: str) -> Kind:
+    def kind(self, order: Order, user: str) -> OrderKind:
         """What is to be done. Raises Failure for an order that can't be meant."""
         if order.action in self._others:
             return self._others[order.action](order, user)
@@ -94,7 +94,7 @@ class Desk:
         def work(backend: Backend, order: Order, tell: Tell) -> None:
             take_back(backend, change.before, change.after)
 
-        return Kind("Take back", f"Take back: {self.job(order.name, user).title}", "", work)
+        return OrderKind("Take back", f"Take back: {self.job(order.name, user).title}", "", work)
 
     def preview(self, picture: Picture, order: Order, user: str) -> Shown:
         """What an order would lead to. Raises Failure where it can't be carried out."""
@@ -119,18 +119,18 @@ class Desk:
         found = unseen(order, self.kind(order, user))
         return Shown(found, self._signer.sign(user, found, int(time.time())))
 
-    def agreement(self, expect: str, user: str) -> Agreement:
+    def agreement(self, expect: str, user: str) -> Confirmation:
         """What `expect` stands for. Raises Failure."""
         agreement = self._signer.read(expect)
         if agreement is None or agreement.user != user:
             raise Failure(exit_codes.USAGE, "this agreement was not made here: ask for the consequences again")
         return agreement
 
-    def begun(self, agreement: Agreement) -> Job | None:
+    def begun(self, agreement: Confirmation) -> Job | None:
         """The job of an agreement that has been given already: it counts once."""
         return self.job(agreement.number, agreement.user) if agreement.number in self._jobs else None
 
-    def settled(self, agreement: Agreement, version: Version) -> Agreed | None:
+    def settled(self, agreement: Confirmation, version: Version) -> ConfirmedOrder | None:
         """What can begin without another look; `version`: see `version_of`. None: something may be different.
 
         Nothing is where the document has not changed since; and who did not want to wait for a look wants none now.
@@ -139,17 +139,17 @@ class Desk:
             return None
         found = unseen(agreement.order, self.kind(agreement.order, agreement.user))
         found = replace(found, interrupts=agreement.interrupts, promised=agreement.promised)
-        return Agreed(agreement, replace(found, is_unseen=agreement.is_unseen, is_partial=agreement.is_partial))
+        return ConfirmedOrder(agreement, replace(found, is_unseen=agreement.is_unseen, is_partial=agreement.is_partial))
 
-    def judged(self, agreement: Agreement, shown: Shown) -> Agreed | Shown:
+    def judged(self, agreement: Confirmation, shown: Shown) -> ConfirmedOrder | Shown:
         """Whether it may begin by what is found out now, or has to be asked again."""
         late = agreement.until < time.time()
         more = [each for each in shown.preview.interrupts if each not in agreement.interrupts]
         if more or late:
             return replace(shown, why="more" if more else "late")
-        return Agreed(agreement, shown.preview)
+        return ConfirmedOrder(agreement, shown.preview)
 
-    def agreed(self, picture: Picture, expect: str, user: str) -> Agreed | Job | Shown:
+    def agreed(self, picture: Picture, expect: str, user: str) -> ConfirmedOrder | Job | Shown:
         """What `expect` stands for; its job where it was given already. If it would interrupt more by now: what.
 
         Raises Failure where it can't be carried out.
@@ -158,7 +158,7 @@ class Desk:
         known = self.begun(agreement) or self.settled(agreement, version_of(picture))
         return known or self.judged(agreement, self.preview(picture, agreement.order, user))
 
-    def begin(self, agreed: Agreed, backend: Backend, asker: Asker | None = None) -> Job:
+    def begin(self, agreed: ConfirmedOrder, backend: Backend, asker: OrderGiver | None = None) -> Job:
         """Carry it out, once. `asker`: who wants it, for the log."""
         agreement, shown = agreed.agreement, agreed.preview
         known = self.begun(agreement)
@@ -171,10 +171,10 @@ class Desk:
         kind = self.kind(job.order, job.user)
         self._jobs.add(job)
         begun_job = replace(job)
-        self._threads.submit(self._carry_out, backend, job, kind, asker or Asker(job.user))
+        self._threads.submit(self._carry_out, backend, job, kind, asker or OrderGiver(job.user))
         return begun_job
 
-    def _carry_out(self, backend: Backend, job: Job, kind: Kind, asker: Asker) -> None:
+    def _carry_out(self, backend: Backend, job: Job, kind: OrderKind, asker: OrderGiver) -> None:
         """In a thread of its own."""
         if backend.live:
             self._say(begun(job, asker))

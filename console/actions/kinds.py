@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from console.actions.trying import Trial
+from console.actions.trying import MemoryBackend
 from crmsh.backend import Backend
 
 
@@ -30,11 +30,11 @@ Tell = Callable[[str], None]
 """Gets sentences while an order is carried out."""
 Work = Callable[[Backend, Order, Tell], None]
 """Carries an order out. Raises Failure, LanguageError; then nothing was done."""
-Rehearsal = Callable[[Trial, Order, Tell], None]
+Rehearsal = Callable[[MemoryBackend, Order, Tell], None]
 """Changes a copy as if the order had been carried out."""
 
 
-class Kind(Struct, frozen=True):
+class OrderKind(Struct, frozen=True):
     """What orders of one action have in common."""
 
     words: str
@@ -63,11 +63,11 @@ class Kind(Struct, frozen=True):
     """The action that takes it back, where that is not in the configuration."""
 
 
-def needs_cluster(kind: Kind) -> bool:
+def needs_cluster(kind: OrderKind) -> bool:
     """Whether there has to be a cluster that runs."""
     return kind.ends_itself or kind.is_live
 
 
-def rehearse(kind: Kind, trial: Trial, order: Order, tell: Tell) -> None:
+def rehearse(kind: OrderKind, trial: MemoryBackend, order: Order, tell: Tell) -> None:
     """Carry an order out on a copy. Raises as its work does."""
     (kind.rehearsal or kind.work)(trial, order, tell)

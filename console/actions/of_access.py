@@ -7,7 +7,7 @@ from functools import partial
 from cib.access.lists import Subject
 from cib.configuration import cluster_options
 from cib.document import Document
-from console.actions.kinds import Kind, Order, Tell
+from console.actions.kinds import Order, OrderKind, Tell
 from console.actions.without_status import WithoutStatus
 from crmsh.actions.access_roles import ALL, LOOK, NOTHING, OPERATE, WORDS, give_role, role_of, take_lists_away
 from crmsh.actions.editing import edit, set_property
@@ -60,19 +60,21 @@ def _tell_whether_it_counts(backend: Backend, tell: Tell) -> None:
 
 
 KINDS = {
-    "access.look": Kind(
+    "access.look": OrderKind(
         "Look", "Let {} look, and no more", _COMMAND, partial(_give, LOOK), (LOOK,), leads_nowhere=True
     ),
-    "access.operate": Kind(
+    "access.operate": OrderKind(
         "Operate", "Let {} operate the cluster", _COMMAND, partial(_give, OPERATE), (OPERATE,), leads_nowhere=True
     ),
-    "access.all": Kind("Everything", "Let {} do everything", _COMMAND, partial(_give, ALL), (ALL,), leads_nowhere=True),
-    "access.none": Kind("No list", "Take all lists from {}", _COMMAND, _take, ("none",), leads_nowhere=True),
-    "cluster.access-lists": Kind(
+    "access.all": OrderKind(
+        "Everything", "Let {} do everything", _COMMAND, partial(_give, ALL), (ALL,), leads_nowhere=True
+    ),
+    "access.none": OrderKind("No list", "Take all lists from {}", _COMMAND, _take, ("none",), leads_nowhere=True),
+    "cluster.access-lists": OrderKind(
         "Switch access lists on", "Switch access lists on", "crm configure property enable-acl=true",
         partial(_switch, "true"), leads_nowhere=True,
     ),
-    "cluster.no-access-lists": Kind(
+    "cluster.no-access-lists": OrderKind(
         "Switch access lists off", "Switch access lists off", "crm configure property enable-acl=false",
         partial(_switch, "false"), leads_nowhere=True,
         damage="Whoever may log in, also only to look, may then change everything, and have root run any agent.",

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from functools import partial
 
-from console.actions.kinds import Kind, Order, Tell
-from console.actions.trying import Trial
+from console.actions.kinds import Order, OrderKind, Tell
+from console.actions.trying import MemoryBackend
 from console.actions.without_status import WithoutStatus
 from crmsh.actions.editing import ActionError, read_copy, set_property
 from crmsh.actions.fencing_test import ask_all_devices
@@ -34,7 +34,7 @@ def _test_fencing(backend: Backend, order: Order, tell: Tell) -> None:
     tell("every node could be fenced by all that is configured for it")
 
 
-def _nothing(trial: Trial, order: Order, tell: Tell) -> None:
+def _nothing(trial: MemoryBackend, order: Order, tell: Tell) -> None:
     """It only asks."""
 
 
@@ -50,42 +50,42 @@ def _ticket(verb: str, backend: Backend, order: Order, tell: Tell) -> None:
 
 
 KINDS = {
-    "cluster.maintenance": Kind(
+    "cluster.maintenance": OrderKind(
         "Maintenance", "Maintenance of the cluster", "crm maintenance on",
         partial(_property, "maintenance-mode", "true"),
     ),
-    "cluster.ready": Kind(
+    "cluster.ready": OrderKind(
         "End maintenance", "End the maintenance of the cluster", "crm maintenance off",
         partial(_property, "maintenance-mode", "false"),
     ),
-    "cluster.stop-all": Kind(
+    "cluster.stop-all": OrderKind(
         "Stop everything", "Stop all resources", "crm configure property stop-all-resources=true",
         partial(_property, "stop-all-resources", "true"),
         damage="Every service of the cluster is stopped, and stays down until somebody lets them start again.",
     ),
-    "cluster.start-all": Kind(
+    "cluster.start-all": OrderKind(
         "Start everything again", "Let all resources run again", "crm configure property stop-all-resources=false",
         partial(_property, "stop-all-resources", "false"),
     ),
-    "cluster.fence-test": Kind(
+    "cluster.fence-test": OrderKind(
         "Test fencing", "Ask all fencing devices", "crm cluster fence-test", _test_fencing, is_live=True,
         rehearsal=_nothing, leads_nowhere=True,
     ),
-    "ticket.grant": Kind(
+    "ticket.grant": OrderKind(
         "Grant", "Grant the ticket {}", "crm site ticket grant", partial(_ticket, "grant"), ("--force",),
         back="ticket.revoke",
         damage="Nobody here can tell whether another site has {} already. If one has, both run what depends on it, and "
         "its data is changed twice.",
     ),
-    "ticket.revoke": Kind(
+    "ticket.revoke": OrderKind(
         "Revoke", "Revoke the ticket {}", "crm site ticket revoke", partial(_ticket, "revoke"), ("--force",),
         back="ticket.grant",
     ),
-    "ticket.standby": Kind(
+    "ticket.standby": OrderKind(
         "Standby", "Standby of the ticket {}", "crm site ticket standby", partial(_ticket, "standby"),
         back="ticket.activate",
     ),
-    "ticket.activate": Kind(
+    "ticket.activate": OrderKind(
         "End standby", "End the standby of the ticket {}", "crm site ticket activate", partial(_ticket, "activate"),
         back="ticket.standby",
     ),

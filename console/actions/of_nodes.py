@@ -6,8 +6,8 @@ from collections.abc import Callable
 from functools import partial
 
 from cib.document import Document
-from console.actions.kinds import Kind, Order, Tell
-from console.actions.trying import Trial
+from console.actions.kinds import Order, OrderKind, Tell
+from console.actions.trying import MemoryBackend
 from console.actions.without_status import WithoutStatus
 from crmd.client import Client, ClientError
 from crmsh.actions.editing import ActionError, read_copy
@@ -55,7 +55,7 @@ def _switch_on(backend: Backend, order: Order, tell: Tell) -> None:
     tell(f"its device has switched {order.name} on: it joins when it has booted, if its cluster starts by itself")
 
 
-def _rehearse_switching_on(trial: Trial, order: Order, tell: Tell) -> None:
+def _rehearse_switching_on(trial: MemoryBackend, order: Order, tell: Tell) -> None:
     copy = read_copy(trial)
     node_element(copy, order.name)
     if node_is_online(copy.cib, order.name):
@@ -67,7 +67,7 @@ def _forget_fencing(backend: Backend, order: Order, tell: Tell) -> None:
     _ask(lambda client: client.clean_fence_history(order.name), backend, order)
 
 
-def _rehearse_fence(trial: Trial, order: Order, tell: Tell) -> None:
+def _rehearse_fence(trial: MemoryBackend, order: Order, tell: Tell) -> None:
     """A node that is heard is lost by it; one that is lost already is waited for no more."""
     copy = read_copy(trial)
     node_element(copy, order.name)
@@ -81,7 +81,7 @@ def _rehearse_fence(trial: Trial, order: Order, tell: Tell) -> None:
     trial.put(Document.from_bytes(status.document))
 
 
-def _rehearse_off(trial: Trial, order: Order, tell: Tell) -> None:
+def _rehearse_off(trial: MemoryBackend, order: Order, tell: Tell) -> None:
     copy = read_copy(trial)
     node_element(copy, order.name)
     if node_is_online(copy.cib, order.name):
@@ -89,41 +89,41 @@ def _rehearse_off(trial: Trial, order: Order, tell: Tell) -> None:
     _put_down(trial, order.name)
 
 
-def _put_down(trial: Trial, node: str) -> None:
+def _put_down(trial: MemoryBackend, node: str) -> None:
     status, asked = StatusCopy(trial.name, trial.read()), Injections()
     asked.nodes.append(NodeModified(OFFLINE, node))
     status.change(asked, "")
     trial.put(Document.from_bytes(status.document))
 
 
-def _rehearse_forgetting(trial: Trial, order: Order, tell: Tell) -> None:
+def _rehearse_forgetting(trial: MemoryBackend, order: Order, tell: Tell) -> None:
     node_element(read_copy(trial), order.name)
 
 
 KINDS = {
-    "node.standby": Kind("Standby", "Standby of {}", "crm node standby", partial(_attribute, "standby", "on")),
-    "node.online": Kind("End standby", "End the standby of {}", "crm node online", _online),
-    "node.maintenance": Kind(
+    "node.standby": OrderKind("Standby", "Standby of {}", "crm node standby", partial(_attribute, "standby", "on")),
+    "node.online": OrderKind("End standby", "End the standby of {}", "crm node online", _online),
+    "node.maintenance": OrderKind(
         "Maintenance", "Maintenance of {}", "crm node maintenance", partial(_attribute, "maintenance", "on")
     ),
-    "node.ready": Kind(
+    "node.ready": OrderKind(
         "End maintenance", "End the maintenance of {}", "crm node ready", partial(_attribute, "maintenance", "off")
     ),
-    "node.fence": Kind(
+    "node.fence": OrderKind(
         "Fence", "Fence {}", "crm node fence", _fence, is_live=True, rehearsal=_rehearse_fence,
         damage="{} is switched off or reset at once, without anything on it being stopped first.",
     ),
-    "node.confirm-off": Kind(
+    "node.confirm-off": OrderKind(
         "It is off", "{} is off", "crm node clearstate", _confirm_off, is_live=True, rehearsal=_rehearse_off,
         damage="Nobody checks your word. If {} still runs, two nodes write to the same disks, and their data is lost. "
         "That it does not answer does not mean that it is off: look at the machine, or pull its power, before you say "
         "so.",
     ),
-    "node.switch-on": Kind(
+    "node.switch-on": OrderKind(
         "Switch it on", "Switch {} on", "stonith_admin --unfence", _switch_on, is_live=True,
         rehearsal=_rehearse_switching_on, leads_nowhere=True,
     ),
-    "node.forget-fencing": Kind(
+    "node.forget-fencing": OrderKind(
         "Forget its fencing", "Forget the fencing of {}", "stonith_admin --cleanup -H", _forget_fencing, is_live=True,
         rehearsal=_rehearse_forgetting, leads_nowhere=True,
     ),

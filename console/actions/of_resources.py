@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from functools import partial
 
-from console.actions.kinds import Kind, Order, Tell
-from console.actions.trying import Trial
+from console.actions.kinds import Order, OrderKind, Tell
+from console.actions.trying import MemoryBackend
 from console.actions.without_status import WithoutStatus
 from crmd.client import ClientError
 from crmsh.actions.editing import ActionError, edit, read_copy
@@ -84,7 +84,7 @@ def _refresh(backend: Backend, order: Order, tell: Tell) -> None:
     tell(done.text or f"it is checked where {order.name} runs")
 
 
-def _rehearse_refresh(trial: Trial, order: Order, tell: Tell) -> None:
+def _rehearse_refresh(trial: MemoryBackend, order: Order, tell: Tell) -> None:
     check_resource(read_copy(trial), order.name)
 
 
@@ -99,42 +99,42 @@ def _delete(backend: Backend, order: Order, tell: Tell) -> None:
 
 
 KINDS = {
-    "resource.start": Kind(
+    "resource.start": OrderKind(
         "Start", "Start {}", "crm resource start", partial(_meta, "target-role", "Started"), takes_many=True
     ),
-    "resource.stop": Kind(
+    "resource.stop": OrderKind(
         "Stop", "Stop {}", "crm resource stop", partial(_meta, "target-role", "Stopped"), takes_many=True
     ),
-    "resource.restart": Kind(
+    "resource.restart": OrderKind(
         "Restart", "Restart {}", "crm resource restart", _restart, takes_many=True, ends_itself=True
     ),
-    "resource.move": Kind("Move", "Move {}", "crm resource move", _move, takes_node=True),
-    "resource.clear": Kind("End the move", "Let {} run anywhere again", "crm resource clear", _clear),
-    "resource.cleanup": Kind(
+    "resource.move": OrderKind("Move", "Move {}", "crm resource move", _move, takes_node=True),
+    "resource.clear": OrderKind("End the move", "Let {} run anywhere again", "crm resource clear", _clear),
+    "resource.cleanup": OrderKind(
         "Try again", "Try {} again", "crm resource cleanup", _forget, takes_node=True
     ),
-    "resource.promote": Kind("Promote", "Promote {}", "crm resource promote", partial(_promotion, promoted=True)),
-    "resource.demote": Kind("Demote", "Demote {}", "crm resource demote", partial(_promotion, promoted=False)),
-    "resource.ban": Kind("Ban from a node", "Ban {} from its node", "crm resource ban", _ban, takes_node=True),
-    "resource.refresh": Kind(
+    "resource.promote": OrderKind("Promote", "Promote {}", "crm resource promote", partial(_promotion, promoted=True)),
+    "resource.demote": OrderKind("Demote", "Demote {}", "crm resource demote", partial(_promotion, promoted=False)),
+    "resource.ban": OrderKind("Ban from a node", "Ban {} from its node", "crm resource ban", _ban, takes_node=True),
+    "resource.refresh": OrderKind(
         "Check where it runs", "Check where {} runs", "crm resource refresh", _refresh, takes_node=True, is_live=True,
         rehearsal=_rehearse_refresh, leads_nowhere=True,
     ),
-    "resource.manage": Kind(
+    "resource.manage": OrderKind(
         "Manage again", "Manage {} again", "crm resource manage", partial(_meta, "is-managed", "true"), takes_many=True
     ),
-    "resource.unmanage": Kind(
+    "resource.unmanage": OrderKind(
         "Don't manage", "Don't manage {}", "crm resource unmanage", partial(_meta, "is-managed", "false"),
         takes_many=True,
     ),
-    "resource.maintenance": Kind(
+    "resource.maintenance": OrderKind(
         "Maintenance", "Maintenance of {}", "crm resource maintenance", partial(_meta, "maintenance", "true"), ("on",)
     ),
-    "resource.ready": Kind(
+    "resource.ready": OrderKind(
         "End maintenance", "End the maintenance of {}", "crm resource maintenance",
         partial(_meta, "maintenance", "false"), ("off",),
     ),
-    "resource.delete": Kind(
+    "resource.delete": OrderKind(
         "Delete", "Delete {}", "crm -F configure delete", _delete,
         damage="{} is stopped wherever it runs, and its configuration is removed with all constraints that name it.",
     ),

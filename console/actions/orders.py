@@ -5,8 +5,8 @@ from __future__ import annotations
 import shlex
 
 from console.actions import of_access, of_cluster, of_nodes, of_resources
-from console.actions.kinds import Kind as Kind  # a part of this module for who gives orders
 from console.actions.kinds import Order as Order
+from console.actions.kinds import OrderKind as OrderKind  # a part of this module for who gives orders
 from console.actions.kinds import Tell as Tell
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import Failure
@@ -20,7 +20,7 @@ _SAME = {("crm", "configure", "property", "maintenance-mode=false"): Order("clus
 """Other lines for the same."""
 
 
-def kind_of(order: Order) -> Kind:
+def kind_of(order: Order) -> OrderKind:
     """What is to be done. Raises Failure for an order that can't be meant."""
     kind = KINDS.get(order.action)
     if kind is None:
@@ -36,7 +36,7 @@ def kind_of(order: Order) -> Kind:
     return kind
 
 
-def command_of(order: Order, kind: Kind) -> str:
+def command_of(order: Order, kind: OrderKind) -> str:
     """The line that does the same in a shell; empty where no single one does."""
     if not kind.command:
         return ""
@@ -65,7 +65,7 @@ def order_of(remedy: Remedy) -> Order | None:
     return None
 
 
-def title_of(order: Order, kind: Kind) -> str:
+def title_of(order: Order, kind: OrderKind) -> str:
     """What an order is about, in words."""
     title = kind.title.replace("{}", ", ".join(order.names))
     if order.action == "resource.ban" and order.node:
@@ -74,6 +74,6 @@ def title_of(order: Order, kind: Kind) -> str:
     return title + (f" {preposition} {order.node}" if order.node else "")
 
 
-def damage_of(order: Order, kind: Kind) -> str:
+def damage_of(order: Order, kind: OrderKind) -> str:
     """What a mistake does; empty: nothing that could not be taken back."""
     return kind.damage.replace("{}", order.name)

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 
 from cib.configuration import cluster_options, fencing_devices
 from cib.document import Document
-from console.actions.kinds import Kind, Order, rehearse
+from console.actions.kinds import Order, OrderKind, rehearse
 from console.actions.orders import command_of, damage_of, title_of
-from console.actions.trying import Trial
+from console.actions.trying import MemoryBackend
 from console.picture import Picture
 from crmsh.comparison import differences
 from crmsh.configuration.commit import touched_names
@@ -56,7 +56,7 @@ class Preview(Struct, frozen=True):
     """The resources that are to run on account of it: it is done only if they do."""
 
 
-def unseen(order: Order, kind: Kind, cluster: str = "") -> Preview:
+def unseen(order: Order, kind: OrderKind, cluster: str = "") -> Preview:
     """What is known of an order without asking anybody. `cluster`: its name."""
     damage = damage_of(order, kind)
     return Preview(
@@ -70,14 +70,14 @@ def name_of_cluster(picture: Picture) -> str:
     return cluster_options(picture.reading.document).values.get("cluster-name", "")
 
 
-def preview(picture: Picture, order: Order, kind: Kind) -> Preview:
+def preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
     """Try an order. Raises Failure, LanguageError where it can't be carried out."""
     with paused_collector():
         return _preview(picture, order, kind)
 
 
-def _preview(picture: Picture, order: Order, kind: Kind) -> Preview:
-    reading, notes, trial = picture.reading, list[str](), Trial(picture.reading.document)
+def _preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
+    reading, notes, trial = picture.reading, list[str](), MemoryBackend(picture.reading.document)
     rehearse(kind, trial, order, notes.append)
     known = replace(unseen(order, kind, name_of_cluster(picture)), is_unseen=False)
     known = replace(known, is_partial=reading.part is not None)
@@ -115,7 +115,7 @@ def _preview(picture: Picture, order: Order, kind: Kind) -> Preview:
     )
 
 
-def _afterwards(picture: Picture, stopping: Trial) -> list[str]:
+def _afterwards(picture: Picture, stopping: MemoryBackend) -> list[str]:
     """The second half of a restart: what is stopped need not start where it was."""
     if not picture.is_whole:
         return []

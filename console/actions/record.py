@@ -19,7 +19,7 @@ _TEXT_MAX = 500
 Say = Callable[[Note], None]
 
 
-class Asker(Struct, frozen=True):
+class OrderGiver(Struct, frozen=True):
     """Who gives an order. `address`: of his browser; `session`: of his login."""
 
     user: str
@@ -27,12 +27,12 @@ class Asker(Struct, frozen=True):
     session: str = ""
 
 
-def begun(job: Job, asker: Asker) -> Note:
+def begun(job: Job, asker: OrderGiver) -> Note:
     """Before anything is done."""
     return _note(job, asker, f"{_name(asker)} orders: {job.title}", "begun")
 
 
-def ended(job: Job, asker: Asker) -> Note:
+def ended(job: Job, asker: OrderGiver) -> Note:
     """What came of it."""
     if job.state == DONE:
         return _note(job, asker, f"done for {_name(asker)}: {job.title}", "done")
@@ -49,11 +49,11 @@ def to_the_journal(note: Note) -> None:
     sys.stderr.flush()
 
 
-def _name(asker: Asker) -> str:
+def _name(asker: OrderGiver) -> str:
     return asker.user or "somebody"
 
 
-def _note(job: Job, asker: Asker, text: str, outcome: str) -> Note:
+def _note(job: Job, asker: OrderGiver, text: str, outcome: str) -> Note:
     known = {"user": asker.user, "address": asker.address, "session": asker.session, "command": job.command}
     fields = {name: value for name, value in known.items() if value}
     return Note(

@@ -14,7 +14,7 @@ from crmsh.backend import Backend, BackendError
 from ipc import exit_codes
 
 
-class Trial(Backend):
+class MemoryBackend(Backend):
     """A backend in memory."""
 
     name = "a copy"

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from cib.document import Document
 from cib.requests import Request
-from console.actions.trying import Trial
+from console.actions.trying import MemoryBackend
 from crmd.client import Client
 from crmsh.backend import Backend
 
@@ -20,7 +20,7 @@ class WithoutStatus(Backend):
 
     def read(self) -> bytes:
         """See `Backend`."""
-        if isinstance(self._backend, Trial):
+        if isinstance(self._backend, MemoryBackend):
             return self._backend.document.to_bytes_without_status()
         return Document.from_bytes(self._backend.read(), self.name).to_bytes_without_status()
 

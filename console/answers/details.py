@@ -22,12 +22,12 @@ from crmsh.simulation.explanation_words import cause, contribution
 from crmsh.status.locating import find_views
 from crmsh.status.model import ResourceView
 from ipc import exit_codes
-from pengine.explain.values import Explanation, NodeView, PartView
+from pengine.explain.values import Explanation, NodeScore, PartView
 
 _NOT_KNOWN = "Why it is so can't be told from the part of the cluster that you may see."
 
 
-class Place(Struct, frozen=True):
+class OnNode(Struct, frozen=True):
     """A resource seen from one node."""
 
     node: str
@@ -41,11 +41,11 @@ class Place(Struct, frozen=True):
     """What the score is made of, in the order in which it was added."""
 
 
-class Part(Struct, frozen=True):
+class PrimitiveDetails(Struct, frozen=True):
     """A primitive or an instance, with what each node is for it."""
 
     id: str
-    places: list[Place]
+    places: list[OnNode]
 
 
 class ResourceDetails(Struct, frozen=True):
@@ -58,7 +58,7 @@ class ResourceDetails(Struct, frozen=True):
     """What would change it."""
     members: list[Row]
     """Of a group, clone or bundle."""
-    parts: list[Part]
+    parts: list[PrimitiveDetails]
     events: list[Event]
     constraints: str
     """What names it, in the language of crm."""
@@ -118,13 +118,13 @@ def _names_any(constraint: Element, elements: list[Element]) -> bool:
     return any(refers_to(constraint, each.get("id", "")) for each in elements)
 
 
-def _parts(explanation: Explanation) -> list[Part]:
-    return [Part(part.id, [_place(view, part) for view in part.nodes]) for part in explanation.parts]
+def _parts(explanation: Explanation) -> list[PrimitiveDetails]:
+    return [PrimitiveDetails(part.id, [_place(view, part) for view in part.nodes]) for part in explanation.parts]
 
 
-def _place(view: NodeView, part: PartView) -> Place:
+def _place(view: NodeScore, part: PartView) -> OnNode:
     reasons = view.obstacles or ([view.against] if view.against is not None else [])
-    return Place(
+    return OnNode(
         node=view.node,
         score="" if view.score is None else format_score(view.score),
         is_there=view.current,

@@ -13,7 +13,7 @@ from console.answers.resources import Row, failures_by_resource, row_of
 from console.picture import Picture
 from crmd.recorded.fencing_link import devices_of
 from crmsh.status.model import ClusterStatus, FencingView, NodeView, ResourceView
-from stonith.device import Device, Level, is_same_node
+from stonith.device import Device, TopologyLevel, is_same_node
 from stonith.hosts import in_static_list, static_names
 from stonith.messages import CLUSTER, MANUAL
 from stonith.topology import UnreadableLevel, levels_for
@@ -153,7 +153,7 @@ def _attempt(record: FencingView) -> Attempt:
     return Attempt(record.target, at, record.state.value, text, record.reason if record.state.failed else "", wanted)
 
 
-def _reach(node: NodeView, devices: list[Device], levels: tuple[Level, ...]) -> Reach:
+def _reach(node: NodeView, devices: list[Device], levels: tuple[TopologyLevel, ...]) -> Reach:
     try:
         mine = levels_for(node.name, levels)
     except UnreadableLevel as error:

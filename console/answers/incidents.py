@@ -23,7 +23,7 @@ class Away(Struct, frozen=True):
     is_over: bool
 
 
-class Told(Struct, frozen=True):
+class IncidentView(Struct, frozen=True):
     """One incident."""
 
     id: int
@@ -49,7 +49,7 @@ class Record(Struct, frozen=True):
 
     since: float
     until: float
-    incidents: list[Told]
+    incidents: list[IncidentView]
     """The newest TOLD_MAX, these first."""
     total: int
     availability: list[Availability]
@@ -58,7 +58,7 @@ class Record(Struct, frozen=True):
     """Nodes that could not be asked, each with why."""
 
 
-def last_incidents(picture: Picture) -> list[Told]:
+def last_incidents(picture: Picture) -> list[IncidentView]:
     """The newest first."""
     return [told(each, picture.at * 1000) for each in picture.contact.incidents] if picture.contact is not None else []
 
@@ -71,10 +71,10 @@ def record(found: Incidents, text: str = "") -> Record:
     return Record(found.since / 1000, found.until / 1000, fitting[:TOLD_MAX], len(fitting), figures, found.missing)
 
 
-def told(incident: Incident, now_ms: int) -> Told:
+def told(incident: Incident, now_ms: int) -> IncidentView:
     """As it is known at a time."""
     level = OFF if incident.is_planned else RISK if incident.ended else WRONG
-    return Told(
+    return IncidentView(
         incident.began, incident.began / 1000, incident.ended / 1000 or None, level, incident.cause,
         story(incident, now_ms), [(step.at / 1000, step.text, step.times) for step in incident.steps],
         [

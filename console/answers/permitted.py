@@ -11,7 +11,7 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests
 from cib.requests import Request
-from console.actions.trying import Trial
+from console.actions.trying import MemoryBackend
 from crmsh.actions.editing import edit, read_copy, set_property
 from crmsh.actions.nodes import change_attribute
 from crmsh.actions.parameters import set_meta_of
@@ -20,14 +20,14 @@ from crmsh.ground.errors import LanguageError
 from crmsh.ground.failure import Failure
 
 
-class Deed(Struct, frozen=True):
+class PermittedTask(Struct, frozen=True):
     """One thing that somebody may do or not."""
 
     words: str
     allowed: bool
 
 
-class TrialAs(Trial):
+class TrialAs(MemoryBackend):
     """A copy that a user changes, with his rights."""
 
     def __init__(self, document: Document, subject: Subject) -> None:
@@ -42,19 +42,19 @@ class TrialAs(Trial):
             raise BackendError(error.rc, error.text, error.details) from None
 
 
-def deeds(document: Document, subject: Subject) -> list[Deed]:
+def deeds(document: Document, subject: Subject) -> list[PermittedTask]:
     """What his lists let a user do once they hold, be they enabled or not. `document`: the whole one."""
-    trial = Trial(document)
+    trial = MemoryBackend(document)
     set_property(trial, "enable-acl", "true")
     strict = trial.document
     if subject.user in EXEMPT:
-        return [Deed(words, allowed=True) for words, _ in _all(strict, subject)]
-    return [Deed(words, allowed) for words, allowed in _all(strict, subject)]
+        return [PermittedTask(words, allowed=True) for words, _ in _all(strict, subject)]
+    return [PermittedTask(words, allowed) for words, allowed in _all(strict, subject)]
 
 
 def _all(document: Document, subject: Subject) -> Iterator[tuple[str, bool]]:
     """Each deed is tried with the first resource and node that there are."""
-    access, copy = Access(document, subject), read_copy(Trial(document))
+    access, copy = Access(document, subject), read_copy(MemoryBackend(document))
     resource = next(iter(copy.names("primitive", "group", "clone", "bundle")), "")
     node = next(iter(copy.node_names()), "")
 

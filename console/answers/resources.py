@@ -67,7 +67,7 @@ class Chosen(Struct, frozen=True):
     """How many would fit of each level, whichever is chosen."""
 
 
-class Choice(Struct, frozen=True):
+class ResourceFilter(Struct, frozen=True):
     """Which resources are looked for; empty: any. `after`: those behind that id."""
 
     text: str = ""
@@ -80,7 +80,7 @@ class Choice(Struct, frozen=True):
     """name, state or node; else as they are configured."""
 
 
-def chosen(picture: Picture, choice: Choice) -> Chosen:
+def chosen(picture: Picture, choice: ResourceFilter) -> Chosen:
     """The rows that fit, at most ROWS_MAX. Raises Failure."""
     members = picture.listing.tags.get(choice.tag, ())
     alike = [
@@ -140,7 +140,7 @@ def listed_rows(picture: Picture, shown: list[Row], *, folds: bool) -> list[List
     return found
 
 
-def _fits(row: Row, choice: Choice) -> bool:
+def _fits(row: Row, choice: ResourceFilter) -> bool:
     if choice.text and choice.text.lower() not in f"{row.id} {row.agent}".lower():
         return False
     return not choice.node or choice.node in row.nodes

@@ -10,8 +10,8 @@ from msgspec import Struct
 from cib.access.lists import EXEMPT, Subject, are_in_force
 from cib.configuration import cluster_options
 from cib.document import Document
-from console.answers.permitted import Deed, deeds
-from console.keeper.register import Certificate, Login, Person, Register, TokenOf
+from console.answers.permitted import PermittedTask, deeds
+from console.keeper.register import AccessRegister, ActiveLogin, Certificate, Person, TokenOf
 from console.picture import Picture
 from crmsh.actions.access_roles import ALL, WORDS, role_of
 from crmsh.ground.failure import Failure
@@ -24,7 +24,7 @@ _MAY_NOT_KNOW = "has lists that are not shown here"
 _NOT_LISTED = "may do everything, as no list holds for this user"
 
 
-class User(Struct, frozen=True):
+class ClusterUser(Struct, frozen=True):
     """Somebody who can get in to the cluster from somewhere."""
 
     name: str
@@ -40,25 +40,25 @@ class User(Struct, frozen=True):
     """On this node; lists may name them too."""
 
 
-class Who(Struct, frozen=True):
+class AccessScreen(Struct, frozen=True):
     """All that the screen says."""
 
     lists: bool
     """Whether access lists hold (enable-acl)."""
     whole: bool
     """Of all users, and not of the one alone who asks."""
-    users: list[User]
-    logins: list[Login]
+    users: list[ClusterUser]
+    logins: list[ActiveLogin]
     tokens: dict[str, list[TokenOf]]
     """By user."""
     certificate: Certificate | None
 
 
-class Rights(Struct, frozen=True):
+class UserRights(Struct, frozen=True):
     """What one user may do."""
 
-    user: User
-    deeds: list[Deed]
+    user: ClusterUser
+    deeds: list[PermittedTask]
     """What the lists let him do, once they hold; empty where they can't be read here."""
 
 
@@ -80,7 +80,7 @@ def members() -> list[str]:
         return []
 
 
-def who(picture: Picture, register: Register, asker: str, groups: Groups) -> Who:
+def who(picture: Picture, register: AccessRegister, asker: str, groups: Groups) -> AccessScreen:
     """Everybody who is known, or the one alone who asks. `groups`: of all users of whom it tells."""
     document = picture.reading.document
     named = {person.name: _ways(person) for person in register.people}
@@ -91,7 +91,7 @@ def who(picture: Picture, register: Register, asker: str, groups: Groups) -> Who
                 ways.append(f"member of {GROUP} on this node")
     elif asker not in named:
         named[asker] = []
-    return Who(
+    return AccessScreen(
         lists=cluster_options(document).enable_acl,
         whole=register.whole,
         users=[_user(document, Subject(name, groups.get(name, ())), ways) for name, ways in sorted(named.items())],
@@ -101,24 +101,24 @@ def who(picture: Picture, register: Register, asker: str, groups: Groups) -> Who
     )
 
 
-def rights(picture: Picture, everybody: Who, name: str) -> Rights:
+def rights(picture: Picture, everybody: AccessScreen, name: str) -> UserRights:
     """What somebody may do. Raises Failure for who is not known, or not to the one who asks."""
     user = next((each for each in everybody.users if each.name == name), None)
     if user is None:
         raise Failure(exit_codes.NO_SUCH, f"no user '{name}' is known here")
     subject = Subject(name, user.groups)
-    return Rights(user, [] if user.role == UNKNOWN else deeds(picture.reading.document, subject))
+    return UserRights(user, [] if user.role == UNKNOWN else deeds(picture.reading.document, subject))
 
 
-def _user(document: Document, subject: Subject, ways: list[str]) -> User:
+def _user(document: Document, subject: Subject, ways: list[str]) -> ClusterUser:
     name = subject.user
     if name in EXEMPT:
-        return User(name, ways, ALL, _NOT_LISTED, lists_hold=False, groups=subject.groups)
+        return ClusterUser(name, ways, ALL, _NOT_LISTED, lists_hold=False, groups=subject.groups)
     holds = are_in_force(document, subject)
     if holds and document.section("acls") is None:
-        return User(name, ways, UNKNOWN, _MAY_NOT_KNOW, lists_hold=True, groups=subject.groups)
+        return ClusterUser(name, ways, UNKNOWN, _MAY_NOT_KNOW, lists_hold=True, groups=subject.groups)
     role = role_of(document, subject)
-    return User(name, ways, role, WORDS[role], holds, subject.groups)
+    return ClusterUser(name, ways, role, WORDS[role], holds, subject.groups)
 
 
 def _ways(person: Person) -> list[str]:

@@ -12,7 +12,7 @@ from cib.tree.xml import MalformedXml
 from crmd.client_errors import ClientError
 from crmsh.agents.metadata import (
     AgentMetadata,
-    Parameter,
+    AgentParameter,
     agent_types,
     parse_metadata,
     providers_of,
@@ -22,7 +22,7 @@ from crmsh.agents.metadata import (
 from crmsh.backend import Backend
 from crmsh.ground.failure import Failure
 from crmsh.language.agents import agent_text, find_agent
-from crmsh.language.objects import Agent
+from crmsh.language.objects import AgentSpec
 from ipc import exit_codes
 
 FRESH_S = 600.0
@@ -34,7 +34,7 @@ _KINDS = {"integer": "integer", "boolean": "boolean", "select": "select"}
 Connect = Callable[[], Awaitable[Backend]]
 
 
-class Agents:
+class KnownAgents:
     """Those of this machine, and what the cluster knows of others."""
 
     def __init__(self) -> None:
@@ -42,7 +42,7 @@ class Agents:
         """What the cluster has answered, by name; empty where it knows nothing either."""
         self.since = time.monotonic()
 
-    async def know(self, agents: Iterable[Agent], connect: Connect | None) -> None:
+    async def know(self, agents: Iterable[AgentSpec], connect: Connect | None) -> None:
         """Ask them, so that `of` has an answer at once. `connect`: to a cluster whose executor may know more."""
         if time.monotonic() - self.since > FRESH_S:
             self.since = time.monotonic()
@@ -57,7 +57,7 @@ class Agents:
                 except Failure:
                     self._told[name] = b""
 
-    def of(self, agent: Agent) -> AgentMetadata | None:
+    def of(self, agent: AgentSpec) -> AgentMetadata | None:
         """What an agent says that was asked; None where nobody knows it."""
         found = read_metadata(agent.standard, agent.provider, agent.type)
         if found is not None:
@@ -68,7 +68,7 @@ class Agents:
             return None
 
     def metadata(self, agent: str) -> bytes:
-        """See `crmsh.configuration.agents_check.Executor`."""
+        """See `crmsh.configuration.agents_check.AgentSource`."""
         if not self._told.get(agent):
             raise ClientError(exit_codes.NO_SUCH, f"nothing is known of {agent}")
         return self._told[agent]
@@ -94,7 +94,7 @@ def all_agents() -> list[str]:
     return found
 
 
-def agent_named(text: str) -> Agent:
+def agent_named(text: str) -> AgentSpec:
     """The agent that a line would mean by a text. Raises Failure."""
     try:
         return find_agent(text)
@@ -102,7 +102,7 @@ def agent_named(text: str) -> Agent:
         raise Failure(exit_codes.NO_SUCH, str(error)) from None
 
 
-def settings_of(agent: Agent, metadata: AgentMetadata | None) -> list[Setting]:
+def settings_of(agent: AgentSpec, metadata: AgentMetadata | None) -> list[Setting]:
     """The parameters that a resource of this agent can have; none where nothing is known."""
     if metadata is None:
         return []
@@ -112,7 +112,7 @@ def settings_of(agent: Agent, metadata: AgentMetadata | None) -> list[Setting]:
     return [*found, *(setting for setting in common if setting.name not in known)]
 
 
-def _setting(parameter: Parameter) -> Setting:
+def _setting(parameter: AgentParameter) -> Setting:
     return Setting(
         parameter.name, _KINDS.get(parameter.kind, "string"), parameter.default, parameter.short,
         "" if parameter.long == parameter.short else parameter.long, parameter.values, deprecated=parameter.deprecated,

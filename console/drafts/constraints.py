@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from cib.catalogue.setting import Setting
-from console.drafts.fields import Field, Part, field_of
+from console.drafts.fields import Field, FieldGroup, field_of
 from crmsh.language.objects import Colocation, ConfigurationObject, Location, Order
 from crmsh.language.parse import parse_line
 from crmsh.language.resource_sets import KINDS
@@ -28,7 +28,7 @@ def is_simple(thing: ConfigurationObject) -> bool:
     return isinstance(thing, (Colocation, Order))
 
 
-def constraint_parts(thing: Constraint) -> list[Part]:
+def constraint_parts(thing: Constraint) -> list[FieldGroup]:
     """The form of a constraint."""
     if isinstance(thing, Location):
         fields = [
@@ -36,13 +36,13 @@ def constraint_parts(thing: Constraint) -> list[Part]:
             Field("node", "node", thing.node, "node", required=True),
             field_of(_SCORE, "", thing.score),
         ]
-        return [Part("", fields)]
+        return [FieldGroup("", fields)]
     about = _ABOUT_ORDER if isinstance(thing, Order) else _ABOUT_COLOCATION
     members = Field("resources", "resources", _resources(thing), "resources", about=about, required=True)
     if isinstance(thing, Order):
         kind = field_of(_KIND, "order-", thing.kind)  # another field says of which kind a new object is
-        return [Part("", [members, kind, field_of(_SYMMETRICAL, "", thing.symmetrical)])]
-    return [Part("", [members, field_of(_SCORE, "", thing.score)])]
+        return [FieldGroup("", [members, kind, field_of(_SYMMETRICAL, "", thing.symmetrical)])]
+    return [FieldGroup("", [members, field_of(_SCORE, "", thing.score)])]
 
 
 def _resources(thing: Colocation | Order) -> str:

@@ -33,7 +33,7 @@ BYTES_MAX = 4 << 20
 _numbers = count(1)
 
 
-class Stage(Struct, frozen=True):
+class DraftStage(Struct, frozen=True):
     """A draft after a step. Both documents are packed."""
 
     number: int
@@ -46,7 +46,7 @@ class Stage(Struct, frozen=True):
     text: bytes
 
 
-class View(Struct, frozen=True):
+class DraftedConfiguration(Struct, frozen=True):
     """What a draft makes of a configuration. Nobody changes it."""
 
     stage: int
@@ -71,14 +71,14 @@ class Draft:
         self.applied = 0
         """The number of the stage that was."""
         packed = _packed(now)
-        self._at: tuple[tuple[Stage, ...], int] = (Stage(next(_numbers), "", (), packed, packed),), 0
+        self._at: tuple[tuple[DraftStage, ...], int] = (DraftStage(next(_numbers), "", (), packed, packed),), 0
         """All stages, and which one of them it is now."""
-        self._seen: tuple[Element, bool, View] | None = None
+        self._seen: tuple[Element, bool, DraftedConfiguration] | None = None
         self.sent: deque[str] = deque(maxlen=STEPS_MAX)
         """What the forms were called whose changes it has: one that is sent twice counts once."""
 
     @property
-    def stage(self) -> Stage:
+    def stage(self) -> DraftStage:
         """What it is now."""
         stages, place = self._at
         return stages[place]
@@ -99,7 +99,7 @@ class Draft:
         stages, place = self._at
         return stages[place + 1].said if place + 1 < len(stages) else ""
 
-    def view(self, now: Element) -> View:
+    def view(self, now: Element) -> DraftedConfiguration:
         """What it makes of the configuration in force."""
         stage, applied = self.stage, self.is_applied
         seen = self._seen
@@ -162,7 +162,7 @@ class Draft:
     def become(self, base: Element, document: Element, said: str) -> None:
         """Take a step to what `document` makes of `base`."""
         names = tuple(touched_names(WorkingCopy.between(base, document)))
-        made = Stage(next(_numbers), said[:SAID_MAX] or "a change", names, _packed(base), _packed(document))
+        made = DraftStage(next(_numbers), said[:SAID_MAX] or "a change", names, _packed(base), _packed(document))
         stages, place = self._at
         kept = (*stages[: place + 1], made)[-STEPS_MAX:]
         while len(kept) > 2 and sum(len(each.base) + len(each.text) for each in kept) > BYTES_MAX:
@@ -187,18 +187,18 @@ def _is_same(one: Element, other: Element) -> bool:
     return one is other or serialise(configuration_in(one)) == serialise(configuration_in(other))
 
 
-def copy_of(stage: Stage) -> WorkingCopy:
+def copy_of(stage: DraftStage) -> WorkingCopy:
     """What was changed, on top of what was in force then."""
     return WorkingCopy.between(parse_xml(zlib.decompress(stage.base)), parse_xml(zlib.decompress(stage.text)))
 
 
-def seen_from(stage: Stage, now: Element) -> View:
+def seen_from(stage: DraftStage, now: Element) -> DraftedConfiguration:
     """A stage on top of what is in force now."""
     document, clashes = merged(copy_of(stage), now)
     for each in clashes:
         _put(document.root, each.key, each.settled("yours"))
     copy = WorkingCopy.between(now, document.root)
-    return View(stage.number, copy, tuple(clashes), tuple(touched_names(copy)))
+    return DraftedConfiguration(stage.number, copy, tuple(clashes), tuple(touched_names(copy)))
 
 
 def _put(document: Element, key: Key, wanted: Element | None) -> None:

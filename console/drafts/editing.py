@@ -11,7 +11,7 @@ from cib.tree.xml import Element
 from cib.values.scalars import is_name
 from console.drafts.agents import agent_named
 from console.drafts.constraints import constraint_parts
-from console.drafts.fields import Field, Part
+from console.drafts.fields import Field, FieldGroup
 from console.drafts.forms import Known, filled, form_of, thing_of
 from console.drafts.removing import remove
 from console.drafts.resources import free_name, new_primitive
@@ -40,7 +40,7 @@ NEW_KINDS = ("primitive", "group", "clone", "location", "colocation", "order", *
 VIEWS = ("form", "text", "xml")
 
 
-class Subject(Struct, frozen=True):
+class EditTarget(Struct, frozen=True):
     """What is changed: an object by its name, or a new one of a kind."""
 
     object: str = ""
@@ -49,7 +49,7 @@ class Subject(Struct, frozen=True):
     """Of a new primitive."""
 
 
-class Opened(Struct, frozen=True):
+class OpenedObject(Struct, frozen=True):
     """An object that is changed. `element`: it is there; `thing`: the shell's language can say it."""
 
     element: Element | None
@@ -68,24 +68,24 @@ class Opened(Struct, frozen=True):
         return kind_of(self.element) if self.element is not None else ""
 
 
-def opened(copy: WorkingCopy, subject: Subject, known: Known) -> Opened:
+def opened(copy: WorkingCopy, subject: EditTarget, known: Known) -> OpenedObject:
     """The object that is meant. Raises Failure where there is none."""
     if subject.object:
         element = object_of(copy, subject.object)
-        return Opened(element, thing_of(element))
+        return OpenedObject(element, thing_of(element))
     kind = subject.kind
     if kind not in NEW_KINDS:
         text = f"'{kind}' can't be made by a form{did_you_mean(kind, NEW_KINDS)}; expected {', '.join(NEW_KINDS)}"
         raise Failure(exit_codes.USAGE, text)
     if kind in SETS:
         there = next((each for each in copy.objects() if kind_of(each) == kind), None)
-        return Opened(there, Properties(kind, AttributeSet(kind)) if there is None else thing_of(there))
+        return OpenedObject(there, Properties(kind, AttributeSet(kind)) if there is None else thing_of(there))
     if kind in ("text", "all"):
-        return Opened(None, None, kind == "all")
+        return OpenedObject(None, None, kind == "all")
     if kind == "primitive":
         agent = agent_named(subject.agent)
         name = free_name(agent.type.lower().rpartition("/")[2].replace("@", "-"), copy.names())
-        return Opened(None, new_primitive(name if is_name(name) else "service", agent, known(agent)))
+        return OpenedObject(None, new_primitive(name if is_name(name) else "service", agent, known(agent)))
     name = free_name(kind, copy.names())
     new: dict[str, ConfigurationObject] = {
         "group": Container("group", name, ()),
@@ -94,10 +94,10 @@ def opened(copy: WorkingCopy, subject: Subject, known: Known) -> Opened:
         "colocation": Colocation(name, "INFINITY"),
         "order": Order(name),
     }
-    return Opened(None, new[kind])
+    return OpenedObject(None, new[kind])
 
 
-def form(copy: WorkingCopy, subject: Opened, known: Known) -> list[Part]:
+def form(copy: WorkingCopy, subject: OpenedObject, known: Known) -> list[FieldGroup]:
     """The form of it; empty where it has none. A new object begins with its name."""
     thing = subject.thing
     if subject.element is not None:
@@ -109,10 +109,10 @@ def form(copy: WorkingCopy, subject: Opened, known: Known) -> list[Part]:
         return parts
     name = Field("id", "name", getattr(thing, "id", ""), "name", required=True)
     name.about = "Letters, digits, '_', '-' and '.'; it can't begin with a digit."
-    return [Part("", [name]), *parts]
+    return [FieldGroup("", [name]), *parts]
 
 
-def lines(copy: WorkingCopy, subject: Opened) -> str:
+def lines(copy: WorkingCopy, subject: OpenedObject) -> str:
     """It as the shell shows it; of a new object what is known of it."""
     if subject.is_all:
         return whole_text(copy)
@@ -121,12 +121,12 @@ def lines(copy: WorkingCopy, subject: Opened) -> str:
     return f"{write(subject.thing).strip()}\n" if subject.thing is not None else ""
 
 
-def xml(subject: Opened) -> str:
+def xml(subject: OpenedObject) -> str:
     """It as XML; empty where it is new."""
     return xml_of_object(subject.element) if subject.element is not None else ""
 
 
-def _shown(copy: WorkingCopy, subject: Opened, view: str) -> str:
+def _shown(copy: WorkingCopy, subject: OpenedObject, view: str) -> str:
     if subject.element is None and not subject.is_all:
         return ""
     return lines(copy, subject) if view == "text" else xml(subject)
@@ -137,7 +137,7 @@ def _plain(text: str) -> str:
     return text.replace("\r\n", "\n").strip()
 
 
-def save(copy: WorkingCopy, subject: Opened, view: str, given: Mapping[str, str]) -> None:
+def save(copy: WorkingCopy, subject: OpenedObject, view: str, given: Mapping[str, str]) -> None:
     """Let it be what was filled in or typed, or be no more. Raises LanguageError and Failure."""
     there = subject.element
     if view == "remove":

@@ -55,7 +55,7 @@ class Field(Struct):
     """What may be wrong with it."""
 
 
-class Part(Struct):
+class FieldGroup(Struct):
     """Fields that belong together."""
 
     title: str
@@ -113,7 +113,7 @@ def set_part(
     required: Iterable[str] = (),
     *,
     first: Iterable[str] = (),
-) -> Part:
+) -> FieldGroup:
     """The fields of a set: those that are needed, that have a value, or are `first`; then the others that are known."""
     values, needed, wanted = values_in(plain_set(sets, keyword)), set(required), set(first)
     named = {name: setting for setting in known for name in setting.names}
@@ -136,7 +136,7 @@ def set_part(
             fields.append(made)
     if len(more) <= FEW:
         fields, more = fields + more, []
-    return Part(title, fields, more, keyword)
+    return FieldGroup(title, fields, more, keyword)
 
 
 def given_values(given: Mapping[str, str], keyword: str) -> dict[str, str]:

@@ -11,12 +11,12 @@ from cib.catalogue.resource_meta import RESOURCE_META
 from cib.catalogue.setting import Setting
 from cib.tree.xml import Element
 from console.drafts.constraints import constraint_parts, filled_constraint, is_simple
-from console.drafts.fields import Field, Part, given_values, set_part, setting_problem, with_values
+from console.drafts.fields import Field, FieldGroup, given_values, set_part, setting_problem, with_values
 from console.drafts.resources import container_parts, filled_container, filled_primitive, primitive_parts
 from crmsh.agents.metadata import AgentMetadata
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.objects import (
-    Agent,
+    AgentSpec,
     AttributeSet,
     Colocation,
     ConfigurationObject,
@@ -30,7 +30,7 @@ from crmsh.language.objects import (
 from crmsh.language.read import NotExpressible
 from crmsh.language.translation import read
 
-Known = Callable[[Agent], AgentMetadata | None]
+Known = Callable[[AgentSpec], AgentMetadata | None]
 """What an agent says about itself."""
 _INFINITY = re.compile(r"^\s*([+-]?)inf(inity)?\s*$", re.IGNORECASE)
 _NODE_ATTRIBUTES = (
@@ -52,7 +52,7 @@ def thing_of(element: Element) -> ConfigurationObject | None:
         return None
 
 
-def agent_of(copy: WorkingCopy, thing: ConfigurationObject | None) -> Agent | None:
+def agent_of(copy: WorkingCopy, thing: ConfigurationObject | None) -> AgentSpec | None:
     """The agent of a primitive, which may be that of its template."""
     if not isinstance(thing, Primitive):
         return None
@@ -63,7 +63,7 @@ def agent_of(copy: WorkingCopy, thing: ConfigurationObject | None) -> Agent | No
     return found.agent if isinstance(found, Primitive) else None
 
 
-def form_of(copy: WorkingCopy, thing: ConfigurationObject | None, known: Known) -> list[Part]:
+def form_of(copy: WorkingCopy, thing: ConfigurationObject | None, known: Known) -> list[FieldGroup]:
     """What can be filled in; empty where an object has no form."""
     match thing:
         case Primitive():
@@ -106,7 +106,7 @@ def filled(thing: ConfigurationObject, given: Mapping[str, str]) -> Configuratio
     return thing
 
 
-def with_given(parts: list[Part], given: Mapping[str, str]) -> int:
+def with_given(parts: list[FieldGroup], given: Mapping[str, str]) -> int:
     """Put what somebody has typed into a form, and what is wrong with it; returns how many fields are wrong."""
     wrong = 0
     for part in parts:
@@ -128,7 +128,7 @@ def _problem(field: Field) -> str:
     return setting_problem(Setting(field.label, field.kind, "", "", words=words), field.value)
 
 
-def as_stored(parts: list[Part], given: Mapping[str, str]) -> dict[str, str]:
+def as_stored(parts: list[FieldGroup], given: Mapping[str, str]) -> dict[str, str]:
     """What somebody has typed as the configuration has it: `inf` is what a line says for INFINITY."""
     scores = {field.name for part in parts for field in (*part.fields, *part.more) if field.kind == "score"}
     return {name: _INFINITY.sub(r"\1INFINITY", value) if name in scores else value for name, value in given.items()}

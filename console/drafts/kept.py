@@ -18,7 +18,7 @@ from crmsh.ground.failure import Failure
 from crmsh.language.secret_values import MASK, is_secret
 
 
-class Kept(Struct, frozen=True):
+class BrowserCopy(Struct, frozen=True):
     """The changed objects of a draft, as they were in force and as they are to be."""
 
     names: tuple[str, ...]
@@ -28,7 +28,7 @@ class Kept(Struct, frozen=True):
     """Those that it changes, by object and name: nobody has them after that, so that they have to be typed again."""
 
 
-def kept_of(draft: Draft) -> Kept:
+def kept_of(draft: Draft) -> BrowserCopy:
     """What is to be kept of a draft."""
     copy = copy_of(draft.stage)
     names = draft.stage.names
@@ -36,7 +36,7 @@ def kept_of(draft: Draft) -> Kept:
         lines_of(each, as_loaded([element for name in names for element in each.find_all(name)]))
         for each in (WorkingCopy(copy.base), copy)
     )
-    return Kept(names, before, after, tuple(_changed_secrets(copy, names)))
+    return BrowserCopy(names, before, after, tuple(_changed_secrets(copy, names)))
 
 
 def _changed_secrets(copy: WorkingCopy, names: tuple[str, ...]) -> Iterator[tuple[str, str]]:
@@ -54,7 +54,7 @@ def _own_pairs(element: Element) -> Iterator[Element]:
             yield from (pair for pair in descendants(part) if pair.tag == "nvpair")
 
 
-def bring_back(drafts: Drafts, kept: Kept, user: str, now: Element) -> Draft:
+def bring_back(drafts: Drafts, kept: BrowserCopy, user: str, now: Element) -> Draft:
     """A new draft with the same changes. What others have changed since is theirs, as in any draft.
 
     Raises Failure, LanguageError where its lines can't be understood.

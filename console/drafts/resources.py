@@ -11,11 +11,11 @@ from cib.catalogue.resource_meta import CLONE_META, DEVICE_META, GROUP_META, RES
 from cib.catalogue.setting import Setting
 from cib.values.scalars import interval_ms_or
 from console.drafts.agents import settings_of
-from console.drafts.fields import Field, Part, field_of, given_values, set_part, with_values
+from console.drafts.fields import Field, FieldGroup, field_of, given_values, set_part, with_values
 from crmsh.agents.metadata import AgentMetadata
 from crmsh.configuration.advice import BUILT_IN_TIMEOUT
 from crmsh.configuration.agents_check import GIVEN_BY_THE_CLUSTER
-from crmsh.language.objects import Agent, AttributeSet, Container, Operation, Operations, Primitive
+from crmsh.language.objects import AgentSpec, AttributeSet, Container, Operation, Operations, Primitive
 from ipc.agent_classes import WITH_PARAMETERS
 
 _OPERATION = {setting.name: setting for setting in OPERATION_ATTRIBUTES}
@@ -26,7 +26,7 @@ _OF_DEVICES = ("ip", "username", "password", "plug", "pcmk_host_list")
 """What most fencing devices need, although their agents do not say so."""
 
 
-def primitive_parts(thing: Primitive, agent: Agent | None, metadata: AgentMetadata | None) -> list[Part]:
+def primitive_parts(thing: Primitive, agent: AgentSpec | None, metadata: AgentMetadata | None) -> list[FieldGroup]:
     """The form of a primitive or of a template."""
     known = settings_of(agent, metadata) if agent is not None else []
     parameters = metadata.parameters if metadata is not None else ()
@@ -53,10 +53,10 @@ def primitive_parts(thing: Primitive, agent: Agent | None, metadata: AgentMetada
     return parts
 
 
-def _operations_part(thing: Primitive, metadata: AgentMetadata | None) -> Part:
+def _operations_part(thing: Primitive, metadata: AgentMetadata | None) -> FieldGroup:
     """A row for each operation, and for the usual ones that are not there."""
     own, is_shared = _operations(thing)
-    part = Part("Operations", [], [])
+    part = FieldGroup("Operations", [], [])
     if is_shared:
         return part
     count_of = Counter(operation.name for operation in own)
@@ -138,7 +138,7 @@ def _filled_operations(thing: Primitive, given: Mapping[str, str]) -> tuple[Oper
     return tuple(found)
 
 
-def new_primitive(name: str, agent: Agent, metadata: AgentMetadata | None) -> Primitive:
+def new_primitive(name: str, agent: AgentSpec, metadata: AgentMetadata | None) -> Primitive:
     """What a new resource of an agent begins with: it is watched, and gets the time that its agent needs."""
     made = []
     for task in _USUAL:
@@ -151,7 +151,7 @@ def new_primitive(name: str, agent: Agent, metadata: AgentMetadata | None) -> Pr
     return Primitive(name, agent, parts=(Operations(tuple(made)),) if made else ())
 
 
-def container_parts(thing: Container) -> list[Part]:
+def container_parts(thing: Container) -> list[FieldGroup]:
     """The form of a group or clone."""
     is_group = thing.keyword == "group"
     about = "In the order in which they start." if is_group else "A resource or a group."
@@ -160,7 +160,7 @@ def container_parts(thing: Container) -> list[Part]:
     known: tuple[Setting, ...] = (*GROUP_META, *RESOURCE_META) if is_group else (*CLONE_META, *RESOURCE_META)
     first = () if is_group else ("promotable", "clone-max", "interleave")
     return [
-        Part("", [member]),
+        FieldGroup("", [member]),
         set_part("How the cluster treats it", "meta", thing.sets, _each_once(known), first=first),
     ]
 

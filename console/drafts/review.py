@@ -6,18 +6,18 @@ from msgspec import Struct
 
 from cib.tree.xml import children, descendants
 from cib.values.reports import Report
-from console.drafts.agents import Agents
-from console.drafts.draft import View
+from console.drafts.agents import KnownAgents
+from console.drafts.draft import DraftedConfiguration
 from console.drafts.forms import agent_of, thing_of
 from console.drafts.masks import masks_left
 from crmsh.configuration.agents_check import as_warnings, check_agents
 from crmsh.configuration.review import problems
 from crmsh.configuration.sections import RESOURCES, object_id
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.objects import Agent
+from crmsh.language.objects import AgentSpec
 
 
-class Problem(Struct, frozen=True):
+class DraftProblem(Struct, frozen=True):
     """One thing that is wrong. `object`: with what; empty: with all of it."""
 
     object: str
@@ -27,18 +27,18 @@ class Problem(Struct, frozen=True):
     code: str
 
 
-def agents_in(view: View) -> list[Agent]:
+def agents_in(view: DraftedConfiguration) -> list[AgentSpec]:
     """The agents of what a draft changes."""
     found = [agent_of(view.copy, thing_of(each)) for name in view.names for each in view.copy.find_all(name)]
     return list(dict.fromkeys(agent for agent in found if agent is not None))
 
 
-def problems_of(view: View, agents: Agents, *, live: bool) -> list[Problem]:
+def problems_of(view: DraftedConfiguration, agents: KnownAgents, *, live: bool) -> list[DraftProblem]:
     """All that is wrong since the draft, errors first. `live`: a missing agent is an error, since it is to run here."""
     reports = check_agents(view.copy, agents) if view.names else []
     found = [*masks_left(view.copy), *problems(view.copy, True, reports if live else as_warnings(reports))]
     owners = _owners(view.copy) if found else {}
-    told = (Problem(owners.get(each.id, ""), each.severity, _sentence(each, owners), each.code) for each in found)
+    told = (DraftProblem(owners.get(each.id, ""), each.severity, _sentence(each, owners), each.code) for each in found)
     return sorted(dict.fromkeys(told), key=lambda each: each.severity != "error")
 
 

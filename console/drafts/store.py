@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import time
 
-from console.actions.orders import Kind, Order, Tell
-from console.actions.trying import Trial
+from console.actions.orders import Order, OrderKind, Tell
+from console.actions.trying import MemoryBackend
 from console.actions.without_status import WithoutStatus
-from console.drafts.draft import Draft, Stage, copy_of
+from console.drafts.draft import Draft, DraftStage, copy_of
 from console.drafts.masks import masks_left
 from crmsh.backend import Backend
 from crmsh.configuration.commit import Conflict, commit
@@ -87,7 +87,7 @@ class Drafts:
         self.keep(draft)
         del self._thrown[name]
 
-    def kind(self, order: Order, user: str) -> Kind:
+    def kind(self, order: Order, user: str) -> OrderKind:
         """How an order is carried out that applies a draft. Raises Failure where it is another one by now."""
         name, _, number = order.name.partition(".")
         draft = self.find(name, user)
@@ -97,10 +97,10 @@ class Drafts:
 
         def work(backend: Backend, order: Order, tell: Tell) -> None:
             apply(stage, backend)
-            if not isinstance(backend, Trial):
+            if not isinstance(backend, MemoryBackend):
                 draft.applied = stage.number
 
-        return Kind("Apply", f"Apply {title_of(stage)}", "", work)
+        return OrderKind("Apply", f"Apply {title_of(stage)}", "", work)
 
 
 def order_to_apply(draft: Draft) -> Order:
@@ -108,13 +108,13 @@ def order_to_apply(draft: Draft) -> Order:
     return Order(APPLY, f"{draft.name}.{draft.stage.number}")
 
 
-def title_of(stage: Stage) -> str:
+def title_of(stage: DraftStage) -> str:
     """A draft in a few words."""
     named, more = ", ".join(stage.names[:3]), len(stage.names) - 3
     return f"the draft of {named}{f' and {more} more' if more > 0 else ''}" if named else "an empty draft"
 
 
-def apply(stage: Stage, backend: Backend) -> None:
+def apply(stage: DraftStage, backend: Backend) -> None:
     """Write it as one change on top of what is in force by then. Raises Failure; then nothing was written."""
     copy = copy_of(stage)
     if masked := masks_left(copy):

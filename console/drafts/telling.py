@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 from msgspec import Struct
 
 from cib.tree.xml import Element
-from console.drafts.draft import Draft, View
-from console.drafts.review import Problem
+from console.drafts.draft import Draft, DraftedConfiguration
+from console.drafts.review import DraftProblem
 from console.drafts.texts import with_members
 from crmsh.comparison import differences
 from crmsh.configuration.merging import Clash
@@ -33,7 +33,7 @@ class Changed(Struct, frozen=True):
     """new, changed or gone"""
     lines: tuple[str, ...]
     """What differs, with `+` and `-` in front; lines that stay are there for orientation."""
-    problems: tuple[Problem, ...]
+    problems: tuple[DraftProblem, ...]
     also: tuple[str, ...]
     """Who else has a draft with it."""
 
@@ -54,7 +54,7 @@ class Contradiction(Struct, frozen=True):
     """Who has changed the configuration last, and when."""
 
 
-class Told(Struct, frozen=True):
+class DraftView(Struct, frozen=True):
     """A draft. Times are seconds since the epoch."""
 
     id: str
@@ -67,14 +67,16 @@ class Told(Struct, frozen=True):
     redo: str
     contradictions: tuple[Contradiction, ...]
     objects: tuple[Changed, ...]
-    problems: tuple[Problem, ...]
+    problems: tuple[DraftProblem, ...]
     """Those that belong to none of the objects that it changes."""
 
 
-def told(draft: Draft, view: View, problems: Iterable[Problem], others: Iterable[Draft]) -> Told:
+def told(
+    draft: Draft, view: DraftedConfiguration, problems: Iterable[DraftProblem], others: Iterable[Draft]
+) -> DraftView:
     """All of a draft."""
     found, also = list(problems), list(others)
-    return Told(
+    return DraftView(
         draft.name, draft.began, draft.used, draft.is_applied, view.names, draft.to_undo, draft.to_redo,
         tuple(_contradiction(each, view) for each in view.clashes),
         tuple(_changed(name, view, found, also) for name in view.names),
@@ -82,7 +84,7 @@ def told(draft: Draft, view: View, problems: Iterable[Problem], others: Iterable
     )  # fmt: skip
 
 
-def _changed(name: str, view: View, problems: list[Problem], others: list[Draft]) -> Changed:
+def _changed(name: str, view: DraftedConfiguration, problems: list[DraftProblem], others: list[Draft]) -> Changed:
     before, after = WorkingCopy(view.copy.base), view.copy
     old, new = before.find_all(name), after.find_all(name)
     change = "new" if not old else "gone" if not new else "changed"
@@ -114,7 +116,7 @@ def _masked_lines(copy: WorkingCopy, elements: list[Element]) -> list[str]:
     return [f"{line}{_SHOWN}{masked}" for line, masked in zip(real, shown, strict=True)]
 
 
-def _contradiction(clash: Clash, view: View) -> Contradiction:
+def _contradiction(clash: Clash, view: DraftedConfiguration) -> Contradiction:
     texts = [
         text_of(view.copy, with_members([each])) if each is not None else ""
         for each in (clash.was, clash.theirs, clash.yours)

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from cib.catalogue.setting import Setting
 from cib.tree.xml import descendants
-from console.drafts.fields import Field, Part, field_of
+from console.drafts.fields import Field, FieldGroup, field_of
 from crmsh.actions.fencing_devices import Given, devices, lines, questions
 from crmsh.agents.metadata import AgentMetadata
 from crmsh.configuration.many_objects import load_objects
@@ -18,9 +18,9 @@ from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError
 from crmsh.ground.failure import Failure
 from crmsh.language.parse import parse_line
-from crmsh.wizards.definition import Slot, UnknownWizard, Wizard, load, names, slots
+from crmsh.wizards.definition import NamedParameter, UnknownWizard, Wizard, load, names, slots
 from crmsh.wizards.describing import default_in_words
-from crmsh.wizards.filling import Refused, fill, is_wanted, problem_of
+from crmsh.wizards.filling import WizardError, fill, is_wanted, problem_of
 from crmsh.wizards.finding import with_found
 from crmsh.wizards.placing import place
 from crmsh.wizards.values import KINDS
@@ -33,7 +33,7 @@ _KINDS = {"time": "duration", "integer": "nonnegative_integer", "port": "port", 
 _ADDRESSES = ("IPaddr", "IPaddr2", "IPv6addr")
 
 
-class Step(Struct, frozen=True):
+class SetupStep(Struct, frozen=True):
     """One of the first things that a cluster needs."""
 
     title: str
@@ -42,7 +42,7 @@ class Step(Struct, frozen=True):
     done: bool
 
 
-def first_steps(copy: WorkingCopy) -> list[Step]:
+def first_steps(copy: WorkingCopy) -> list[SetupStep]:
     """What a new cluster needs, in this order; empty where it has all of it."""
     agents = [(each.get("class"), each.get("type")) for each in descendants(copy.root) if each.tag == "primitive"]
     is_on = property_value(copy, "stonith-enabled") != "false"
@@ -50,10 +50,10 @@ def first_steps(copy: WorkingCopy) -> list[Step]:
     has_address = any(kind in _ADDRESSES for _, kind in agents)
     has_service = any(standard != "stonith" and kind not in _ADDRESSES for standard, kind in agents)
     steps = [
-        Step("Fencing", "A lost node is switched off before others take its services over. Without it data can be "
+        SetupStep("Fencing", "A lost node is switched off before others take its services over. Without it data can be "
              "damaged, and hardly anything is taken over.", "/wizards/fencing", is_fenced),
-        Step("An address", "It moves with the service, and clients use it.", "/wizards/virtual-ip", has_address),
-        Step("A service", "Choose one below.", "", has_service),
+        SetupStep("An address", "It moves with the service, and clients use it.", "/wizards/virtual-ip", has_address),
+        SetupStep("A service", "Choose one below.", "", has_service),
     ]  # fmt: skip
     return [] if all(step.done for step in steps) or (is_fenced and has_service) else steps
 
@@ -71,19 +71,19 @@ def wizard_named(name: str) -> Wizard:
         raise Failure(exit_codes.NO_SUCH, str(error)) from None
 
 
-def wizard_parts(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str]) -> list[Part]:
+def wizard_parts(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str]) -> list[FieldGroup]:
     """The form of a wizard with what was filled in, and what is wrong with it. Other wizards in it have their part."""
-    parts: list[Part] = []
+    parts: list[FieldGroup] = []
     for include, all_ in groupby(slots(wizard), key=lambda slot: slot.part):
         title = load(include.wizard).summary if include is not None else ""
         fields = [_field(slot, given, nodes) for slot in all_]
         is_open = include is None or include.required or include.if_missing or any(field.value for field in fields)
         rare = [field for field in fields if field.label in _RARE and not field.value] if is_open else fields
-        parts.append(Part(title, [field for field in fields if field not in rare], rare))
+        parts.append(FieldGroup(title, [field for field in fields if field not in rare], rare))
     return parts
 
 
-def _field(slot: Slot, given: Mapping[str, str], nodes: Sequence[str]) -> Field:
+def _field(slot: NamedParameter, given: Mapping[str, str], nodes: Sequence[str]) -> Field:
     parameter = slot.parameter
     setting = Setting(parameter.name, _KINDS.get(parameter.kind, "string"), default_in_words(slot), parameter.summary)
     made = field_of(setting, "", given.get(slot.name, ""), required=slot.required)
@@ -104,11 +104,11 @@ def place_wizard(copy: WorkingCopy, wizard: Wizard, given: Mapping[str, str]) ->
     values = {name: text.strip() for name, text in given.items() if name in known}
     try:
         place(copy, fill(wizard, with_found(wizard.name, values), copy.node_names()))
-    except Refused as error:
+    except WizardError as error:
         raise Failure(exit_codes.DATA_ERROR, error.problems[0], error.problems[1:]) from None
 
 
-def fencing_parts(metadata: AgentMetadata, nodes: Sequence[str], given: Mapping[str, str]) -> list[Part]:
+def fencing_parts(metadata: AgentMetadata, nodes: Sequence[str], given: Mapping[str, str]) -> list[FieldGroup]:
     """What a fencing agent has to be told, for all nodes and for each."""
     fields = []
     for question in questions(metadata, nodes, Given({}, {})):
@@ -117,7 +117,7 @@ def fencing_parts(metadata: AgentMetadata, nodes: Sequence[str], given: Mapping[
         made.name, made.label, made.value = name, name, given.get(name, "")
         made.problem = "this is required" if given and question.required and not made.value else ""
         fields.append(made)
-    return [Part("", fields, [])]
+    return [FieldGroup("", fields, [])]
 
 
 def place_fencing(copy: WorkingCopy, agent: str, metadata: AgentMetadata, given: Mapping[str, str]) -> None:

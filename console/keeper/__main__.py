@@ -14,9 +14,9 @@ import socket
 import sys
 from contextlib import suppress
 
-from console.keeper.process import Keeper, say
+from console.keeper.process import PrivilegedProcess, say
 from console.keeper.serving import Serving, path_of, peer_of, proxy_of
-from crmd.remote_access.files import Unusable
+from crmd.remote_access.files import UnusableFile
 from ipc.directories import NodeDirectories
 from ipc.note import Note
 
@@ -51,12 +51,12 @@ def main(arguments: list[str] | None = None) -> int:
         listener = _listen(options.address, options.port)
         reached = options.behind or "", options.at or "", dict(options.peer)
         serving = Serving(account.pw_uid, account.pw_gid, options.node, *reached)
-        keeper = Keeper(NodeDirectories.from_environment(), listener, serving)
+        keeper = PrivilegedProcess(NodeDirectories.from_environment(), listener, serving)
     except KeyError:
         return _refuse(f"there is no user '{user}': 'crm console enable' makes {USER}; --user names another")
     except (OSError, OverflowError) as error:
         return _refuse(f"port {options.port} can't be opened: {getattr(error, 'strerror', None) or error}")
-    except Unusable as error:
+    except UnusableFile as error:
         return _refuse(str(error))
     with suppress(KeyboardInterrupt):
         asyncio.run(_until_terminated(keeper))
@@ -83,7 +83,7 @@ def _refuse(text: str) -> int:
     return 1
 
 
-async def _until_terminated(keeper: Keeper) -> None:
+async def _until_terminated(keeper: PrivilegedProcess) -> None:
     task = asyncio.create_task(keeper.run())
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, task.cancel)
     with suppress(asyncio.CancelledError):

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pyroute2 import IPRoute
 
-from crmd.remote_access.files import CA, CA_KEY, OWN_CA, Unusable, read_private
+from crmd.remote_access.files import CA, CA_KEY, OWN_CA, UnusableFile, read_private
 from crmsh.certificates import NotSigned, issue_for_browsers, make_ca, names_in
 from ipc.modes import confine, make_directory
 from ipc.whole_files import replace_file
@@ -40,14 +40,14 @@ def _is_of_link(address: str) -> bool:
 
 
 def certificate(own: Path, made: Path, authority: Path, names: list[str]) -> bytes:
-    """What browsers see: key and certificates as PEM. For the rest see `made_certificate`. Raises Unusable."""
+    """What browsers see: key and certificates as PEM. For the rest see `made_certificate`. Raises UnusableFile."""
     return read_private(own) if own.exists() else made_certificate(made, authority, names)
 
 
 def made_certificate(made: Path, authority: Path, names: list[str]) -> bytes:
     """The one by which other nodes know this one, and browsers as well where nobody has put another one there.
 
-    `authority`: the directory of the cluster's CA, which is made where there is none. Raises Unusable.
+    `authority`: the directory of the cluster's CA, which is made where there is none. Raises UnusableFile.
     """
     ca, key = _authority(authority)
     try:
@@ -59,9 +59,9 @@ def made_certificate(made: Path, authority: Path, names: list[str]) -> bytes:
             make_directory(made.parent, 0o750)
             replace_file(made, known, 0o600)
     except NotSigned as error:
-        raise Unusable(f"{authority / CA_KEY} can't sign: {error}") from None
+        raise UnusableFile(f"{authority / CA_KEY} can't sign: {error}") from None
     except OSError as error:
-        raise Unusable(f"{made} can't be written: {error.strerror}") from None
+        raise UnusableFile(f"{made} can't be written: {error.strerror}") from None
     return known
 
 
@@ -75,4 +75,4 @@ def _authority(directory: Path) -> tuple[bytes, bytes]:
             replace_file(directory / CA, ca, 0o644)
         return (directory / CA).read_bytes(), read_private(directory / CA_KEY)
     except OSError as error:
-        raise Unusable(f"the cluster's CA in {directory} can't be used: {error.strerror}") from None
+        raise UnusableFile(f"the cluster's CA in {directory} can't be used: {error.strerror}") from None

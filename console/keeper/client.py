@@ -43,7 +43,7 @@ class KeeperGone(Exception):
     """The keeper has ended, and so has this process to."""
 
 
-class Keeper:
+class PrivilegedClient:
     """Questions over one socket, each with its answer."""
 
     def __init__(self, channel: socket.socket) -> None:

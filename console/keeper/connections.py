@@ -13,7 +13,7 @@ from pathlib import Path
 
 from cib.tree.xml import parse
 from console.keeper.looking import pass_reading
-from console.keeper.sessions import Session
+from console.keeper.sessions import LoginSession
 from crmd.client import Client
 from crmd.client_errors import ClientError
 from crmd.messages import ActFor, Done, Failed
@@ -34,7 +34,7 @@ class Connections:
 
     def __init__(self, controller: Path) -> None:
         self._controller = controller
-        self._given: list[tuple[Session, socket.socket]] = []
+        self._given: list[tuple[LoginSession, socket.socket]] = []
         self._passing: set[asyncio.Task[None]] = set()
         self._name, self._name_at = "", -math.inf
         self._naming = asyncio.Lock()
@@ -57,7 +57,7 @@ class Connections:
         pair = parse(options, "the CIB").find(".//nvpair[@name='cluster-name']")
         return pair.get("value", "") if pair is not None else ""
 
-    async def make(self, session: Session, address: str) -> socket.socket:
+    async def make(self, session: LoginSession, address: str) -> socket.socket:
         """A connection that can do what this user may, or see it, if the session only looks. Raises ClientError."""
         if len(self._given) >= CONNECTIONS_MAX:
             raise ClientError(exit_codes.TRY_AGAIN, f"{CONNECTIONS_MAX} connections are open, and there can't be more")
@@ -90,7 +90,7 @@ class Connections:
         connected.settimeout(None)
         return connected
 
-    def look(self, may_stay: Callable[[Session], bool]) -> None:
+    def look(self, may_stay: Callable[[LoginSession], bool]) -> None:
         """End those whose login does not hold any more, and forget those that have ended."""
         for session, connected in self._given:
             if not may_stay(session):

@@ -8,7 +8,7 @@ from collections.abc import Callable
 import msgspec
 
 from console.keeper.connections import Connections
-from console.keeper.library import Library, NotKept, in_memory
+from console.keeper.library import NoSuchFile, RootFiles, in_memory
 from console.keeper.messages import (
     Answer,
     AskRegister,
@@ -26,8 +26,8 @@ from console.keeper.messages import (
 )
 from console.keeper.people import People, is_of_token
 from console.keeper.register import Certificate, Presence, register_of
-from console.keeper.rights import Rights, Unknown
-from console.keeper.sessions import Session
+from console.keeper.rights import ReadRights, Unknown
+from console.keeper.sessions import LoginSession
 from crmd.client_errors import ClientError
 from ipc.directories import NodeDirectories
 from ipc.note import Note
@@ -43,7 +43,7 @@ _NOT_HIS = "only who may change the access lists ends what is not his own"
 _NO_CIB = "this node has no configuration that says who may read it"
 
 
-class Known:
+class SessionAnswers:
     """Answers about sessions, and for them."""
 
     def __init__(
@@ -55,9 +55,9 @@ class Known:
         certificate: Callable[[], Certificate | None],
     ) -> None:
         self._people, self._connections, self._note, self._certificate = people, connections, note, certificate
-        self._library, self._rights, self._presence = Library(directories), Rights(directories), Presence()
+        self._library, self._rights, self._presence = RootFiles(directories), ReadRights(directories), Presence()
 
-    def logged_in(self, number: int, session: Session, token: str, address: str = "") -> LoggedIn:
+    def logged_in(self, number: int, session: LoginSession, token: str, address: str = "") -> LoggedIn:
         """The answer that somebody is in."""
         program = is_of_token(session)
         self._presence.note(session, program=program, address=address)
@@ -89,13 +89,13 @@ class Known:
             case End():
                 return await self._end(asked, session, now), None
 
-    def _switch(self, asked: Switch, session: Session) -> LoggedIn | Refused:
+    def _switch(self, asked: Switch, session: LoginSession) -> LoggedIn | Refused:
         token = self._people.switched(session, looks_only=asked.looks_only)
         if token is None:
             return Refused(asked.id, _FIXED, "rights")
         return self.logged_in(asked.id, msgspec.structs.replace(session, looks_only=asked.looks_only), token)
 
-    async def _connect(self, asked: Connect, session: Session) -> Told:
+    async def _connect(self, asked: Connect, session: LoginSession) -> Told:
         self._presence.note(session, program=is_of_token(session), address=asked.address)
         try:
             connected = await self._connections.make(session, asked.address)
@@ -103,14 +103,14 @@ class Known:
             return Refused(asked.id, error.text, "cluster"), None
         return Connected(asked.id), connected.fileno()
 
-    async def _read(self, asked: Read, session: Session) -> Told:
+    async def _read(self, asked: Read, session: LoginSession) -> Told:
         try:
             if not await asyncio.to_thread(self._rights.reads_all, session.user):
                 return Refused(asked.id, _HIDDEN, "rights"), None
             return Opened(asked.id), await asyncio.to_thread(self._library.open, asked.kind, asked.name)
         except Unknown:
             return Refused(asked.id, _NO_CIB, "cluster"), None
-        except NotKept as error:
+        except NoSuchFile as error:
             return Refused(asked.id, str(error), "missing"), None
 
     async def _manages(self, user: str) -> bool:
@@ -119,7 +119,7 @@ class Known:
         except Unknown:
             return False
 
-    async def _end(self, asked: End, session: Session, now: int) -> Ended | Refused:
+    async def _end(self, asked: End, session: LoginSession, now: int) -> Ended | Refused:
         """A session or a token: one's own, or anybody's for who may change the access lists. Nothing is made here that
         lets somebody in: whoever has broken into the process that asks can shut out, and not come back later.
         """

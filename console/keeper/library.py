@@ -31,7 +31,7 @@ _ROTATED = r"(?:[.-]\d[\d-]*)?(?:\.(?:gz|bz2|xz))?"
 _INPUT = re.compile(r"pe-(?:input|warn|error)-\d+(?:\.(?:bz2|gz|xz))?")
 
 
-class Kept(msgspec.Struct, frozen=True):
+class ListedFile(msgspec.Struct, frozen=True):
     """One file, as a list tells of it."""
 
     name: str
@@ -40,11 +40,11 @@ class Kept(msgspec.Struct, frozen=True):
     """In seconds since the epoch."""
 
 
-class NotKept(Exception):
+class NoSuchFile(Exception):
     """There is nothing of this kind and name; the text says what was expected."""
 
 
-class Library:
+class RootFiles:
     """The files of one node."""
 
     def __init__(self, directories: NodeDirectories) -> None:
@@ -53,10 +53,10 @@ class Library:
         """What the journal had, and when it was read."""
 
     def open(self, kind: str, name: str) -> int:
-        """A descriptor for reading. Raises NotKept.
+        """A descriptor for reading. Raises NoSuchFile.
 
         Of `log`, `input` and `archive` it is the file of that name, of `console` the `journal`; of `list` it is a JSON
-        array of `Kept`, the newest first, of the kind that is named; of `clusters` one of `OtherCluster`.
+        array of `ListedFile`, the newest first, of the kind that is named; of `clusters` one of `OtherCluster`.
         """
         if kind == LIST:
             return in_memory(msgspec.json.encode(sorted(self._all(name), key=lambda each: -each.changed_at)))
@@ -66,28 +66,28 @@ class Library:
             try:
                 return in_memory(msgspec.json.encode(other_clusters(self._directories.remote / CLUSTERS)))
             except ValueError as error:
-                raise NotKept(str(error)) from None
+                raise NoSuchFile(str(error)) from None
         directory, names = self._place(kind)
         if names.fullmatch(name) is None:
-            raise NotKept(f"'{name}' is no name of the kind '{kind}'")
+            raise NoSuchFile(f"'{name}' is no name of the kind '{kind}'")
         descriptor = _open(directory, name)
         if descriptor is None:
-            raise NotKept(f"there is no {kind} '{name}' on this node any more")
+            raise NoSuchFile(f"there is no {kind} '{name}' on this node any more")
         return descriptor
 
     def _journal(self) -> int:
-        """Many pages may ask for it at once, and each time another program would be run. Raises NotKept."""
+        """Many pages may ask for it at once, and each time another program would be run. Raises NoSuchFile."""
         read_at, said = self._said
         if time.monotonic() - read_at > JOURNAL_HOLDS_S:
             try:
                 said = journal.lines()
             except OSError as error:
-                raise NotKept(f"the journal can't be read: {error.strerror}") from None
+                raise NoSuchFile(f"the journal can't be read: {error.strerror}") from None
             self._said = time.monotonic(), said
         return in_memory(said)
 
     def _place(self, kind: str) -> tuple[Path, re.Pattern[str]]:
-        """The directory of a kind, and what names it has there. Raises NotKept."""
+        """The directory of a kind, and what names it has there. Raises NoSuchFile."""
         places = self._directories
         match kind:
             case "log":
@@ -98,20 +98,20 @@ class Library:
             case "archive":
                 return places.cib, ARCHIVE
             case _:
-                raise NotKept(f"there is no kind '{kind}': expected log, input, archive, {CONSOLE} or {LIST}")
+                raise NoSuchFile(f"there is no kind '{kind}': expected log, input, archive, {CONSOLE} or {LIST}")
 
-    def _all(self, kind: str) -> Iterator[Kept]:
+    def _all(self, kind: str) -> Iterator[ListedFile]:
         directory, names = self._place(kind)
         try:
             with os.scandir(directory) as entries:
                 for entry in entries:
                     if names.fullmatch(entry.name) is not None and entry.is_file(follow_symlinks=False):
                         status = entry.stat(follow_symlinks=False)
-                        yield Kept(entry.name, status.st_size, int(status.st_mtime))
+                        yield ListedFile(entry.name, status.st_size, int(status.st_mtime))
         except FileNotFoundError:
             return  # nothing was kept yet, or it was removed at this moment
         except OSError as error:
-            raise NotKept(f"{directory} can't be read: {error.strerror}") from None
+            raise NoSuchFile(f"{directory} can't be read: {error.strerror}") from None
 
 
 def _open(directory: Path, name: str) -> int | None:

@@ -95,7 +95,7 @@ class AskName(msgspec.Struct, frozen=True, tag=True):
 
 
 class AskRegister(msgspec.Struct, frozen=True, tag=True):
-    """Who can get in, and who is in. Answered with Opened, of a `register.Register` as JSON, or Refused."""
+    """Who can get in, and who is in. Answered with Opened, of a `register.AccessRegister` as JSON, or Refused."""
 
     id: int
     token: str

@@ -15,8 +15,8 @@ from pathlib import Path
 import msgspec
 
 from cib.access.lists import EXEMPT
-from console.keeper.sessions import KEY_BYTES, VALID_S, Session, read, renewed, sign
-from crmd.remote_access.files import SESSIONS, USERS, Unusable, read_private, users_of
+from console.keeper.sessions import KEY_BYTES, VALID_S, LoginSession, read, renewed, sign
+from crmd.remote_access.files import SESSIONS, USERS, UnusableFile, read_private, users_of
 from crmd.remote_access.users import Password, RemoteUsers, without_token
 from ipc.whole_files import replace_file
 
@@ -81,18 +81,18 @@ class People:
             return None
         self.make_key()
         ends = min(now + VALID_S, known.ends)
-        session = Session(
+        session = LoginSession(
             known.user, _TOKEN + digest, secrets.token_urlsafe(9), now, ends, known.made, known.looks_only
         )
         return sign(session, self._key)
 
-    def switched(self, session: Session, *, looks_only: bool) -> str | None:
+    def switched(self, session: LoginSession, *, looks_only: bool) -> str | None:
         """The same session with or without orders. None: a token says itself what it is for."""
         if is_of_token(session):
             return None
         return sign(msgspec.structs.replace(session, looks_only=looks_only), self._key)
 
-    def holds(self, token: str, now: int) -> Session | None:
+    def holds(self, token: str, now: int) -> LoginSession | None:
         """The session, if it still holds."""
         self._look_at_files()
         session = read(token, self._key, now) if self._key else None
@@ -103,7 +103,7 @@ class People:
         session = read(token, self._key, now) if self._key else None
         return session is not None and session.id in self._left
 
-    def longer(self, session: Session, now: int) -> str:
+    def longer(self, session: LoginSession, now: int) -> str:
         """What the browser is to keep instead, where it is time for that; else nothing."""
         later = renewed(session, now)
         return sign(later, self._key) if later is not None else ""
@@ -129,16 +129,16 @@ class People:
         found = [digest for digest in self.users.tokens if digest.startswith(name)]
         return found[0] if len(found) == 1 and name else ""
 
-    def may_stay(self, session: Session) -> bool:
+    def may_stay(self, session: LoginSession) -> bool:
         """Whether what was begun for a session may go on."""
         self._look_at_files()
         return self._is_in(session)
 
     def _begin(self, user: str, proof: str, now: int, looks_only: bool) -> str:
         self.make_key()
-        return sign(Session(user, proof, secrets.token_urlsafe(9), now, now + VALID_S, now, looks_only), self._key)
+        return sign(LoginSession(user, proof, secrets.token_urlsafe(9), now, now + VALID_S, now, looks_only), self._key)
 
-    def _is_in(self, session: Session) -> bool:
+    def _is_in(self, session: LoginSession) -> bool:
         if session.id in self._left:
             return False
         if session.proof == _WORD:
@@ -157,16 +157,16 @@ class People:
         self._stamp = now
         try:
             self._users = users_of(self._directory)
-        except Unusable:
+        except UnusableFile:
             self._users = RemoteUsers({}, {})
         try:
             key = read_private(self._directory / SESSIONS)
-        except Unusable:
+        except UnusableFile:
             key = b""
         self._key = key if len(key) == KEY_BYTES else b""
 
 
-def is_of_token(session: Session) -> bool:
+def is_of_token(session: LoginSession) -> bool:
     """Whether a program began it by a token."""
     return session.proof.startswith(_TOKEN)
 

@@ -19,10 +19,10 @@ from console.keeper.certificate import MADE, OWN, certificate, made_certificate,
 from console.keeper.connections import Connections
 from console.keeper.local import Console, listen, tell
 from console.keeper.people import People
-from console.keeper.questions import Questions
+from console.keeper.questions import SocketQuestions
 from console.keeper.register import Certificate
 from console.keeper.serving import Handed, Serving
-from crmd.remote_access.files import Unusable
+from crmd.remote_access.files import UnusableFile
 from crmsh.certificates import NotSigned, fingerprint, names_and_end
 from ipc.directories import NodeDirectories
 from ipc.module_command import module_command
@@ -37,17 +37,17 @@ PAUSE_S = 1.0
 _SERVICE = "console.service"
 
 
-class Keeper:
+class PrivilegedProcess:
     """Owns the port, the certificate, and the process without rights."""
 
     def __init__(self, directories: NodeDirectories, listener: socket.socket, serving: Serving) -> None:
-        """Raises Unusable where there is no certificate and none can be made, and OSError."""
+        """Raises UnusableFile where there is no certificate and none can be made, and OSError."""
         self._directories = directories
         self._listener = listener
         self._serving = serving
         self._people = People(directories.remote)
         self._connections = Connections(directories.crmd_socket)
-        self._questions = Questions(self._people, self._connections, directories, say, self._shown)
+        self._questions = SocketQuestions(self._people, self._connections, directories, say, self._shown)
         self._names = names_of_node(self._serving.node)
         self._trouble = ""
         """What was said last of the certificate for other nodes."""
@@ -57,12 +57,12 @@ class Keeper:
         self._local = listen(directories.console_socket)
 
     def _certificates(self) -> tuple[bytes, bytes]:
-        """What browsers see, and what other nodes see, who trust the cluster's CA alone. Raises Unusable."""
+        """What browsers see, and what other nodes see, who trust the cluster's CA alone. Raises UnusableFile."""
         places = self._directories
         pem = certificate(places.config / OWN, places.state / MADE, places.remote, self._names)
         try:
             return pem, made_certificate(places.state / MADE, places.remote, self._names)
-        except Unusable as error:  # without it all goes on, but for what other nodes ask
+        except UnusableFile as error:  # without it all goes on, but for what other nodes ask
             if str(error) != self._trouble:
                 say(Note("warning", "console.certificate", f"other nodes can't know this one: {error}"))
             self._trouble = str(error)
@@ -133,7 +133,7 @@ class Keeper:
             self._names = names_of_node(self._serving.node)
             pem, for_nodes = self._certificates()
             fingerprint(pem)
-        except (Unusable, NotSigned, OSError) as error:
+        except (UnusableFile, NotSigned, OSError) as error:
             say(Note("error", "console.certificate", f"the console goes on with its old certificate: {error}"))
             return False
         is_other = (pem, for_nodes) != (self._pem, self._pem_for_nodes)

@@ -12,7 +12,7 @@ from contextlib import suppress
 import msgspec
 
 from console.keeper.connections import Connections
-from console.keeper.known import Known
+from console.keeper.known import SessionAnswers
 from console.keeper.messages import (
     BYTES_MAX,
     Answer,
@@ -30,7 +30,7 @@ from console.keeper.messages import (
 from console.keeper.people import People
 from console.keeper.register import Certificate
 from crmd.remote_access.files import CA
-from crmd.remote_access.limits import Limits, block_of
+from crmd.remote_access.limits import AddressLimits, block_of
 from crmd.remote_access.session import WRONG_LOGIN_PAUSE_S, PasswordCheck
 from ipc.counted_notes import CountedNotes
 from ipc.directories import NodeDirectories
@@ -45,7 +45,7 @@ _USED = "This address was used already, or is too old"
 _OLD_TOKEN = "This token does not hold: it has ended, was revoked, or its user is gone"
 
 
-class Questions:
+class SocketQuestions:
     """What is asked over one socket."""
 
     def __init__(
@@ -58,11 +58,11 @@ class Questions:
     ) -> None:
         self._people, self._connections = people, connections
         self._authority = directories.remote / CA
-        self._known = Known(people, connections, directories, note, certificate)
+        self._known = SessionAnswers(people, connections, directories, note, certificate)
         self._note = note
         self._counted = CountedNotes(note)
         self._check = PasswordCheck(os.urandom(32))
-        self._limits = Limits()
+        self._limits = AddressLimits()
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def answer(self, channel: socket.socket) -> None:

@@ -6,7 +6,7 @@ import time
 
 from msgspec import Struct
 
-from console.keeper.sessions import VALID_S, Session
+from console.keeper.sessions import VALID_S, LoginSession
 from crmd.remote_access.users import RemoteUsers
 
 SESSIONS_MAX = 1000
@@ -33,7 +33,7 @@ class Person(Struct, frozen=True):
     tokens: list[TokenOf]
 
 
-class Login(Struct, frozen=True):
+class ActiveLogin(Struct, frozen=True):
     """Somebody who is logged in, and has asked this node."""
 
     id: str
@@ -57,12 +57,12 @@ class Certificate(Struct, frozen=True):
     """Somebody has put it there, and sees to it that it is renewed."""
 
 
-class Register(Struct, frozen=True):
+class AccessRegister(Struct, frozen=True):
     """All of it. `whole`: of all users, and not of the one alone who asks."""
 
     whole: bool
     people: list[Person]
-    logins: list[Login]
+    logins: list[ActiveLogin]
     certificate: Certificate | None = None
 
 
@@ -70,14 +70,14 @@ class Presence:
     """The sessions that this node has seen."""
 
     def __init__(self) -> None:
-        self._logins: dict[str, Login] = {}
+        self._logins: dict[str, ActiveLogin] = {}
 
-    def note(self, session: Session, *, program: bool, address: str = "") -> None:
+    def note(self, session: LoginSession, *, program: bool, address: str = "") -> None:
         """Somebody asks."""
         known = self._logins.pop(session.id, None)
         where = address or (known.address if known is not None else "")
         seen = int(time.time())
-        self._logins[session.id] = Login(
+        self._logins[session.id] = ActiveLogin(
             session.id, session.user, where, session.began, seen, session.looks_only, program
         )
         for old in list(self._logins)[:-SESSIONS_MAX]:
@@ -93,16 +93,18 @@ class Presence:
         known = self._logins.get(name)
         return known.user if known is not None else None
 
-    def logins(self) -> list[Login]:
+    def logins(self) -> list[ActiveLogin]:
         """Those who may still be in, the newest first."""
         oldest = time.time() - VALID_S
         return [each for each in reversed(self._logins.values()) if each.seen > oldest]
 
 
-def register_of(users: RemoteUsers, presence: Presence, certificate: Certificate | None, user: str) -> Register:
+def register_of(users: RemoteUsers, presence: Presence, certificate: Certificate | None, user: str) -> AccessRegister:
     """What a user is told; `user` empty: all."""
     people = [_person(users, name) for name in users.names() if user in ("", name)]
-    return Register(not user, people, [each for each in presence.logins() if user in ("", each.user)], certificate)
+    return AccessRegister(
+        not user, people, [each for each in presence.logins() if user in ("", each.user)], certificate
+    )
 
 
 def _person(users: RemoteUsers, name: str) -> Person:

@@ -32,7 +32,7 @@ class _Allowed(NamedTuple):
     manages: bool
 
 
-class Rights:
+class ReadRights:
     """What the access lists of the CIB in force say. Each question may take seconds."""
 
     def __init__(self, directories: NodeDirectories) -> None:

@@ -16,7 +16,7 @@ TOKEN_CHARACTERS_MAX = 1024
 KEY_BYTES = 32
 
 
-class Session(msgspec.Struct, frozen=True, array_like=True):
+class LoginSession(msgspec.Struct, frozen=True, array_like=True):
     """Somebody who has logged in. Times in seconds since the epoch."""
 
     user: str
@@ -32,13 +32,13 @@ class Session(msgspec.Struct, frozen=True, array_like=True):
     """It gives no orders."""
 
 
-def sign(session: Session, key: bytes) -> str:
+def sign(session: LoginSession, key: bytes) -> str:
     """What a browser keeps."""
     content = _text(msgspec.msgpack.encode(session))
     return f"{content}.{_code(content, key)}"
 
 
-def read(token: str, key: bytes, now: int) -> Session | None:
+def read(token: str, key: bytes, now: int) -> LoginSession | None:
     """What was signed with this key and has not ended yet."""
     if len(token) > TOKEN_CHARACTERS_MAX or not token.isascii():
         return None
@@ -47,13 +47,13 @@ def read(token: str, key: bytes, now: int) -> Session | None:
         return None
     try:
         data = base64.urlsafe_b64decode(content + "=" * (-len(content) % 4))
-        session = msgspec.msgpack.decode(data, type=Session)
+        session = msgspec.msgpack.decode(data, type=LoginSession)
     except (binascii.Error, msgspec.DecodeError):
         return None
     return session if session.signed <= session.ends and now < session.ends else None
 
 
-def renewed(session: Session, now: int) -> Session | None:
+def renewed(session: LoginSession, now: int) -> LoginSession | None:
     """The same session for longer, where it is time for that."""
     if now - session.signed < RENEWED_S:
         return None

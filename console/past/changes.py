@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from cib.tree.xml import parse_xml, to_line
 from console.actions.orders import Order
-from console.past.memory import Memory
-from console.past.shelf import Missing, Shelf
+from console.past.memory import FileCache
+from console.past.shelf import Missing, NodeArchive
 from console.past.undoing import GO_BACK, TAKE_BACK, Documents, InTheWay, clashes
 from console.past.versions import Version, configuration, find, kept, told
 from crmsh.actions.taking_back import changed_secrets
@@ -40,7 +40,7 @@ class Changes(Struct, frozen=True):
     missing: list[Missing] = field(default_factory=list)
 
 
-def documents_of(shelf: Shelf, name: str, memory: Memory) -> Documents:
+def documents_of(shelf: NodeArchive, name: str, memory: FileCache) -> Documents:
     """A version that a node has kept, and the one before it, as they are. Raises Failure."""
     found = find(kept(shelf, memory), name, shelf.node)
     before, after = (

@@ -8,10 +8,10 @@ from msgspec import Struct
 
 from cib.disk.archives import HEAD_BYTES, head_of
 from cib.errors import CibError
-from console.past.memory import Memory
+from console.past.memory import FileCache
 from console.past.pictures import picture_of
-from console.past.shelf import Missing, Shelf
-from console.past.story import Wanted, story_of, together
+from console.past.shelf import Missing, NodeArchive
+from console.past.story import TimelineFilter, story_of, together
 from console.past.versions import number_of
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import Failure
@@ -64,7 +64,7 @@ class Decision(Struct, frozen=True):
     missing: list[Missing]
 
 
-def input_of(shelf: Shelf, name: str) -> KeptFile:
+def input_of(shelf: NodeArchive, name: str) -> KeptFile:
     """The kept input that is meant by its name or number. Raises Failure."""
     named = [file for file in shelf.inputs if plain_name(file.name) == name]
     numbered = [file for file in shelf.inputs if _KIND.sub("", plain_name(file.name)) == name]
@@ -74,7 +74,7 @@ def input_of(shelf: Shelf, name: str) -> KeptFile:
     raise Failure(exit_codes.NO_SUCH, f"{shelf.node} has not kept decision '{name}'{near}")
 
 
-def decision_of(shelf: Shelf, name: str, memory: Memory) -> Decision:
+def decision_of(shelf: NodeArchive, name: str, memory: FileCache) -> Decision:
     """All about one. Raises Failure."""
     file = input_of(shelf, name)
     place = shelf.inputs.index(file)
@@ -82,7 +82,7 @@ def decision_of(shelf: Shelf, name: str, memory: Memory) -> Decision:
     newer = shelf.inputs[place - 1] if place else None
     picture = picture_of(shelf, file, memory)
     own, (summary, status) = _id(shelf, file), (picture.summary, picture.glance)
-    around = Wanted(file.changed_at - _AROUND_S, file.changed_at + _AROUND_S, ("transition",))
+    around = TimelineFilter(file.changed_at - _AROUND_S, file.changed_at + _AROUND_S, ("transition",))
     told = next((one for one in story_of(shelf, around, memory).happenings if one.transition == own), None)
     return Decision(
         id=own,
@@ -104,10 +104,10 @@ def decision_of(shelf: Shelf, name: str, memory: Memory) -> Decision:
     )
 
 
-def _led_to(shelf: Shelf, before: KeptFile | None, until: float, memory: Memory) -> list[Happening]:
+def _led_to(shelf: NodeArchive, before: KeptFile | None, until: float, memory: FileCache) -> list[Happening]:
     """The last things that somebody did, or that failed, between two decisions."""
     since = max(before.changed_at if before is not None else 0, until - LED_S_MAX)
-    wanted = Wanted(since, until + 0.001, CAUSES)
+    wanted = TimelineFilter(since, until + 0.001, CAUSES)
     found = together([story_of(shelf, wanted, memory)], wanted).happenings
     if before is not None:  # it went by some of these changes itself
         known = number_of(head_of(read_document(before, HEAD_BYTES)).version)
@@ -115,7 +115,7 @@ def _led_to(shelf: Shelf, before: KeptFile | None, until: float, memory: Memory)
     return found[:LED_MAX][::-1]
 
 
-def _id(shelf: Shelf, file: KeptFile) -> str:
+def _id(shelf: NodeArchive, file: KeptFile) -> str:
     return f"{shelf.node}:{plain_name(file.name)}"
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 
-from console.past.shelf import Missing, Shelf
+from console.past.shelf import Missing, NodeArchive
 from console.past.window import written
 from crmsh.history.events import is_notable
 from crmsh.report.masking import Masking
@@ -35,7 +35,7 @@ class Lines(Struct, frozen=True):
     missing: list[Missing]
 
 
-def lines_of(shelf: Shelf, since: float, until: float, *, everything: bool = False) -> Lines:
+def lines_of(shelf: NodeArchive, since: float, until: float, *, everything: bool = False) -> Lines:
     """Those of one node; without `everything` what only developers look for is left out. Raises Failure."""
     window, missing = written(shelf, since, until, everything=everything)
     chosen = [entry for entry in window.entries if everything or not entry.event or is_notable(entry)]

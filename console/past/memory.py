@@ -12,7 +12,7 @@ VALUES_MAX = 5000
 LARGE_MAX = 4
 
 
-class Memory:
+class FileCache:
     """Forgets the oldest. It belongs to one thread."""
 
     def __init__(self) -> None:

@@ -6,8 +6,8 @@ from cib.disk.archives import HEAD_BYTES
 from cib.document import Document
 from cib.errors import CibError
 from console.origin import Reading
-from console.past.memory import Memory, stamp
-from console.past.shelf import Shelf
+from console.past.memory import FileCache, stamp
+from console.past.shelf import NodeArchive
 from console.picture import Picture
 from crmsh.ground.failure import Failure
 from crmsh.ground.packing import plain_name
@@ -20,12 +20,12 @@ PLANS_MAX = 4
 """So many are named in one line; the page of the decision has all."""
 
 
-def picture_of(shelf: Shelf, file: KeptFile, memory: Memory) -> Picture:
+def picture_of(shelf: NodeArchive, file: KeptFile, memory: FileCache) -> Picture:
     """Everything as it was when it was decided. Raises Failure."""
     return memory.large(("picture", stamp(shelf.node, file)), lambda: _picture(shelf, file))
 
 
-def _picture(shelf: Shelf, file: KeptFile) -> Picture:
+def _picture(shelf: NodeArchive, file: KeptFile) -> Picture:
     data = read_document(file)
     try:
         document = Document.from_bytes(data, file.name)
@@ -40,7 +40,7 @@ def _picture(shelf: Shelf, file: KeptFile) -> Picture:
     )  # fmt: skip
 
 
-def words_of(shelf: Shelf, file: KeptFile, memory: Memory) -> str:
+def words_of(shelf: NodeArchive, file: KeptFile, memory: FileCache) -> str:
     """What was to be done, for a time line; empty where that can't be found out."""
 
     def find_out() -> str:

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec import Struct
 
-from console.past.shelf import Missing, Shelf
+from console.past.shelf import Missing, NodeArchive
 from console.past.window import written
 from crmsh.ground.failure import Failure
 from crmsh.ground.packing import packed
@@ -34,7 +34,7 @@ class ReportPart(Struct, frozen=True):
     missing: list[Missing]
 
 
-def part_of(shelf: Shelf, since: float, until: float, current: bytes = b"") -> ReportPart:
+def part_of(shelf: NodeArchive, since: float, until: float, current: bytes = b"") -> ReportPart:
     """What a node has kept of a time. `current`: the document that it has now, if any. Raises Failure."""
     masking = Masking()
     window, missing = written(shelf, since, until, most=LOG_BYTES_MAX)

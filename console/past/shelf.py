@@ -23,7 +23,7 @@ from crmsh.history.kept_file import KeptFile, kept_at
 from crmsh.history.kept_inputs import NAME_OF_INPUT, decided_at
 from crmsh.history.log_files import with_rotated
 from crmsh.history.log_window import last_written
-from crmsh.history.source import VERSIONS, NodeFiles, Source
+from crmsh.history.source import VERSIONS, HistorySource, NodeLogs
 from ipc import exit_codes
 from pengine.local_zone import zone_here
 
@@ -34,7 +34,7 @@ OPENED_S = 10.0
 _NUMBER = re.compile(r"(\d+)(?:\.[a-z]\w*)*$")
 
 
-class Shelf(Struct, frozen=True):
+class NodeArchive(Struct, frozen=True):
     """What one node has kept, the newest first."""
 
     node: str
@@ -69,12 +69,12 @@ class _Listed(Struct):
     changed_at: int
 
 
-def shelves_of(source: Source) -> list[Shelf]:
+def shelves_of(source: HistorySource) -> list[NodeArchive]:
     """Those of a report. Raises Failure."""
     return [_of_report(node) for node in source.nodes]
 
 
-def end_of(shelves: Iterable[Shelf]) -> float:
+def end_of(shelves: Iterable[NodeArchive]) -> float:
     """The last moment that the logs of a report know of; 0: they know of none."""
     found = 0.0
     for shelf in shelves:
@@ -84,7 +84,7 @@ def end_of(shelves: Iterable[Shelf]) -> float:
     return found
 
 
-def _of_report(node: NodeFiles) -> Shelf:
+def _of_report(node: NodeLogs) -> NodeArchive:
     try:
         logs = [kept_at(path) for path in with_rotated(node.log)] if node.log is not None else []
         inputs = [kept_at(path) for path in _files(node.inputs)]
@@ -95,7 +95,7 @@ def _of_report(node: NodeFiles) -> Shelf:
     inputs = _by_age(_dated(each) for each in inputs if NAME_OF_INPUT.fullmatch(each.name))
     # What was decided about tells of the configuration as well, where nothing else does.
     versions = _by_number(archives) or [*newest, *inputs]
-    return Shelf(node.name, node.zone, _by_age(logs), inputs, versions, masked=True)
+    return NodeArchive(node.name, node.zone, _by_age(logs), inputs, versions, masked=True)
 
 
 def _dated(file: KeptFile) -> KeptFile:
@@ -111,11 +111,11 @@ def _files(directory: Path) -> list[Path]:
     return [path for path in directory.iterdir() if path.is_file()] if directory.is_dir() else []
 
 
-async def own_shelf(node: str, read: Read) -> Shelf:
+async def own_shelf(node: str, read: Read) -> NodeArchive:
     """That of this node, for whom the keeper lets read it. Raises Failure."""
     logs, inputs, archives = [await _listed(read, kind) for kind in ("log", "input", "archive")]
     own = KeptFile("journal", 0, time.time(), _opener(read, "console", "journal"))
-    return Shelf(node, zone_here(), _by_age(logs), _by_age(inputs), _by_number(archives), False, (own,))
+    return NodeArchive(node, zone_here(), _by_age(logs), _by_age(inputs), _by_number(archives), False, (own,))
 
 
 async def _listed(read: Read, kind: str) -> list[KeptFile]:

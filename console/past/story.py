@@ -9,15 +9,15 @@ from itertools import takewhile
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from console.past.memory import Memory
+from console.past.memory import FileCache
 from console.past.pictures import words_of
-from console.past.shelf import Missing, Shelf
+from console.past.shelf import Missing, NodeArchive
 from console.past.versions import Version, all_versions, versions_of
 from console.past.window import written
 from crmsh.ground.failure import Failure
 from crmsh.ground.packing import plain_name
 from crmsh.history.happening import Happening, Kind, joined
-from crmsh.history.log_entry import Entry
+from crmsh.history.log_entry import LogEntry
 from crmsh.history.log_window import Window, following
 from crmsh.history.telling import tell
 from crmsh.report.masking import Masking
@@ -34,7 +34,7 @@ SAME_DEED_S = 2.0
 """A log that does not name the version means one that was written so close to it."""
 
 
-class Wanted(Struct, frozen=True):
+class TimelineFilter(Struct, frozen=True):
     """What somebody asks for. Times in seconds since the epoch, `until` not included."""
 
     since: float
@@ -65,7 +65,7 @@ class Story(Struct, frozen=True):
     missing: list[Missing] = field(default_factory=list)
 
 
-def story_of(shelf: Shelf, wanted: Wanted, memory: Memory) -> Story:
+def story_of(shelf: NodeArchive, wanted: TimelineFilter, memory: FileCache) -> Story:
     """The part of one node, not yet brought together with others. Raises Failure."""
     window, missing = written(shelf, wanted.since, wanted.until, everything=False)
     happenings = tell(shelf.node, window.entries, lambda: _after(shelf, wanted.until))
@@ -84,13 +84,13 @@ def story_of(shelf: Shelf, wanted: Wanted, memory: Memory) -> Story:
     )  # fmt: skip
 
 
-def _after(shelf: Shelf, until: float) -> Iterator[Entry]:
+def _after(shelf: NodeArchive, until: float) -> Iterator[LogEntry]:
     """What comes behind the time frame, as far as it can be read."""
     with suppress(OSError, Failure):
         yield from following(shelf.logs, shelf.node, until, until + AFTER_S, shelf.zone)
 
 
-def _without_log(shelf: Shelf, window: Window, until: float, memory: Memory) -> Iterator[Happening]:
+def _without_log(shelf: NodeArchive, window: Window, until: float, memory: FileCache) -> Iterator[Happening]:
     """Decisions that only their kept input tells of."""
     told = {plain_name(entry.fields.get("file", "")) for entry in window.entries if entry.event == "pengine.input"}
     left = READ_AGAIN_MAX
@@ -107,13 +107,13 @@ def _without_log(shelf: Shelf, window: Window, until: float, memory: Memory) -> 
             )  # fmt: skip
 
 
-def _gaps(shelf: Shelf, wanted: Wanted, window: Window) -> list[Missing]:
+def _gaps(shelf: NodeArchive, wanted: TimelineFilter, window: Window) -> list[Missing]:
     if wanted.since and window.begins is not None and window.begins - wanted.since > AFTER_S:
         return [Missing(shelf.node, "its log begins then", window.begins)]
     return []
 
 
-def together(parts: Sequence[Story], wanted: Wanted, missing: Iterable[Missing] = ()) -> Story:
+def together(parts: Sequence[Story], wanted: TimelineFilter, missing: Iterable[Missing] = ()) -> Story:
     """The parts of several nodes as one: the newest PAGE things."""
     since = max([wanted.since, *(part.since for part in parts if part.more)])
     told = joined(part.happenings for part in parts)

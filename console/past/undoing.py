@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from cib.errors import CibError
-from console.actions.orders import Kind, Order, Tell
+from console.actions.orders import Order, OrderKind, Tell
 from console.actions.without_status import WithoutStatus
 from console.past.versions import Version
 from crmsh.actions.editing import read_copy
@@ -88,7 +88,7 @@ class Undoing:
     def _size(self) -> int:
         return sum(len(found.before) + len(found.after) for found, _ in self._known.values())
 
-    def kind(self, order: Order, user: str) -> Kind:
+    def kind(self, order: Order, user: str) -> OrderKind:
         """See `Desk`. Raises Failure where the user has not looked at that version lately."""
         known = self._known.get((user, order.name))
         if known is None:
@@ -98,7 +98,7 @@ class Undoing:
         return _taking_back(found) if order.action == TAKE_BACK else _going_back(found, later)
 
 
-def _taking_back(found: Documents) -> Kind:
+def _taking_back(found: Documents) -> OrderKind:
     version = found.version
     if not found.before:
         text = f"what was before version {version.version} is not kept any more, so that nothing can be taken back"
@@ -114,10 +114,10 @@ def _taking_back(found: Documents) -> Kind:
             tell(f"With it goes all that was changed between version {version.followed} and {version.version}.")
 
     about = ", ".join(version.changed[:3]) or "the change"
-    return Kind("Take back this change", f"Take back: {about} (version {{}})", "", work)
+    return OrderKind("Take back this change", f"Take back: {about} (version {{}})", "", work)
 
 
-def _going_back(found: Documents, later: Sequence[Version]) -> Kind:
+def _going_back(found: Documents, later: Sequence[Version]) -> OrderKind:
     def work(backend: Backend, order: Order, tell: Tell) -> None:
         backend = WithoutStatus(backend)
         data = found.after.encode()
@@ -135,4 +135,4 @@ def _going_back(found: Documents, later: Sequence[Version]) -> Kind:
         if len(later) > NAMED_MAX:
             tell(f"And {len(later) - NAMED_MAX} more.")
 
-    return Kind("Go back to this version", "Go back to version {}", "", work)
+    return OrderKind("Go back to this version", "Go back to version {}", "", work)

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from cib.errors import CibError
-from console.past.memory import Memory, stamp
-from console.past.shelf import Missing, Shelf
+from console.past.memory import FileCache, stamp
+from console.past.shelf import Missing, NodeArchive
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import Failure
 from crmsh.history.commits import KeptVersion, configuration_in, head_in, kept_versions_in, words_between
@@ -83,7 +83,7 @@ def number_of(version: str) -> tuple[int, int]:
     return epochs[0], epochs[1] if len(epochs) > 1 else 0
 
 
-def kept(shelf: Shelf, memory: Memory) -> list[KeptVersion]:
+def kept(shelf: NodeArchive, memory: FileCache) -> list[KeptVersion]:
     """The versions of one node with their files, the newest first. What can't be read is none. Raises Failure."""
     heads = []
     for file in shelf.versions:
@@ -95,7 +95,7 @@ def kept(shelf: Shelf, memory: Memory) -> list[KeptVersion]:
     return kept_versions_in(heads, shelf.zone)
 
 
-def versions_of(shelf: Shelf, memory: Memory, since: float = 0, until: float = float("inf")) -> list[Version]:
+def versions_of(shelf: NodeArchive, memory: FileCache, since: float = 0, until: float = float("inf")) -> list[Version]:
     """Those of a node that were made in a time frame. Raises Failure."""
     found, left = list[Version](), READ_BYTES_MAX
     for each in kept(shelf, memory):
@@ -108,7 +108,7 @@ def versions_of(shelf: Shelf, memory: Memory, since: float = 0, until: float = f
     return found
 
 
-def told(shelf: Shelf, one: KeptVersion, memory: Memory, *, is_read: bool = True) -> Version:
+def told(shelf: NodeArchive, one: KeptVersion, memory: FileCache, *, is_read: bool = True) -> Version:
     """One version for people."""
     head, changed = one.head, _words(shelf, one, memory) if is_read else ()
     return Version(
@@ -116,12 +116,12 @@ def told(shelf: Shelf, one: KeptVersion, memory: Memory, *, is_read: bool = True
     )
 
 
-def _name_of(shelf: Shelf, one: KeptVersion) -> Hashable:
+def _name_of(shelf: NodeArchive, one: KeptVersion) -> Hashable:
     """By which it is remembered what a version changed."""
     return "words", stamp(shelf.node, one.file), stamp(shelf.node, one.before) if one.before is not None else None
 
 
-def _words(shelf: Shelf, one: KeptVersion, memory: Memory) -> tuple[str, ...]:
+def _words(shelf: NodeArchive, one: KeptVersion, memory: FileCache) -> tuple[str, ...]:
     before = one.before
     if before is None:
         return ()
@@ -135,7 +135,7 @@ def _words(shelf: Shelf, one: KeptVersion, memory: Memory) -> tuple[str, ...]:
     return memory.of(_name_of(shelf, one), compare)
 
 
-def configuration(shelf: Shelf, file: KeptFile, memory: Memory) -> Document:
+def configuration(shelf: NodeArchive, file: KeptFile, memory: FileCache) -> Document:
     """A kept document without its status, for reading. Raises Failure."""
     return memory.large(("configuration", stamp(shelf.node, file)), lambda: configuration_in(file))
 

@@ -6,14 +6,14 @@ from heapq import merge
 
 from msgspec.structs import replace
 
-from console.past.shelf import Missing, Shelf
+from console.past.shelf import Missing, NodeArchive
 from crmsh.ground.failure import Failure
 from crmsh.history.log_window import WINDOW_BYTES, Window, newest
 from ipc import exit_codes
 
 
 def written(
-    shelf: Shelf, since: float, until: float, *, most: int = WINDOW_BYTES, everything: bool = True
+    shelf: NodeArchive, since: float, until: float, *, most: int = WINDOW_BYTES, everything: bool = True
 ) -> tuple[Window, list[Missing]]:
     """The entries by time, and what can't be read. Raises Failure where that is the log."""
     try:

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from cib.document import Document
 from console.picture import Picture
-from console.supposing.steps import LOST, STEPS_MAX, Step, put_in
+from console.supposing.steps import LOST, STEPS_MAX, Supposition, put_in
 from crmsh.ground.failure import Failure
 from crmsh.simulation.explanation import text_lines
 from crmsh.simulation.plans import BLOCKED
@@ -23,7 +23,7 @@ ROUNDS_MAX = 10
 """After so many decisions a cluster that has still something to do is left as it is."""
 
 
-class Place(Struct, frozen=True):
+class BeforeAfter(Struct, frozen=True):
     """A resource or node, now and then."""
 
     name: str
@@ -39,19 +39,19 @@ class Supposed(Struct, frozen=True):
     sentence: str
     level: str
     """well: nothing would be missing; risk: it would, until somebody does something; wrong: it would."""
-    steps: tuple[Step, ...]
+    steps: tuple[Supposition, ...]
     against: tuple[str, ...]
     """What speaks against it, in sentences."""
     deeds: tuple[str, ...]
     """What the cluster would do, in its order."""
-    resources: tuple[Place, ...]
+    resources: tuple[BeforeAfter, ...]
     """Those that would be elsewhere or otherwise."""
-    nodes: tuple[Place, ...]
+    nodes: tuple[BeforeAfter, ...]
     explanation: tuple[str, ...] = ()
     """Why the resource that was asked about would then be where it is."""
 
 
-def suppose(picture: Picture, steps: Sequence[Step], explain: str = "") -> Supposed:
+def suppose(picture: Picture, steps: Sequence[Supposition], explain: str = "") -> Supposed:
     """What would follow. `explain`: a resource. Raises Failure for what can't be meant."""
     if len(steps) > STEPS_MAX:
         raise Failure(exit_codes.USAGE, f"at most {STEPS_MAX} steps can be put in, found {len(steps)}")
@@ -95,7 +95,9 @@ def _carried_out(copy: StatusCopy) -> list[str]:
     return deeds
 
 
-def _sentence(steps: Sequence[Step], missing: list[str], waits: list[str], disturbed: list[str], *, moved: bool) -> str:
+def _sentence(
+    steps: Sequence[Supposition], missing: list[str], waits: list[str], disturbed: list[str], *, moved: bool
+) -> str:
     if not steps:
         return "Nothing is supposed to happen yet"
     if missing:
@@ -112,7 +114,7 @@ def _some(names: list[str]) -> str:
     return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
 
 
-def _disturbed(now: ClusterStatus, then: ClusterStatus, steps: Sequence[Step], missing: list[str]) -> list[str]:
+def _disturbed(now: ClusterStatus, then: ClusterStatus, steps: Sequence[Supposition], missing: list[str]) -> list[str]:
     """Services that would leave a node of which nothing is supposed."""
     concerned = {step.name if step.kind == "node" else step.node for step in steps}
     if "" in concerned:
@@ -145,17 +147,17 @@ def _quorum(now: ClusterStatus, then: ClusterStatus) -> Iterator[str]:
         yield "Fencing is off: a node that is lost may still write to shared disks"
 
 
-def _resources(now: ClusterStatus, then: ClusterStatus) -> Iterator[Place]:
+def _resources(now: ClusterStatus, then: ClusterStatus) -> Iterator[BeforeAfter]:
     later = {view.id: view for view in then.resources}
     for view in now.resources:
         other = later.get(view.id)
         before, after = _where(view), _where(other) if other is not None else "nowhere"
         if before != after and not view.internal:
             is_missing = _is_service(view) and bool(view.running_on()) and (other is None or not _serves(view, other))
-            yield Place(view.id, before, after, is_missing)
+            yield BeforeAfter(view.id, before, after, is_missing)
 
 
-def _moves_a_service(now: ClusterStatus, places: Sequence[Place]) -> bool:
+def _moves_a_service(now: ClusterStatus, places: Sequence[BeforeAfter]) -> bool:
     services = {view.id for view in now.resources if _is_service(view) and view.running_on()}
     return any(each.name in services and not each.is_missing for each in places)
 
@@ -183,9 +185,9 @@ def _where(view: ResourceView) -> str:
     return (", ".join(nodes) or "nowhere") + (f" (promoted on {', '.join(promoted)})" if promoted else "")
 
 
-def _nodes(now: ClusterStatus, then: ClusterStatus) -> Iterator[Place]:
+def _nodes(now: ClusterStatus, then: ClusterStatus) -> Iterator[BeforeAfter]:
     later = {view.name: view.state for view in then.nodes}
     for view in now.nodes:
         before, after = view.state, later.get(view.name, "unknown")
         if before != after:
-            yield Place(view.name, before, after)
+            yield BeforeAfter(view.name, before, after)

@@ -35,7 +35,7 @@ TASKS = ("monitor", "start", "stop", "promote", "demote")
 Kind = Literal["node", "quorum", "ticket", "operation"]
 
 
-class Step(Struct, frozen=True, forbid_unknown_fields=True):
+class Supposition(Struct, frozen=True, forbid_unknown_fields=True):
     """One thing that happens."""
 
     kind: Kind
@@ -68,22 +68,22 @@ class Step(Struct, frozen=True, forbid_unknown_fields=True):
                 return f"{self.task} of {self.name} {ended} on {self.node}".replace("not-running", "not running")
 
 
-def parse(words: str) -> Step:
-    """Read what `Step.words` says. Raises Failure."""
+def parse(words: str) -> Supposition:
+    """Read what `Supposition.words` says. Raises Failure."""
     match words.split():
         case ["node", name, becomes]:
-            return Step("node", becomes, name)
+            return Supposition("node", becomes, name)
         case ["quorum", becomes]:
-            return Step("quorum", becomes)
+            return Supposition("quorum", becomes)
         case ["ticket", name, becomes]:
-            return Step("ticket", becomes, name)
+            return Supposition("ticket", becomes, name)
         case ["operation", name, task, becomes, node]:
-            return Step("operation", becomes, name, task, node)
+            return Supposition("operation", becomes, name, task, node)
     expected = "expected 'node NAME lost', 'quorum lost', 'ticket NAME revoked' or 'operation RSC monitor failed NODE'"
     raise Failure(exit_codes.USAGE, f"'{words}' is no step: {expected}")
 
 
-def put_in(status: StatusCopy, copy: WorkingCopy, step: Step) -> None:
+def put_in(status: StatusCopy, copy: WorkingCopy, step: Supposition) -> None:
     """Let it have happened. `copy`: the configuration. Raises Failure where it can't be meant."""
     asked = Injections()
     match step.kind:

@@ -15,12 +15,12 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
+from console.answers.who import AccessScreen, members, named_by_lists, rights, who
 from console.answers.who import Groups as GroupsOf
-from console.answers.who import Who, members, named_by_lists, rights, who
 from console.engine import Engine
-from console.keeper.register import Register
+from console.keeper.register import AccessRegister
 from console.picture import Picture
-from console.web.account import END, Account, Ending
+from console.web.account import END, AccountRoutes, Revocation
 from console.web.acting import Head
 from console.web.bodies import body_of, form_of
 from console.web.groups import Groups
@@ -34,15 +34,15 @@ PLACE = "/access"
 _ORDER_BYTES_MAX = 4096
 
 
-class Ended(msgspec.Struct, frozen=True):
+class EndResult(msgspec.Struct, frozen=True):
     """What came of it."""
 
-    ended: Ending
+    ended: Revocation
     not_told: dict[str, str]
     """Nodes on which it may hold on, with the reason."""
 
 
-class Access:
+class AccessRoutes:
     """Its pages, and the same for programs."""
 
     def __init__(self, engine: Engine, head: Head) -> None:
@@ -84,7 +84,7 @@ class Access:
         return await self._page(request, "access_end.html", lambda picture, found: {"who": found, "ended": ended})
 
     async def _page(
-        self, request: Request, template: str, values: Callable[[Picture, Who], dict[str, object]]
+        self, request: Request, template: str, values: Callable[[Picture, AccessScreen], dict[str, object]]
     ) -> Response:
         register, groups, user = *await self._known(request), visitor_of(request).user
 
@@ -97,7 +97,7 @@ class Access:
 
         return HTMLResponse(await self._engine.run(make))
 
-    async def _known(self, request: Request) -> tuple[Register, GroupsOf]:
+    async def _known(self, request: Request) -> tuple[AccessRegister, GroupsOf]:
         """Who gets in, and the groups of all of whom is to be told."""
         register, visitor = await _account(request).register(), visitor_of(request)
         names = {visitor.user, *(person.name for person in register.people)}
@@ -117,12 +117,12 @@ class Access:
 
     async def _end_for_program(self, request: Request) -> Response:
         try:
-            ending = msgspec.json.decode(await body_of(request, _ORDER_BYTES_MAX), type=Ending)
+            ending = msgspec.json.decode(await body_of(request, _ORDER_BYTES_MAX), type=Revocation)
         except msgspec.MsgspecError as error:
             raise HTTPException(400, f"The request can't be read: {error}") from None
         return Response(msgspec.json.encode(await _end_now(request, ending)), media_type="application/json")
 
-    async def _data(self, request: Request, answer: Callable[[Picture, Who], object]) -> Response:
+    async def _data(self, request: Request, answer: Callable[[Picture, AccessScreen], object]) -> Response:
         register, groups, user = *await self._known(request), visitor_of(request).user
 
         def make() -> bytes:
@@ -132,7 +132,7 @@ class Access:
         return Response(await self._engine.run(make), media_type="application/json")
 
 
-def _account(request: Request) -> Account:
+def _account(request: Request) -> AccountRoutes:
     """Raises HTTPException where nobody has to log in."""
     account = visitor_of(request).account
     if account is None:
@@ -140,18 +140,18 @@ def _account(request: Request) -> Account:
     return account
 
 
-async def _end_now(request: Request, ending: Ending) -> Ended:
+async def _end_now(request: Request, ending: Revocation) -> EndResult:
     """Raises HTTPException where he may not."""
     try:
-        return Ended(ending, await _account(request).end(ending))
+        return EndResult(ending, await _account(request).end(ending))
     except Failure as error:
         status = 403 if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES else 404
         raise HTTPException(status, error.text) from None
 
 
-def _ending(given: dict[str, str]) -> Ending:
+def _ending(given: dict[str, str]) -> Revocation:
     """Raises HTTPException."""
     try:
-        return msgspec.convert(given, Ending)
+        return msgspec.convert(given, Revocation)
     except msgspec.ValidationError as error:
         raise HTTPException(400, f"This ends nothing: {error}") from None

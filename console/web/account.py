@@ -8,9 +8,9 @@ from typing import Literal
 
 import msgspec
 
-from console.keeper.client import Keeper
+from console.keeper.client import PrivilegedClient
 from console.keeper.messages import Refused
-from console.keeper.register import Register
+from console.keeper.register import AccessRegister
 from console.web.peers import Peers
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
@@ -19,7 +19,7 @@ END = "/api/v1/access/end"
 _RC = {"login": exit_codes.DISCONNECT, "rights": exit_codes.INSUFFICIENT_PRIVILEGES, "missing": exit_codes.NO_SUCH}
 
 
-class Ending(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class Revocation(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A session or a token that is to hold no more."""
 
     kind: Literal["session", "token"]
@@ -28,12 +28,12 @@ class Ending(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """On the node alone that is asked."""
 
 
-class Account:
+class AccountRoutes:
     """Of one session."""
 
     def __init__(
         self,
-        keeper: Keeper,
+        keeper: PrivilegedClient,
         peers: Peers,
         token: str,
         cookie: str,
@@ -44,21 +44,21 @@ class Account:
         self._keeper, self._peers, self._token, self._cookie = keeper, peers, token, cookie
         self._nodes, self._node = nodes, node
 
-    async def register(self) -> Register:
+    async def register(self) -> AccessRegister:
         """Everybody, or himself alone. Raises Failure."""
         found = await self._keeper.register(self._token)
         if isinstance(found, Refused):
             raise _failure(found)
         return await asyncio.to_thread(_read, found)
 
-    async def end(self, ending: Ending) -> dict[str, str]:
+    async def end(self, ending: Revocation) -> dict[str, str]:
         """End it here, and tell the other nodes. Returns those that were not told, with the reason. Raises Failure."""
         refused = await self._keeper.end(self._token, ending.kind, ending.name)
         if refused is not None:
             raise _failure(refused)
         return {} if ending.here else await self.tell_others(ending)
 
-    async def tell_others(self, ending: Ending) -> dict[str, str]:
+    async def tell_others(self, ending: Revocation) -> dict[str, str]:
         """Returns those that were not told, with the reason."""
         order = msgspec.json.encode(msgspec.structs.replace(ending, here=True))
         said = await self.ask_others(END, order)
@@ -86,6 +86,6 @@ def _failure(refused: Refused) -> Failure:
     return Failure(_RC.get(refused.reason, exit_codes.DISCONNECT), refused.text)
 
 
-def _read(descriptor: int) -> Register:
+def _read(descriptor: int) -> AccessRegister:
     with open(descriptor, "rb") as file:
-        return msgspec.json.decode(file.read(), type=Register)
+        return msgspec.json.decode(file.read(), type=AccessRegister)

@@ -15,21 +15,21 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
-from console.actions.desk import TAKING_BACK, WORKING, Desk, Job, Shown
+from console.actions.desk import TAKING_BACK, WORKING, Job, OrderQueue, Shown
 from console.actions.kinds import Order
 from console.actions.orders import KINDS
 from console.answers.choices import for_resource
 from console.answers.resources import row_of
 from console.engine import Engine
 from console.picture import Picture
-from console.web.agreeing import PATIENCE_S, Agreeing, NotConfirmed, needs_login
+from console.web.agreeing import PATIENCE_S, Confirming, NotConfirmed, needs_login
 from console.web.bodies import body_of, form_of
-from console.web.fencing import Fencing
+from console.web.fencing import FencingRoutes
 from console.web.heads import Head as Head  # a part of this module for other screens
 from console.web.pages import address_of_order, render
-from console.web.patching import Patching
+from console.web.patching import PatchingRoutes
 from console.web.problems import API, problem
-from console.web.visitor import Visitor, visitor_of
+from console.web.visitor import RequestContext, visitor_of
 from crmsh.ground.failure import Failure
 from crmsh.status.locating import find_views
 from ipc import exit_codes
@@ -56,15 +56,15 @@ class Consent(msgspec.Struct, forbid_unknown_fields=True):
 class Acting:
     """The addresses."""
 
-    def __init__(self, engine: Engine, head: Head, desk: Desk | None = None) -> None:
+    def __init__(self, engine: Engine, head: Head, desk: OrderQueue | None = None) -> None:
         """`desk`: one that other screens give orders to as well."""
-        self._desk = desk or Desk()
-        self._agreeing = Agreeing(engine, self._desk)
+        self._desk = desk or OrderQueue()
+        self._agreeing = Confirming(engine, self._desk)
         self._engine, self._head = engine, head
 
     def routes(self) -> list[Route]:
         """For the application."""
-        screens = (Fencing, Patching)  # they give orders to the same desk
+        screens = (FencingRoutes, PatchingRoutes)  # they give orders to the same desk
         return [
             *(route for screen in screens for route in screen(self._engine, self._head, self._desk).routes()),
             Route("/act", self._ask, methods=["GET"]),
@@ -112,7 +112,7 @@ class Acting:
         fitting = [row_of(view, {}) for view, orders in rows if _is_among(order.action, orders)]
         return self._page(request, picture, "which.html", words=KINDS[order.action].words, order=order, rows=fitting)
 
-    def _without_waiting(self, order: Order, visitor: Visitor, why: str) -> Response:
+    def _without_waiting(self, order: Order, visitor: RequestContext, why: str) -> Response:
         """A page that needs nothing of what others wait for."""
         shown = self._desk.unseen(order, visitor.user)
         return HTMLResponse(render("waiting.html", shown=shown, why=why, login_is_old=needs_login(visitor, shown)))

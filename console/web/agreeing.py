@@ -11,13 +11,13 @@ from functools import partial
 from msgspec.structs import replace
 from starlette.requests import Request
 
-from console.actions.agreement import Agreement
+from console.actions.agreement import Confirmation
 from console.actions.asking import Asking
-from console.actions.desk import UNKNOWN, Agreed, Desk, Job, Shown, version_of
+from console.actions.desk import UNKNOWN, ConfirmedOrder, Job, OrderQueue, Shown, version_of
 from console.actions.kinds import Order
-from console.actions.record import Asker
+from console.actions.record import OrderGiver
 from console.engine import Engine
-from console.web.visitor import Visitor, visitor_of
+from console.web.visitor import RequestContext, visitor_of
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
 
@@ -30,7 +30,7 @@ FRESH_LOGIN_S = 600
 class NotConfirmed(Exception):
     """Something is missing before an order that can do damage: the name (`name`), or a new login (`login`)."""
 
-    def __init__(self, agreement: Agreement, why: str) -> None:
+    def __init__(self, agreement: Confirmation, why: str) -> None:
         super().__init__(why)
         self.order, self.why = agreement.order, why
         self.text = {
@@ -39,14 +39,14 @@ class NotConfirmed(Exception):
         }[why]
 
 
-class Agreeing:
+class Confirming:
     """For one console."""
 
-    def __init__(self, engine: Engine, desk: Desk) -> None:
+    def __init__(self, engine: Engine, desk: OrderQueue) -> None:
         self._engine, self._desk = engine, desk
         self._asking = Asking(engine, Shown)
 
-    async def shown(self, visitor: Visitor, order: Order, within_s: float) -> Shown | None:
+    async def shown(self, visitor: RequestContext, order: Order, within_s: float) -> Shown | None:
         """What an order would lead to; None: that is not known yet. Raises Failure where it can't be carried out."""
 
         def prepare() -> Callable[[], Shown]:
@@ -54,7 +54,7 @@ class Agreeing:
 
         return await self._asking.find((visitor.user, order), prepare, within_s)
 
-    async def is_found(self, visitor: Visitor, order: Order) -> bool:
+    async def is_found(self, visitor: RequestContext, order: Order) -> bool:
         """Whether `shown` would not keep anybody waiting for what was asked before."""
         return await self._asking.is_found((visitor.user, order), PATIENCE_S)
 
@@ -71,14 +71,16 @@ class Agreeing:
             if confirm.strip().casefold() != agreement.confirm.casefold():
                 raise NotConfirmed(agreement, "name")
         found = self._desk.settled(agreement, UNKNOWN) or await self._look_again(visitor, agreement, within_s)
-        if not isinstance(found, Agreed):
+        if not isinstance(found, ConfirmedOrder):
             return found
         if visitor.connect is None:
             raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, "nothing can be changed from here")
         address = request.client.host.removeprefix("::ffff:") if request.client is not None else ""
-        return self._desk.begin(found, await visitor.connect(), Asker(visitor.user, address, visitor.session))
+        return self._desk.begin(found, await visitor.connect(), OrderGiver(visitor.user, address, visitor.session))
 
-    async def _look_again(self, visitor: Visitor, agreement: Agreement, within_s: float) -> Agreed | Shown:
+    async def _look_again(
+        self, visitor: RequestContext, agreement: Confirmation, within_s: float
+    ) -> ConfirmedOrder | Shown:
         """Whether it would interrupt more by now; where that takes too long whoever agreed is asked again."""
         began = time.monotonic()
         reading = asyncio.ensure_future(self._engine.run(lambda: version_of(visitor.watcher.picture())))
@@ -92,11 +94,11 @@ class Agreeing:
         return self._desk.judged(agreement, shown)
 
 
-def needs_login(visitor: Visitor, shown: Shown) -> bool:
+def needs_login(visitor: RequestContext, shown: Shown) -> bool:
     """Whether somebody has to log in again before he can agree to that."""
     return bool(shown.preview.damage) and _is_old(visitor)
 
 
-def _is_old(visitor: Visitor) -> bool:
+def _is_old(visitor: RequestContext) -> bool:
     """Where nobody has to log in, nothing is too old."""
     return bool(visitor.logged_in_at) and time.time() - visitor.logged_in_at > FRESH_LOGIN_S

@@ -13,7 +13,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.actions.desk import Desk
+from console.actions.desk import OrderQueue
 from console.answers.constraints import constraints
 from console.answers.details import resource_details
 from console.answers.events import events
@@ -21,20 +21,20 @@ from console.answers.incidents import last_incidents
 from console.answers.metrics import TYPE, metrics
 from console.answers.nodes import node_details, nodes
 from console.answers.overview import overview
-from console.answers.resources import Choice, chosen, listed_rows
+from console.answers.resources import ResourceFilter, chosen, listed_rows
 from console.answers.services import chips
 from console.answers.troubles import health
 from console.drafts.store import APPLY, Drafts
 from console.engine import Engine
 from console.past.undoing import GO_BACK, TAKE_BACK, Undoing
 from console.picture import NEWEST, Picture
-from console.web.access import Access
+from console.web.access import AccessRoutes
 from console.web.acting import Acting
 from console.web.clusters import Clusters
 from console.web.drafting import Drafting
 from console.web.elsewhere import Elsewhere
 from console.web.help import Help
-from console.web.incidents import Incidents
+from console.web.incidents import IncidentRoutes
 from console.web.pages import STATIC, render
 from console.web.past import Past
 from console.web.problems import path_of, problem
@@ -50,7 +50,7 @@ Answer = Callable[[Picture, Request], object]
 """Makes what is told of a request; of a page: the values of its template. Raises Failure."""
 
 _API = "/api/v1"
-_SCREENS = (Incidents, Clusters, Supposing, Access, Elsewhere, Help)
+_SCREENS = (IncidentRoutes, Clusters, Supposing, AccessRoutes, Elsewhere, Help)
 """Those that have a module of their own, in the order in which pages name them."""
 _AT_A_GLANCE = ("/", "/cluster", "/services")
 """For these a large cluster is not read."""
@@ -92,7 +92,7 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
         return Response(found, headers={"content-type": TYPE})
 
     drafts, undoing = Drafts(), Undoing()
-    desk = Desk({APPLY: drafts.kind, TAKE_BACK: undoing.kind, GO_BACK: undoing.kind}, memory=memory)
+    desk = OrderQueue({APPLY: drafts.kind, TAKE_BACK: undoing.kind, GO_BACK: undoing.kind}, memory=memory)
     past = Past(engine, _head, undoing)
     return Starlette(
         routes=[
@@ -191,14 +191,14 @@ def _text(request: Request) -> str:
     return request.query_params.get("text", "").strip()
 
 
-def _choice(request: Request) -> Choice:
+def _choice(request: Request) -> ResourceFilter:
     """Which resources an address asks for. Raises HTTPException for what there is not to choose by."""
     given = dict(request.query_params)
-    unknown = sorted(set(given) - set(Choice.__struct_fields__))
+    unknown = sorted(set(given) - set(ResourceFilter.__struct_fields__))
     if unknown:
-        known = ", ".join(Choice.__struct_fields__)
+        known = ", ".join(ResourceFilter.__struct_fields__)
         raise HTTPException(400, f"'{unknown[0]}' chooses nothing: expected {known}")
-    return Choice(**{name: value.strip() for name, value in given.items()})
+    return ResourceFilter(**{name: value.strip() for name, value in given.items()})
 
 
 async def _static(request: Request) -> Response:

@@ -9,8 +9,8 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from cib.values.scalars import ValueFormatError
-from console.past.story import Wanted
-from console.web.everywhere import Place
+from console.past.story import TimelineFilter
+from console.web.everywhere import HistoryPlace
 from crmsh.history.happening import KINDS, Kind
 from crmsh.history.times import parse_time
 
@@ -19,7 +19,7 @@ _AGO = re.compile(r"\d+[mhdw]")
 _SECONDS = re.compile(r"@?(\d{8,12}(?:\.\d+)?)")
 
 
-def frame_in(request: Request, place: Place) -> tuple[float, float]:
+def frame_in(request: Request, place: HistoryPlace) -> tuple[float, float]:
     """From when to when; without a word the last day, of a report all of it."""
     until = moment(request, "until", place)
     since = moment(request, "since", place)
@@ -31,13 +31,13 @@ def frame_in(request: Request, place: Place) -> tuple[float, float]:
     return since, until
 
 
-def asked_frame(request: Request, place: Place) -> dict[str, object]:
+def asked_frame(request: Request, place: HistoryPlace) -> dict[str, object]:
     """The same for another node. What is open, or counts from now, stays so: then it is the same question again."""
     given = {name: request.query_params.get(name, "").strip() for name in ("since", "until")}
     return {name: text if _AGO.fullmatch(text) else moment(request, name, place) for name, text in given.items()}
 
 
-def moment(request: Request, name: str, place: Place) -> float | None:
+def moment(request: Request, name: str, place: HistoryPlace) -> float | None:
     """A time that somebody gives, in seconds since the epoch or in any other way that `crm history limit` takes."""
     text = request.query_params.get(name, "").strip()
     if not text:
@@ -50,10 +50,12 @@ def moment(request: Request, name: str, place: Place) -> float | None:
         raise HTTPException(400, f"{name}: {error}") from None
 
 
-def wanted_in(request: Request, place: Place) -> Wanted:
+def wanted_in(request: Request, place: HistoryPlace) -> TimelineFilter:
     """What of the time line is asked for."""
     since, until = frame_in(request, place)
-    return Wanted(since, until, kinds_in(request.query_params.getlist("kind")), request.query_params.get("text", ""))
+    return TimelineFilter(
+        since, until, kinds_in(request.query_params.getlist("kind")), request.query_params.get("text", "")
+    )
 
 
 def kinds_in(given: Sequence[str]) -> tuple[Kind, ...]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import socket
 
-from console.keeper.client import Keeper
+from console.keeper.client import PrivilegedClient
 from console.keeper.messages import Refused
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
@@ -16,7 +16,7 @@ SESSIONS_MAX = 20
 class Audience:
     """See `Connector`."""
 
-    def __init__(self, keeper: Keeper) -> None:
+    def __init__(self, keeper: PrivilegedClient) -> None:
         self._keeper = keeper
         self._sessions: dict[str, str] = {}
         """Each with its address, the newest last."""

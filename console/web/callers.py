@@ -14,7 +14,7 @@ CALLER = "caller"
 """Under this name a request's state has its `Caller`, or None where connections are not counted."""
 
 
-class Callers:
+class ConnectionLimits:
     """Counts connections. `proxies`: addresses behind which everybody may be; only the sum holds for them."""
 
     def __init__(self, proxies: Collection[str] = ()) -> None:
@@ -46,7 +46,7 @@ class Callers:
 class Caller:
     """One connection as it is counted. Each method may be called again, and then does nothing."""
 
-    def __init__(self, callers: Callers, address: str) -> None:
+    def __init__(self, callers: ConnectionLimits, address: str) -> None:
         self._callers, self._address = callers, address
         self._is_stranger = self._is_here = True
 

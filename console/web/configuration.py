@@ -12,7 +12,7 @@ from console.drafts.agents import agent_named, all_agents
 from console.drafts.texts import lines_of, object_of
 from console.drafts.wizardry import wizard_named
 from console.picture import Picture
-from console.web.draft_room import Room
+from console.web.draft_room import DraftContext
 from console.web.problems import API
 from crmsh.configuration.as_json import values_of
 from crmsh.configuration.show import select, xml_of
@@ -31,7 +31,7 @@ _V1 = f"{API}v1"
 class Configuration:
     """The addresses."""
 
-    def __init__(self, room: Room) -> None:
+    def __init__(self, room: DraftContext) -> None:
         self._room = room
 
     def routes(self) -> list[Route]:

@@ -18,9 +18,9 @@ from console.answers.fencing import Fencing
 from console.answers.incidents import Record
 from console.answers.nodes import Node, NodeDetails
 from console.answers.overview import Overview
-from console.answers.resources import Choice, Chosen
+from console.answers.resources import Chosen, ResourceFilter
 from console.answers.troubles import Health
-from console.drafts.telling import Told
+from console.drafts.telling import DraftView
 from console.past.changes import Changes
 from console.past.decisions import Decision
 from console.past.lines import Lines
@@ -30,7 +30,7 @@ from console.supposing.consequences import Supposed
 from console.web.acting import Consent
 from console.web.clusters import Headlines
 from console.web.elsewhere import Seen
-from console.web.problems import API, Problem
+from console.web.problems import API, ProblemDetails
 from console.web.supposing import Question
 from ipc.version import VERSION
 from pengine.explain.service_values import Service
@@ -72,7 +72,7 @@ _ANSWERS: dict[str, tuple[str, type]] = {
     "/actions": ("Carry an order out", Job),
     "/jobs/{name}": ("What came of an order", Job),
     "/what-if": ("What would follow", Supposed),
-    "/drafts/{draft}": ("A draft: its changes, its problems, and what has to be decided", Told),
+    "/drafts/{draft}": ("A draft: its changes, its problems, and what has to be decided", DraftView),
     "/drafts/{draft}/effects": ("What a draft would lead to", Shown),
     "/drafts/{draft}/commit": ("Apply a draft", Job),
     "/history": ("What happened", Story),
@@ -83,7 +83,7 @@ _ANSWERS: dict[str, tuple[str, type]] = {
 }
 _QUESTIONS = {"/previews": Order, "/actions": Consent, "/what-if": Question}
 _FILTERS = {
-    "/resources": Choice.__struct_fields__,
+    "/resources": ResourceFilter.__struct_fields__,
     "/resources/{name}/explanation": ("node",),
     "/constraints": ("text",),
     "/incidents": ("since", "until", "text"),
@@ -95,7 +95,7 @@ _PARAMETER = re.compile(r"\{(\w+)(?::\w+)?\}")
 def describe(routes: Iterable[BaseRoute]) -> dict[str, object]:
     """The document, for what is served; what has no type of its own is an object."""
     prefix = f"{API}v1"
-    kinds = [*(kind for _, kind in _ANSWERS.values()), *_QUESTIONS.values(), Problem]
+    kinds = [*(kind for _, kind in _ANSWERS.values()), *_QUESTIONS.values(), ProblemDetails]
     schemas, components = msgspec.json.schema_components(kinds, ref_template=_REF)
     named = dict(zip(kinds, schemas, strict=True))
     paths: dict[str, dict[str, object]] = {}
@@ -127,7 +127,7 @@ def _operation(path: str, route: Route, named: dict[type, dict[str, object]]) ->
             "200": {"description": words, "content": {_type_of(path): {"schema": answer}}},
             "default": {
                 "description": "Why there is no answer",
-                "content": {"application/problem+json": {"schema": named[Problem]}},
+                "content": {"application/problem+json": {"schema": named[ProblemDetails]}},
             },
         },
     }

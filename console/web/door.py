@@ -8,7 +8,7 @@ import socket
 
 from uvicorn import Server
 
-from console.web.callers import Caller, Callers
+from console.web.callers import Caller, ConnectionLimits
 from console.web.server import PatientProtocol
 from crmd.remote_access.limits import block_of
 
@@ -20,7 +20,7 @@ _HEAD_BYTES = 16 << 10
 _HOST = re.compile(rb"\r\nhost: *([\w.:\[\]-]{1,260})\r\n", re.IGNORECASE)
 
 
-async def let_callers_in(listener: socket.socket, server: Server, callers: Callers) -> None:
+async def let_callers_in(listener: socket.socket, server: Server, callers: ConnectionLimits) -> None:
     """Hand each connection to a server that runs without a port of its own, until cancelled."""
     listener.setblocking(False)
     loop = asyncio.get_running_loop()

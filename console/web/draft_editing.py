@@ -13,18 +13,18 @@ from starlette.routing import Route
 
 from console.drafts.agents import agent_named, all_agents
 from console.drafts.draft import Draft
-from console.drafts.editing import VIEWS, Opened, Subject, form, lines, opened, save, xml
+from console.drafts.editing import VIEWS, EditTarget, OpenedObject, form, lines, opened, save, xml
 from console.drafts.forms import agent_of, as_stored, with_given
 from console.picture import Picture
 from console.web.bodies import form_of
-from console.web.draft_room import PLACE, Room, reasons
+from console.web.draft_room import PLACE, DraftContext, reasons
 from console.web.problems import path_of
 from console.web.visitor import visitor_of
 from crmsh.configuration.sections import RESOURCES
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError
 from crmsh.ground.failure import Failure
-from crmsh.language.objects import Agent
+from crmsh.language.objects import AgentSpec
 from ipc.limits import CONFIGURATION_BYTES_MAX
 
 _USUAL = ("IPaddr2", "Filesystem", "LVM-activate", "apache", "nginx", "pgsql", "mysql", "VirtualDomain", "exportfs")
@@ -33,7 +33,7 @@ _USUAL = ("IPaddr2", "Filesystem", "LVM-activate", "apache", "nginx", "pgsql", "
 class Editing:
     """The addresses: `new` begins a draft with what is saved there."""
 
-    def __init__(self, room: Room) -> None:
+    def __init__(self, room: DraftContext) -> None:
         self._room = room
 
     def routes(self) -> list[Route]:
@@ -62,8 +62,8 @@ class Editing:
         values = {"agents": names, "usual": usual, "text": text, "address": path_of(request)}
         return self._room.page(request, picture, "draftagents.html", 200, **values)
 
-    async def _know(self, request: Request, subject: Subject) -> None:
-        def wanted(picture: Picture) -> Iterable[Agent]:
+    async def _know(self, request: Request, subject: EditTarget) -> None:
+        def wanted(picture: Picture) -> Iterable[AgentSpec]:
             if subject.agent:
                 return [agent_named(subject.agent)]
             copy = self._copy(request, picture)
@@ -82,7 +82,7 @@ class Editing:
         return picture.copy if draft is None else draft.view(picture.copy.base).copy
 
     def _page(
-        self, request: Request, picture: Picture, subject: Subject, view: str, given: dict[str, str], why: list[str]
+        self, request: Request, picture: Picture, subject: EditTarget, view: str, given: dict[str, str], why: list[str]
     ) -> Response:
         """What somebody has typed stays, whatever is wrong with it."""
         copy, draft = self._copy(request, picture), self._draft(request)
@@ -140,16 +140,16 @@ class Editing:
         return await self._room.run(request, make)
 
 
-def _subject(given: dict[str, str]) -> Subject:
-    return Subject(given.get("object", ""), given.get("kind", ""), given.get("agent", "").strip())
+def _subject(given: dict[str, str]) -> EditTarget:
+    return EditTarget(given.get("object", ""), given.get("kind", ""), given.get("agent", "").strip())
 
 
-def _asked(subject: Subject) -> dict[str, str]:
+def _asked(subject: EditTarget) -> dict[str, str]:
     """What leads to the same subject again."""
     return {name: value for name, value in msgspec.structs.asdict(subject).items() if value}
 
 
-def _text(copy: WorkingCopy, there: Opened, view: str) -> str:
+def _text(copy: WorkingCopy, there: OpenedObject, view: str) -> str:
     return "" if view == "form" else xml(there) if view == "xml" else lines(copy, there)
 
 

@@ -11,13 +11,13 @@ from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
 from console.drafts.editing import SETS
-from console.drafts.kept import Kept, bring_back, kept_of
+from console.drafts.kept import BrowserCopy, bring_back, kept_of
 from console.drafts.removing import leave, remove
 from console.drafts.store import order_to_apply
 from console.picture import Picture
 from console.web.agreeing import PATIENCE_S, needs_login
 from console.web.bodies import form_of
-from console.web.draft_room import PLACE, Room, reasons, status_of
+from console.web.draft_room import PLACE, DraftContext, reasons, status_of
 from console.web.visitor import visitor_of
 from crmsh.configuration.sections import kind_of, object_id
 from crmsh.configuration.show import select
@@ -34,7 +34,7 @@ COMPARED_MAX = 5
 class DraftPages:
     """The addresses."""
 
-    def __init__(self, room: Room) -> None:
+    def __init__(self, room: DraftContext) -> None:
         self._room = room
 
     def routes(self) -> list[Route]:
@@ -161,7 +161,7 @@ class DraftPages:
         """A draft that only the browser has any more."""
         given = await form_of(request, CONFIGURATION_BYTES_MAX)
         try:
-            kept = msgspec.json.decode(given.get("kept", ""), type=Kept)
+            kept = msgspec.json.decode(given.get("kept", ""), type=BrowserCopy)
         except msgspec.MsgspecError as error:
             raise HTTPException(400, f"This is no draft that a browser has kept: {error}") from None
 

@@ -13,7 +13,7 @@ from starlette.routing import Route
 
 from console.actions.desk import Shown
 from console.drafts.draft import Draft
-from console.drafts.editing import Subject, opened, save
+from console.drafts.editing import EditTarget, opened, save
 from console.drafts.removing import remove
 from console.drafts.store import APPLY
 from console.drafts.texts import add_lines, object_of
@@ -21,7 +21,7 @@ from console.picture import Picture
 from console.web.agreeing import NotConfirmed
 from console.web.bodies import body_of
 from console.web.configuration import LINES, XML, as_asked, etag
-from console.web.draft_room import Room
+from console.web.draft_room import DraftContext
 from console.web.problems import API, path_of, problem
 from console.web.visitor import visitor_of
 from crmsh.configuration.working_copy import WorkingCopy
@@ -37,7 +37,7 @@ _ONE = f"{DRAFTS}/{{draft}}"
 _OBJECT = f"{_ONE}/objects/{{name}}"
 
 
-class Decision(msgspec.Struct, forbid_unknown_fields=True):
+class Resolution(msgspec.Struct, forbid_unknown_fields=True):
     """What becomes of an object that two have changed."""
 
     name: str
@@ -58,7 +58,7 @@ class Commit(msgspec.Struct, forbid_unknown_fields=True):
 class DraftPrograms:
     """The addresses."""
 
-    def __init__(self, room: Room) -> None:
+    def __init__(self, room: DraftContext) -> None:
         self._room = room
 
     def routes(self) -> list[Route]:
@@ -136,7 +136,7 @@ class DraftPrograms:
             if copy.find(name) is None and views[kind] == "text":
                 add_lines(copy, text)
             else:
-                save(copy, opened(copy, Subject(name), self._room.agents.of), views[kind], given)
+                save(copy, opened(copy, EditTarget(name), self._room.agents.of), views[kind], given)
 
         return await self._change(request, name, work)
 
@@ -166,7 +166,7 @@ class DraftPrograms:
 
     async def _decide(self, request: Request) -> Response:
         """Let an object that two have changed be theirs or yours."""
-        told = _decoded(await _text(request), Decision)
+        told = _decoded(await _text(request), Resolution)
 
         def work(picture: Picture) -> None:
             self._room.draft(request).decide(picture.copy.base, told.name, told.whose)

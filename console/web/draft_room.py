@@ -11,23 +11,23 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.actions.desk import Desk, Shown
+from console.actions.desk import OrderQueue, Shown
 from console.actions.kinds import Order
-from console.drafts.agents import Agents
-from console.drafts.draft import Draft, View
-from console.drafts.review import Problem, agents_in, problems_of
+from console.drafts.agents import KnownAgents
+from console.drafts.draft import Draft, DraftedConfiguration
+from console.drafts.review import DraftProblem, agents_in, problems_of
 from console.drafts.store import Drafts, order_to_apply
-from console.drafts.telling import Told, told
+from console.drafts.telling import DraftView, told
 from console.engine import Engine
 from console.picture import Picture
-from console.web.agreeing import Agreeing
+from console.web.agreeing import Confirming
 from console.web.heads import Head
 from console.web.pages import render
 from console.web.problems import path_of, problem
 from console.web.visitor import visitor_of
 from crmsh.ground.errors import LanguageError
 from crmsh.ground.failure import Failure
-from crmsh.language.objects import Agent
+from crmsh.language.objects import AgentSpec
 from ipc import exit_codes
 
 Result = TypeVar("Result")
@@ -36,15 +36,17 @@ STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIEN
 PLACE = "/drafts"
 
 
-class Room:
+class DraftContext:
     """Drafts, who knows agents, and how drafts are agreed to."""
 
-    def __init__(self, engine: Engine, head: Head, drafts: Drafts, desk: Desk) -> None:
+    def __init__(self, engine: Engine, head: Head, drafts: Drafts, desk: OrderQueue) -> None:
         self.engine, self.head, self.drafts = engine, head, drafts
         self.desk = desk
-        self.agreeing = Agreeing(engine, desk)
-        self.agents = Agents()
-        self._checked: WeakKeyDictionary[Draft, tuple[tuple[View, float], list[Problem]]] = WeakKeyDictionary()
+        self.agreeing = Confirming(engine, desk)
+        self.agents = KnownAgents()
+        self._checked: WeakKeyDictionary[Draft, tuple[tuple[DraftedConfiguration, float], list[DraftProblem]]] = (
+            WeakKeyDictionary()
+        )
         """What was found wrong last, and what was looked at then."""
 
     def route(self, address: str, work: Callable[[Request], Awaitable[Response]], *methods: str) -> Route:
@@ -67,7 +69,7 @@ class Room:
         watcher = visitor_of(request).watcher
         return await self.engine.run(lambda: work(watcher.picture()))
 
-    async def know(self, request: Request, wanted: Callable[[Picture], Iterable[Agent]]) -> None:
+    async def know(self, request: Request, wanted: Callable[[Picture], Iterable[AgentSpec]]) -> None:
         """Have the agents asked that the next answer tells of."""
         await self.agents.know(await self.run(request, wanted), visitor_of(request).connect)
 
@@ -79,17 +81,17 @@ class Room:
         """The draft that the address names. Raises Failure."""
         return self.drafts.find(request.path_params["draft"], visitor_of(request).user)
 
-    def view(self, request: Request, picture: Picture) -> tuple[Draft, View]:
+    def view(self, request: Request, picture: Picture) -> tuple[Draft, DraftedConfiguration]:
         """The same, and what it makes of the configuration in force."""
         draft = self.draft(request)
         return draft, draft.view(picture.copy.base)
 
-    def told(self, request: Request, picture: Picture) -> Told:
+    def told(self, request: Request, picture: Picture) -> DraftView:
         """All of it, as values."""
         draft, view = self.view(request, picture)
         return told(draft, view, self.problems(request, picture), self.drafts.others(draft.user))
 
-    def problems(self, request: Request, picture: Picture) -> list[Problem]:
+    def problems(self, request: Request, picture: Picture) -> list[DraftProblem]:
         """What is wrong with it, errors first."""
         draft, view = self.view(request, picture)
         looked_at = view, self.agents.since

@@ -19,7 +19,7 @@ from console.engine import Engine
 from console.web.heads import Head
 from console.web.pages import render
 from console.web.problems import API
-from console.web.visitor import Visitor, visitor_of
+from console.web.visitor import RequestContext, visitor_of
 from crmsh.ground.failure import Failure
 
 FRESH_S = 12
@@ -80,7 +80,7 @@ class Elsewhere:
             self._seen[visitor.user] = now, asyncio.create_task(self._look(visitor))
         return await asyncio.shield(self._seen[visitor.user][1])
 
-    async def _look(self, visitor: Visitor) -> Seen:
+    async def _look(self, visitor: RequestContext) -> Seen:
         def others() -> list[str]:
             picture = visitor.watcher.picture()
             own = picture.contact.node if picture.contact is not None else ""
@@ -108,7 +108,7 @@ class Elsewhere:
         )  # fmt: skip
 
 
-async def _answer(visitor: Visitor, node: str, path: str, kind: type[Answer]) -> Answer | str:
+async def _answer(visitor: RequestContext, node: str, path: str, kind: type[Answer]) -> Answer | str:
     """What a node says, or why it does not."""
     assert visitor.ask is not None
     try:

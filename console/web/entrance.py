@@ -11,7 +11,7 @@ from starlette.responses import RedirectResponse, Response
 
 from console.picture import Watcher
 from console.web.problems import path_of, problem
-from console.web.visitor import Visitor
+from console.web.visitor import RequestContext
 from crmsh.backend import Backend
 
 ENTER = "/enter/"
@@ -20,7 +20,7 @@ _BROWSERS_MAX = 20
 """So many are remembered; the first of more has to enter again."""
 
 
-class OwnEntrance:
+class OwnAuthenticator:
     """Words that count once, and the browsers that came in by them."""
 
     def __init__(self, watcher: Watcher, name: str, tell: Callable[[str], None]) -> None:
@@ -31,13 +31,13 @@ class OwnEntrance:
             assert backend is not None
             return backend
 
-        self._visitor = Visitor(watcher, connect=connect if backend is not None else None)
+        self._visitor = RequestContext(watcher, connect=connect if backend is not None else None)
         self._name, self._tell = name, tell
         self._known: list[str] = []
         self._word = ""
         self._renew()
 
-    async def let_in(self, request: Request) -> Visitor | Response:
+    async def let_in(self, request: Request) -> RequestContext | Response:
         """See `Entrance`."""
         path = path_of(request)
         if path.startswith(ENTER) and request.method == "GET":

@@ -16,13 +16,13 @@ from msgspec.structs import replace
 from starlette.requests import Request
 
 from console.engine import Engine
-from console.past.shelf import Missing, Shelf, end_of, own_shelf, shelves_of
+from console.past.shelf import Missing, NodeArchive, end_of, own_shelf, shelves_of
 from console.web.problems import API
-from console.web.resting import Resting
-from console.web.visitor import Visitor, visitor_of
+from console.web.resting import AnswerCache
+from console.web.visitor import RequestContext, visitor_of
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import Failure
-from crmsh.history.source import Source
+from crmsh.history.source import HistorySource
 from ipc import exit_codes
 from pengine.local_zone import zone_here
 
@@ -33,12 +33,12 @@ SILENT_S = 20.0
 """So long nobody waits again for a node that is away and did not answer."""
 
 
-class Place(Struct, frozen=True):
+class HistoryPlace(Struct, frozen=True):
     """What history there is behind what a visitor sees."""
 
     node: str
     """Whose console answers; empty for a report."""
-    source: Source | None
+    source: HistorySource | None
     nodes: tuple[str, ...]
     """All that run the cluster."""
     online: tuple[str, ...]
@@ -47,7 +47,7 @@ class Place(Struct, frozen=True):
     zone: tzinfo
 
 
-def place_of(visitor: Visitor) -> Place:
+def place_of(visitor: RequestContext) -> HistoryPlace:
     """What there is behind a visitor's pages; by the engine. Raises Failure."""
     try:
         picture = visitor.watcher.overview()
@@ -56,35 +56,35 @@ def place_of(visitor: Visitor) -> Place:
         if visitor.sight is None:
             raise
         # The cluster has not run since the console began: what it has left behind can be told all the same.
-        return Place(visitor.sight.follower.contact.node, None, (), (), time.time(), zone_here())
+        return HistoryPlace(visitor.sight.follower.contact.node, None, (), (), time.time(), zone_here())
     source, contact = picture.reading.source, picture.contact
     nodes = [node for node in glance.nodes if node.kind == "cluster"]
-    return Place(
+    return HistoryPlace(
         contact.node if contact is not None else "", source, tuple(node.name for node in nodes),
         tuple(node.name for node in nodes if node.online), float(picture.at) if source is not None else time.time(),
         picture.reading.zone,
     )  # fmt: skip
 
 
-class Found(Struct, Generic[Part], frozen=True):
+class NodeParts(Struct, Generic[Part], frozen=True):
     """The parts of all nodes, and whose are not there."""
 
     parts: list[Part]
     missing: list[Missing]
 
 
-class Everywhere:
+class ClusterHistory:
     """Reads what this node has kept in a thread of its own: people who look at the cluster now do not wait for it."""
 
     def __init__(self) -> None:
         self.reader = Engine()
-        self._resting = Resting()
+        self._resting = AnswerCache()
         self._silent: dict[str, tuple[float, str]] = {}
         """Who did not answer, when, and why."""
-        self._report: tuple[Source, list[Shelf]] | None = None
+        self._report: tuple[HistorySource, list[NodeArchive]] | None = None
         self._end = 0.0
 
-    async def shelves(self, request: Request, place: Place) -> list[Shelf]:
+    async def shelves(self, request: Request, place: HistoryPlace) -> list[NodeArchive]:
         """What can be read here. Raises Failure, also where the visitor may not."""
         read = visitor_of(request).read
         if place.source is not None:
@@ -94,14 +94,14 @@ class Everywhere:
             raise Failure(exit_codes.UNIMPLEMENTED, text)
         return [await own_shelf(place.node, read)]
 
-    async def whole(self, place: Place) -> Place:
+    async def whole(self, place: HistoryPlace) -> HistoryPlace:
         """With the end of a report: its logs may go on after its last document."""
         if place.source is None:
             return place
         await self.reader.run(partial(self._in_report, place.source))
         return replace(place, now=max(place.now, self._end))
 
-    def _in_report(self, source: Source) -> list[Shelf]:
+    def _in_report(self, source: HistorySource) -> list[NodeArchive]:
         """A report does not change, and a console has but one."""
         if self._report is None or self._report[0] is not source:
             shelves = shelves_of(source)
@@ -109,8 +109,8 @@ class Everywhere:
         return self._report[1]
 
     async def ask(
-        self, request: Request, place: Place, path: str, kind: type[Part], own: Callable[[Shelf], Part]
-    ) -> Found[Part]:
+        self, request: Request, place: HistoryPlace, path: str, kind: type[Part], own: Callable[[NodeArchive], Part]
+    ) -> NodeParts[Part]:
         """The parts of all nodes. `path`: where another console tells its own as `kind`. Raises Failure."""
         shelves = await self.shelves(request, place)
         others = [name for name in place.nodes if name not in [shelf.node for shelf in shelves]]
@@ -122,13 +122,19 @@ class Everywhere:
         visitor = visitor_of(request)
         asked = [self._other(visitor, name, path, kind, is_there=name in place.online) for name in others]
         here, *there = await asyncio.gather(self._own(path, shelves, own, []), *asked)
-        return Found(
+        return NodeParts(
             [*here.parts, *(each.parts[0] for each in there if each.parts)],
             [*here.missing, *(one for each in there for one in each.missing)],
         )
 
     async def ask_one(
-        self, request: Request, place: Place, node: str, path: str, kind: type[Part], own: Callable[[Shelf], Part]
+        self,
+        request: Request,
+        place: HistoryPlace,
+        node: str,
+        path: str,
+        kind: type[Part],
+        own: Callable[[NodeArchive], Part],
     ) -> Part:
         """What one node tells. Raises Failure."""
         shelf = next((each for each in await self.shelves(request, place) if each.node == node), None)
@@ -141,33 +147,35 @@ class Everywhere:
         return _decoded(node, await ask(node, path), kind)
 
     async def _own(
-        self, path: str, shelves: list[Shelf], own: Callable[[Shelf], Part], missing: list[Missing]
-    ) -> Found[Part]:
-        def read() -> Found[Part]:
+        self, path: str, shelves: list[NodeArchive], own: Callable[[NodeArchive], Part], missing: list[Missing]
+    ) -> NodeParts[Part]:
+        def read() -> NodeParts[Part]:
             parts, lacking = list[Part](), list(missing)
             for shelf in shelves:
                 try:
                     parts.append(own(shelf))
                 except Failure as error:
                     lacking.append(Missing(shelf.node, error.text))
-            return Found(parts, lacking)
+            return NodeParts(parts, lacking)
 
         return await self.reader.run(lambda: self._resting.of(path, read))
 
-    async def _other(self, visitor: Visitor, node: str, path: str, kind: type[Part], *, is_there: bool) -> Found[Part]:
+    async def _other(
+        self, visitor: RequestContext, node: str, path: str, kind: type[Part], *, is_there: bool
+    ) -> NodeParts[Part]:
         """One part, or why there is none."""
         since, why = self._silent.get(node, (0.0, ""))
         if not is_there and time.monotonic() - since < SILENT_S:
-            return Found([], [Missing(node, why)])
+            return NodeParts([], [Missing(node, why)])
         assert visitor.ask is not None, "whoever can read on a node can ask the others"
         try:
             found = _decoded(node, await visitor.ask(node, path), kind)
         except Failure as error:
             why = error.text.rpartition(" can't be asked: ")[2]
             self._silent[node] = time.monotonic(), why
-            return Found([], [Missing(node, why)])
+            return NodeParts([], [Missing(node, why)])
         self._silent.pop(node, None)
-        return Found([found], [])
+        return NodeParts([found], [])
 
 
 def _decoded(node: str, answer: bytes, kind: type[Part]) -> Part:

@@ -9,10 +9,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Coroutine
 
-from console.keeper.client import Keeper
+from console.keeper.client import PrivilegedClient
 from console.keeper.messages import LoggedIn
-from console.web.account import Ending
-from console.web.visitor import Visitor
+from console.web.account import Revocation
+from console.web.visitor import RequestContext
 from ipc import exit_codes
 
 ASKED = "/api/v1/access/login"
@@ -20,15 +20,15 @@ ASKED = "/api/v1/access/login"
 SEEN_MAX = 10_000
 
 
-class Farewells:
+class Logouts:
     """Of one console."""
 
-    def __init__(self, keeper: Keeper) -> None:
+    def __init__(self, keeper: PrivilegedClient) -> None:
         self._keeper = keeper
         self._seen: dict[str, None] = {}
         self._tasks: set[asyncio.Task[object]] = set()
 
-    def meet(self, known: LoggedIn, token: str, visitor: Visitor) -> None:
+    def meet(self, known: LoggedIn, token: str, visitor: RequestContext) -> None:
         """Somebody is in: ask the others, if he comes for the first time."""
         if known.session in self._seen or visitor.account is None:
             return
@@ -37,12 +37,12 @@ class Farewells:
             del self._seen[old]
         self._do(self._ask(visitor, token))
 
-    def leave(self, known: LoggedIn, visitor: Visitor) -> None:
+    def leave(self, known: LoggedIn, visitor: RequestContext) -> None:
         """Somebody has logged out here: tell the others, and wait for nobody."""
         if visitor.account is not None:
-            self._do(visitor.account.tell_others(Ending("session", known.session)))
+            self._do(visitor.account.tell_others(Revocation("session", known.session)))
 
-    async def _ask(self, visitor: Visitor, token: str) -> None:
+    async def _ask(self, visitor: RequestContext, token: str) -> None:
         assert visitor.account is not None
         said = await visitor.account.ask_others(ASKED)
         if any(error is not None and error.rc == exit_codes.EXPIRED for error in said.values()):

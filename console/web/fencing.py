@@ -7,7 +7,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.actions.desk import Desk, Shown
+from console.actions.desk import OrderQueue, Shown
 from console.actions.kinds import Order
 from console.answers.fencing import Lost, fencing
 from console.engine import Engine
@@ -15,15 +15,15 @@ from console.web.agreeing import needs_login
 from console.web.heads import Head
 from console.web.pages import render
 from console.web.problems import API
-from console.web.visitor import Visitor, visitor_of
+from console.web.visitor import RequestContext, visitor_of
 
 PLACE = "/fencing"
 
 
-class Fencing:
+class FencingRoutes:
     """Its page, and the same for programs."""
 
-    def __init__(self, engine: Engine, head: Head, desk: Desk) -> None:
+    def __init__(self, engine: Engine, head: Head, desk: OrderQueue) -> None:
         """`desk`: that of the other screens."""
         self._engine, self._head, self._desk = engine, head, desk
 
@@ -48,7 +48,7 @@ class Fencing:
         found = await self._engine.run(lambda: msgspec.json.encode(fencing(visitor_of(request).watcher.picture())))
         return Response(found, media_type="application/json")
 
-    def _word(self, lost: Lost, visitor: Visitor) -> Shown | None:
+    def _word(self, lost: Lost, visitor: RequestContext) -> Shown | None:
         """What somebody agrees to who says that a node is off. The page has shown him already what follows."""
         order = Order("node.confirm-off", lost.name)
         if all(choice.order != order for choice in lost.choices):

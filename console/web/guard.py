@@ -12,10 +12,10 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from console.web.bodies import body_of
 from console.web.callers import CALLER, Caller
-from console.web.once import Once
+from console.web.once import Idempotency
 from console.web.problems import API, path_of, problem
-from console.web.shares import Shares, TooMuch
-from console.web.visitor import Entrance, Visitor
+from console.web.shares import LoginQuotas, TooMuch
+from console.web.visitor import Authenticator, RequestContext
 from ipc.limits import CONFIGURATION_BYTES_MAX
 
 STATIC = "/static/"
@@ -32,7 +32,7 @@ _HEADERS = {
 }
 
 
-class Guard:
+class RequestGuard:
     """Around the application. `hosts`: the names and ports by which it may be called; empty: any.
 
     A page of somebody else can have its own name lead to this machine. It is then asked for by that name, and refused.
@@ -40,10 +40,10 @@ class Guard:
     """
 
     def __init__(
-        self, application: ASGIApp, hosts: Collection[str], entrance: Entrance, shares: Shares | None = None
+        self, application: ASGIApp, hosts: Collection[str], entrance: Authenticator, shares: LoginQuotas | None = None
     ) -> None:
         self._application, self._hosts, self._entrance = application, hosts, entrance
-        self._shares, self._once = shares or Shares(), Once()
+        self._shares, self._once = shares or LoginQuotas(), Idempotency()
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer one request."""
@@ -63,14 +63,14 @@ class Guard:
         answer = self._refusal(request)
         if answer is None and not path_of(request).startswith(STATIC):
             found = await self._entrance.let_in(request)
-            if isinstance(found, Visitor):
+            if isinstance(found, RequestContext):
                 cookie = found.cookie
                 await self._serve(found, request, guarded)
                 return
             answer = found
         await (answer or self._application)(scope, receive, guarded)
 
-    async def _serve(self, visitor: Visitor, request: Request, send: Send) -> None:
+    async def _serve(self, visitor: RequestContext, request: Request, send: Send) -> None:
         """Answer somebody who was let in, within what he may have."""
         scope, path = request.scope, path_of(request)
         caller = scope.get("state", {}).get(CALLER)
@@ -90,7 +90,7 @@ class Guard:
                 refused.headers["refresh"] = str(error.wait_s)  # browsers do not look at the other one
             await refused(scope, request.receive, send)
 
-    async def _answer(self, visitor: Visitor, request: Request, send: Send) -> None:
+    async def _answer(self, visitor: RequestContext, request: Request, send: Send) -> None:
         scope, key = request.scope, request.headers.get("idempotency-key", "")
         if request.method != "POST" or not key or not path_of(request).startswith(API):
             await self._application(scope, request.receive, send)

@@ -17,15 +17,15 @@ from console.engine import Engine
 from console.past.changes import Changes, changes_in, compared, documents_of, for_others
 from console.past.decisions import Decision, decision_of, input_of
 from console.past.lines import Lines, all_lines, lines_of
-from console.past.memory import Memory
+from console.past.memory import FileCache
 from console.past.pictures import picture_of
 from console.past.report import ReportPart, part_of, whole
-from console.past.shelf import Shelf
+from console.past.shelf import NodeArchive
 from console.past.story import Story, story_of, together
 from console.past.undoing import Documents, Undoing
 from console.past.versions import Version, Versions, all_versions, covering, makers, number_of, versions_of
 from console.web.asked_time import asked_frame, frame_in, wanted_in
-from console.web.everywhere import HERE, Everywhere, Place, path_here, place_of
+from console.web.everywhere import HERE, ClusterHistory, HistoryPlace, path_here, place_of
 from console.web.visitor import visitor_of
 from crmsh.ground.failure import Failure
 from crmsh.simulation.explanation import text_lines
@@ -49,24 +49,24 @@ class Then(Struct, frozen=True):
     details: ResourceDetails
 
 
-class Report(Struct, frozen=True):
+class ReportDownload(Struct, frozen=True):
     """A file to download."""
 
     name: str
     content: bytes
 
 
-class History:
+class HistoryAnswers:
     """Answers for the visitor of a request. Everything raises Failure, and HTTPException for what can't be meant."""
 
     def __init__(self, engine: Engine, undoing: Undoing) -> None:
         self._engine, self._undoing = engine, undoing
-        self._everywhere = Everywhere()
-        self._memory = Memory()
+        self._everywhere = ClusterHistory()
+        self._memory = FileCache()
         self._made: tuple[tuple[int, int], list[Version]] = (-1, 0), []
         """This node's versions, with the number of the newest."""
 
-    async def place(self, request: Request) -> Place:
+    async def place(self, request: Request) -> HistoryPlace:
         """What there is to be asked."""
         visitor = visitor_of(request)
         return await self._everywhere.whole(await self._engine.run(lambda: place_of(visitor)))
@@ -91,7 +91,7 @@ class History:
         everything, node = bool(given.get("all")), given.get("node", "")
         path = path_here("log", **asked_frame(request, place), all=given.get("all"))
 
-        def own(shelf: Shelf) -> Lines:
+        def own(shelf: NodeArchive) -> Lines:
             return lines_of(shelf, since, until, everything=everything)
 
         if node:
@@ -99,7 +99,7 @@ class History:
         found = await self._everywhere.ask(request, place, path, Lines, own)
         return all_lines(found.parts, since, found.missing)
 
-    async def report(self, request: Request) -> Report | ReportPart:
+    async def report(self, request: Request) -> ReportDownload | ReportPart:
         """All of that to take away, in the form of `crm report`; of one node where another console asks."""
         place = await self.place(request)
         since, until = frame_in(request, place)
@@ -112,7 +112,7 @@ class History:
             return found.parts[0]
         name = f"report-{datetime.fromtimestamp(until, place.zone):%Y-%m-%d-%H%M}"
         content = await self._everywhere.reader.run(lambda: whole(found.parts, found.missing, name, until))
-        return Report(f"{name}.tar.gz", content)
+        return ReportDownload(f"{name}.tar.gz", content)
 
     async def decision(self, request: Request) -> Decision:
         """One transition: NODE:NUMBER."""
@@ -131,7 +131,7 @@ class History:
             f"transitions/{quote(f'{node}:{number}', safe='')}/explanation/{quote(resource, safe='')}", node=about
         )
 
-        def own(shelf: Shelf) -> Then:
+        def own(shelf: NodeArchive) -> Then:
             file = input_of(shelf, number)
             picture = picture_of(shelf, file, self._memory)
             details = resource_details(picture, resource)
@@ -196,12 +196,12 @@ class History:
             document, masked = second.after.encode(), second.masked
         return await self._everywhere.reader.run(lambda: compared(told, found, other, document, masked=masked))
 
-    async def _version(self, request: Request, place: Place, version: Version) -> Documents:
+    async def _version(self, request: Request, place: HistoryPlace, version: Version) -> Documents:
         """What came of a version, from a node that has kept it."""
         found = await self._documents(request, place, version.kept_by[0], version.version)
         return replace(found, version=version)
 
-    async def _documents(self, request: Request, place: Place, node: str, name: str) -> Documents:
+    async def _documents(self, request: Request, place: HistoryPlace, node: str, name: str) -> Documents:
         path = path_here(f"versions/{quote(name, safe='')}/documents")
         return await self._everywhere.ask_one(
             request, place, node, path, Documents, lambda shelf: documents_of(shelf, name, self._memory)

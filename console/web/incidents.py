@@ -12,13 +12,13 @@ from starlette.routing import Route
 from console.answers.incidents import Record, record, told
 from console.engine import Engine
 from console.web.asked_time import frame_in
-from console.web.everywhere import Place, place_of
+from console.web.everywhere import HistoryPlace, place_of
 from console.web.heads import Head
 from console.web.pages import render
 from console.web.past import HISTORY
 from console.web.problems import API
 from console.web.visitor import visitor_of
-from crmd.incidents.files import Account
+from crmd.incidents.files import NodeIncidents
 from crmsh.actions.other_nodes import AT_ONCE
 from crmsh.ground.failure import Failure
 from crmsh.history import incidents
@@ -31,7 +31,7 @@ _SAME_MS = 60_000
 """Nodes notice the same at different times, and their clocks differ."""
 
 
-class Incidents:
+class IncidentRoutes:
     """The pages, and the same for programs."""
 
     def __init__(self, engine: Engine, head: Head) -> None:
@@ -62,7 +62,7 @@ class Incidents:
             raise Failure(exit_codes.NO_SUCH, "no node that answers knows of an incident at that time")
         return await self._page(request, "incident.html", it=told(near, now))
 
-    async def _place(self, request: Request) -> Place:
+    async def _place(self, request: Request) -> HistoryPlace:
         return await self._engine.run(lambda: place_of(visitor_of(request)))
 
     async def _record(self, request: Request) -> Record:
@@ -73,7 +73,7 @@ class Incidents:
         found = await self._gather(request, place, int(since * 1000), int(until * 1000))
         return await self._engine.run(lambda: record(found, request.query_params.get("text", "").strip()))
 
-    async def _gather(self, request: Request, place: Place, since: int, until: int) -> incidents.Incidents:
+    async def _gather(self, request: Request, place: HistoryPlace, since: int, until: int) -> incidents.Incidents:
         """Raises Failure."""
         source, sight = place.source, visitor_of(request).sight
         if source is not None:
@@ -85,7 +85,7 @@ class Incidents:
             raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
         turns = asyncio.Semaphore(AT_ONCE)
 
-        async def ask(node: str) -> Account | str:
+        async def ask(node: str) -> NodeIncidents | str:
             async with turns:
                 return await sight.follower.account(node, since)
 

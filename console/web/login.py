@@ -9,17 +9,17 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 
-from console.keeper.client import Keeper
+from console.keeper.client import PrivilegedClient
 from console.keeper.messages import LoggedIn, Refused
 from console.keeper.sessions import VALID_S
 from console.web.bodies import form_of
 from console.web.entrance import ENTER, cookie_of
-from console.web.farewells import ASKED, Farewells
+from console.web.farewells import ASKED, Logouts
 from console.web.pages import render
 from console.web.problems import API, path_of, problem
 from console.web.programs import Programs
 from console.web.subjects import COOKIE, Subjects
-from console.web.visitor import Visitor, place_of
+from console.web.visitor import RequestContext, place_of
 
 LOGIN, LOGOUT = "/login", "/logout"
 LOOK = "/look"
@@ -32,15 +32,15 @@ _WITHOUT_TLS = (
 )
 
 
-class Login:
+class NodeAuthenticator:
     """Asks the keeper about everybody."""
 
-    def __init__(self, keeper: Keeper, subjects: Subjects) -> None:
+    def __init__(self, keeper: PrivilegedClient, subjects: Subjects) -> None:
         self._keeper, self._subjects = keeper, subjects
         self._programs = Programs(keeper)
-        self._farewells = Farewells(keeper)
+        self._farewells = Logouts(keeper)
 
-    async def let_in(self, request: Request) -> Visitor | Response:
+    async def let_in(self, request: Request) -> RequestContext | Response:
         """See `Entrance`."""
         path, token = path_of(request), cookie_of(request, COOKIE)
         if (path.startswith(ENTER) or path == LOGIN) and _comes_without_tls(request):

@@ -30,7 +30,7 @@ class _Answer:
     done: asyncio.Event = field(default_factory=asyncio.Event)
 
 
-class Once:
+class Idempotency:
     """Answers of the last minutes, by user and key."""
 
     def __init__(self) -> None:

@@ -17,8 +17,8 @@ from console.past.undoing import GO_BACK, TAKE_BACK, Undoing
 from console.picture import Picture
 from console.web.acting import Head
 from console.web.asked_time import frame_in, kinds_in
-from console.web.everywhere import Place
-from console.web.history import History, Report
+from console.web.everywhere import HistoryPlace
+from console.web.history import HistoryAnswers, ReportDownload
 from console.web.pages import render
 from console.web.problems import API, problem
 from console.web.visitor import visitor_of
@@ -51,7 +51,7 @@ class Past:
     def __init__(self, engine: Engine, head: Head, undoing: Undoing) -> None:
         """`undoing`: makes the orders that are given here, for the desk."""
         self._engine, self._head = engine, head
-        self._history = History(engine, undoing)
+        self._history = HistoryAnswers(engine, undoing)
 
     def routes(self) -> list[Route]:
         """For the application."""
@@ -140,7 +140,7 @@ class Past:
             found = await self._history.report(request)
         except Failure as error:
             return _refusal(request, error)
-        if not isinstance(found, Report):
+        if not isinstance(found, ReportDownload):
             return Response(msgspec.json.encode(found), media_type="application/json")
         headers = {"content-disposition": f'attachment; filename="{found.name}"'}
         return Response(found.content, media_type="application/gzip", headers=headers)
@@ -152,7 +152,7 @@ class Past:
         return {"transitions": told, "since": story.since, "more": story.more, "missing": story.missing}
 
 
-def _asked(request: Request, place: Place) -> Values:
+def _asked(request: Request, place: HistoryPlace) -> Values:
     """What the form of the time line shows."""
     since, until = frame_in(request, place)
     given = request.query_params
@@ -173,7 +173,7 @@ def _asked(request: Request, place: Place) -> Values:
     }
 
 
-def _last_night(place: Place) -> tuple[int, int]:
+def _last_night(place: HistoryPlace) -> tuple[int, int]:
     """From six in the evening to eight in the morning; the one that goes on, or the last."""
     now = datetime.fromtimestamp(place.now, place.zone)
     evening = now.replace(hour=18, minute=0, second=0, microsecond=0) - timedelta(days=now.hour < 18)
@@ -186,7 +186,7 @@ def _given(request: Request, *names: str) -> str:
     return f"&{urlencode(found)}" if found else ""
 
 
-def _local(at: float, place: Place) -> str:
+def _local(at: float, place: HistoryPlace) -> str:
     """As a field for a time has it."""
     return datetime.fromtimestamp(int(at), place.zone).strftime("%Y-%m-%dT%H:%M:%S")
 

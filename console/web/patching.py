@@ -6,12 +6,12 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.actions.desk import WORKING, Desk, Job, Shown
+from console.actions.desk import WORKING, Job, OrderQueue, Shown
 from console.actions.kinds import Order
 from console.answers.patching import BEGIN, EMPTY, MOVING, patching
 from console.answers.patching import Patching as Progress
 from console.engine import Engine
-from console.web.agreeing import PATIENCE_S, Agreeing
+from console.web.agreeing import PATIENCE_S, Confirming
 from console.web.heads import Head
 from console.web.pages import render
 from console.web.visitor import visitor_of
@@ -21,13 +21,13 @@ _NEXT = {BEGIN: "node.standby", EMPTY: "node.online"}
 """What is ordered in a step."""
 
 
-class Patching:
+class PatchingRoutes:
     """Its page. What it orders goes the way of all orders, and leads back here."""
 
-    def __init__(self, engine: Engine, head: Head, desk: Desk) -> None:
+    def __init__(self, engine: Engine, head: Head, desk: OrderQueue) -> None:
         """`desk`: that of the other screens."""
         self._engine, self._head, self._desk = engine, head, desk
-        self._agreeing = Agreeing(engine, self._desk)
+        self._agreeing = Confirming(engine, self._desk)
 
     def routes(self) -> list[Route]:
         """For the application."""

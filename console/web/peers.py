@@ -11,9 +11,9 @@ from collections.abc import Collection, Mapping
 import h11
 import msgspec
 
-from console.keeper.client import Keeper
+from console.keeper.client import PrivilegedClient
 from console.keeper.messages import Refused
-from console.web.problems import Problem
+from console.web.problems import ProblemDetails
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
@@ -37,7 +37,7 @@ _STATUS = {
 class Peers:
     """The consoles of this cluster, which all answer at the same port."""
 
-    def __init__(self, keeper: Keeper, port: int, addresses: Mapping[str, str] | None = None) -> None:
+    def __init__(self, keeper: PrivilegedClient, port: int, addresses: Mapping[str, str] | None = None) -> None:
         """`addresses`: of the nodes whose names do not lead to them."""
         self._keeper, self._port, self._addresses = keeper, port, addresses or {}
 
@@ -160,7 +160,7 @@ async def _answer(
 def _title(answer: bytes, status: int) -> str:
     """What a problem says in one sentence."""
     try:
-        return msgspec.json.decode(answer, type=Problem).title
+        return msgspec.json.decode(answer, type=ProblemDetails).title
     except msgspec.MsgspecError:
         return f"status {status}"
 

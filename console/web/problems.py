@@ -11,7 +11,7 @@ from console.web.pages import render
 API = "/api/"
 
 
-class Problem(msgspec.Struct, frozen=True, omit_defaults=True):
+class ProblemDetails(msgspec.Struct, frozen=True, omit_defaults=True):
     """An error as programs read it (RFC 9457)."""
 
     status: int
@@ -28,7 +28,7 @@ def path_of(request: Request) -> str:
 
 def problem(path: str, status: int, title: str, detail: str = "") -> Response:
     """The answer for whoever asked for this path."""
-    found = Problem(status, title, detail)
+    found = ProblemDetails(status, title, detail)
     if path.startswith(API):
         return Response(msgspec.json.encode(found), status, media_type="application/problem+json")
     return HTMLResponse(render("problem.html", problem=found), status)

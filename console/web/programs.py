@@ -11,7 +11,7 @@ import time
 from msgspec.structs import replace
 from starlette.requests import Request
 
-from console.keeper.client import Keeper
+from console.keeper.client import PrivilegedClient
 from console.keeper.messages import LoggedIn, Refused
 
 REMEMBERED_MAX = 100
@@ -21,7 +21,7 @@ REMEMBERED_MAX = 100
 class Programs:
     """Their sessions."""
 
-    def __init__(self, keeper: Keeper) -> None:
+    def __init__(self, keeper: PrivilegedClient) -> None:
         self._keeper = keeper
         self._key = secrets.token_bytes(32)
         self._sessions: dict[bytes, str] = {}

@@ -14,7 +14,7 @@ LONG_S = 0.1
 KEPT_MAX = 16
 
 
-class Resting:
+class AnswerCache:
     """It belongs to one thread."""
 
     def __init__(

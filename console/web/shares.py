@@ -43,7 +43,7 @@ class _Login:
     previewing: asyncio.Lock = field(default_factory=asyncio.Lock)
 
 
-class Shares:
+class LoginQuotas:
     """All logins of a console."""
 
     def __init__(self, requests_per_s: int = REQUESTS_PER_S, clock: Callable[[], float] = time.monotonic) -> None:

@@ -9,7 +9,7 @@ import msgspec
 
 from console.answers.overview import overview
 from console.engine import Engine
-from console.following import Follower
+from console.following import ClusterFeed
 from console.picture import Watcher
 from crmsh.ground.failure import Failure
 
@@ -19,7 +19,7 @@ SETTLE_S = 0.05
 """Changes that come together are shown together."""
 
 
-class State(msgspec.Struct, frozen=True):
+class FeedState(msgspec.Struct, frozen=True):
     """The cluster at a glance. `name` is that of the state, empty while nothing is known; `data` is JSON."""
 
     number: int = -1
@@ -28,20 +28,20 @@ class State(msgspec.Struct, frozen=True):
     data: bytes = b""
 
 
-class Sight:
+class UserFeed:
     """Follows the cluster for one user. `used_at`: when somebody looked last, by the clock of the event loop."""
 
-    def __init__(self, follower: Follower, engine: Engine) -> None:
+    def __init__(self, follower: ClusterFeed, engine: Engine) -> None:
         self.follower = follower
         self.watcher = Watcher(follower, follower.outline)
         self.streams = 0
         self.used_at = 0.0
         self._engine = engine
-        self._state = State()
+        self._state = FeedState()
         self._making: asyncio.Task[None] | None = None
         self._rests_until = 0.0
 
-    async def state(self, after: int = -1) -> State:
+    async def state(self, after: int = -1) -> FeedState:
         """The newest state, as soon as the cluster has changed since `after`."""
         await self.follower.until(lambda: self.follower.number != after)
         while self._state.number != self.follower.number:
@@ -58,7 +58,7 @@ class Sight:
             number, began = self.follower.number, time.monotonic()
             name, data = await self._engine.run(self._read)
             now = time.monotonic()
-            self._state, self._rests_until = State(number, name, data), now + RESTS * (now - began)
+            self._state, self._rests_until = FeedState(number, name, data), now + RESTS * (now - began)
         finally:
             self._making = None
 

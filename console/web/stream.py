@@ -16,7 +16,7 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import StreamingResponse
 
-from console.web.sight import Sight
+from console.web.sight import UserFeed
 from console.web.visitor import visitor_of
 
 TICK_S = 5.0
@@ -49,7 +49,7 @@ async def stream(request: Request) -> StreamingResponse:
     )
 
 
-async def events_of(sight: Sight, last: str, holds: Callable[[], Awaitable[bool]]) -> AsyncIterator[bytes]:
+async def events_of(sight: UserFeed, last: str, holds: Callable[[], Awaitable[bool]]) -> AsyncIterator[bytes]:
     """What a browser is told that has seen everything up to the state `last`, for as long as its login `holds`."""
     sight.streams += 1
     news, told = sight.follower.news, sight.follower.news.count
@@ -79,7 +79,7 @@ async def events_of(sight: Sight, last: str, holds: Callable[[], Awaitable[bool]
         sight.streams -= 1
 
 
-def _tick(sight: Sight) -> bytes:
+def _tick(sight: UserFeed) -> bytes:
     contact = sight.follower.contact
     return msgspec.json.encode(Tick(int(time.time()), contact.seen, contact.is_lost))
 

@@ -9,17 +9,17 @@ import time
 
 from cib.access.lists import EXEMPT, Subject
 from console.engine import Engine
-from console.following import Follower
-from console.keeper.client import Keeper
+from console.following import ClusterFeed
+from console.keeper.client import PrivilegedClient
 from console.keeper.messages import LoggedIn, Refused
 from console.picture import Picture
-from console.web.account import Account
+from console.web.account import AccountRoutes
 from console.web.audience import Audience
 from console.web.groups import Groups
 from console.web.onlooking import Onlooker
 from console.web.peers import Peers
-from console.web.sight import Sight
-from console.web.visitor import Visitor
+from console.web.sight import UserFeed
+from console.web.visitor import RequestContext
 from crmd.client import Client
 from crmsh.backend import Backend, LiveBackend
 from crmsh.ground.failure import Failure
@@ -66,20 +66,20 @@ class OrderConnection(FramedSocket):
 class Subjects:
     """One subscription for each user, and one for all whom no list holds for, however many browsers look."""
 
-    def __init__(self, node: str, keeper: Keeper, engine: Engine, peers: Peers) -> None:
+    def __init__(self, node: str, keeper: PrivilegedClient, engine: Engine, peers: Peers) -> None:
         self.node, self._keeper, self._engine = node, keeper, engine
         self._peers, self._groups = peers, Groups()
-        self._sights: dict[str, tuple[Sight, asyncio.Task[None]]] = {}
+        self._sights: dict[str, tuple[UserFeed, asyncio.Task[None]]] = {}
         self._audiences: dict[str, Audience] = {}
 
-    async def visitor(self, known: LoggedIn, token: str, address: str) -> Visitor:
+    async def visitor(self, known: LoggedIn, token: str, address: str) -> RequestContext:
         """Somebody whose session holds."""
         user, cookie = known.user, f"{COOKIE}={token}"
         subject = "" if user in EXEMPT else user
         if subject not in self._sights:
             self._audiences[subject] = Audience(self._keeper)
-            follower = Follower(self.node, self._audiences[subject], self._engine)
-            self._sights[subject] = Sight(follower, self._engine), asyncio.create_task(follower.run())
+            follower = ClusterFeed(self.node, self._audiences[subject], self._engine)
+            self._sights[subject] = UserFeed(follower, self._engine), asyncio.create_task(follower.run())
         (sight, _), audience = self._sights[subject], self._audiences[subject]
         audience.meet(token, address)
         sight.used_at = time.monotonic()
@@ -114,10 +114,10 @@ class Subjects:
 
         groups = {} if user in EXEMPT else await self._groups.of([user])
         watcher = Onlooker(sight.watcher, Subject(user, groups.get(user, ())), looks_only=known.looks_only)
-        return Visitor(
+        return RequestContext(
             watcher, user, known.session, sight, connect=connect, still_holds=still_holds, logged_in_at=known.at,
             looks_only=known.looks_only, read=read, ask=ask,
-            account=Account(self._keeper, self._peers, token, cookie, nodes, self.node),
+            account=AccountRoutes(self._keeper, self._peers, token, cookie, nodes, self.node),
         )  # fmt: skip
 
     async def end(self) -> None:

@@ -19,13 +19,13 @@ from console.actions.asking import Asking
 from console.engine import Engine
 from console.picture import Picture
 from console.supposing.consequences import Supposed, suppose
-from console.supposing.steps import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Step, parse
+from console.supposing.steps import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Supposition, parse
 from console.web.agreeing import PATIENCE_S
 from console.web.bodies import body_of
 from console.web.heads import Head
 from console.web.pages import render
 from console.web.problems import API, problem
-from console.web.visitor import Visitor, visitor_of
+from console.web.visitor import RequestContext, visitor_of
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
 
@@ -41,7 +41,7 @@ _KNOWN = ("step", "lost", "explain", "kind", "name", "becomes", "task", "node")
 class Question(msgspec.Struct, forbid_unknown_fields=True):
     """What a program asks."""
 
-    steps: tuple[Step, ...]
+    steps: tuple[Supposition, ...]
     explain: str = ""
 
 
@@ -74,7 +74,9 @@ class Supposing:
             )
         return await self._page(request, error=None, steps=steps, supposed=found, explain=explain, again=found is None)
 
-    async def _find(self, visitor: Visitor, steps: Sequence[Step], explain: str, within_s: float) -> Supposed | None:
+    async def _find(
+        self, visitor: RequestContext, steps: Sequence[Supposition], explain: str, within_s: float
+    ) -> Supposed | None:
         def prepare() -> Callable[[], Supposed]:
             return partial(suppose, visitor.watcher.picture(), steps, explain)
 
@@ -102,17 +104,17 @@ class Supposing:
         return Response(msgspec.json.encode(found), media_type="application/json")
 
 
-def address(steps: Sequence[Step], explain: str = "") -> str:
+def address(steps: Sequence[Supposition], explain: str = "") -> str:
     """The page that tells what follows from these."""
     given = [("step", step.words) for step in steps] + ([("explain", explain)] if explain else [])
     return f"{PLACE}?{urlencode(given)}" if given else PLACE
 
 
-def _added(request: Request) -> list[Step]:
+def _added(request: Request) -> list[Supposition]:
     """What is to come to the steps: a link names a node that is lost, a form each part of one step."""
     given = {name: value.strip() for name, value in request.query_params.items() if name not in ("step", "explain")}
     lost = given.pop("lost", "")
-    steps = [Step("node", LOST, lost)] if lost else []
+    steps = [Supposition("node", LOST, lost)] if lost else []
     if given:
         words = " ".join(given.get(name, "") for name in ("kind", "name", "task", "becomes", "node"))
         steps.append(parse(words))

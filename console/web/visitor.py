@@ -11,8 +11,8 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from console.picture import Watcher
-from console.web.account import Account
-from console.web.sight import Sight
+from console.web.account import AccountRoutes
+from console.web.sight import UserFeed
 from crmsh.backend import Backend
 
 
@@ -20,7 +20,7 @@ async def _always() -> bool:
     return True
 
 
-class Visitor(Struct, frozen=True):
+class RequestContext(Struct, frozen=True):
     """Somebody who was let in."""
 
     watcher: Watcher
@@ -28,7 +28,7 @@ class Visitor(Struct, frozen=True):
     """Empty: nobody has to log in."""
     session: str = ""
     """The name of his login, the same for as long as it lasts; empty: nobody has to log in."""
-    sight: Sight | None = None
+    sight: UserFeed | None = None
     """The same, as it changes; None where no cluster is behind it."""
     connect: Callable[[], Awaitable[Backend]] | None = None
     """Makes what carries out an order of his. Raises Failure. None: he can change nothing."""
@@ -44,20 +44,20 @@ class Visitor(Struct, frozen=True):
     """Opens what only root may read of this node, by kind and name; the descriptor is the caller's to close.
 
     The kinds are `log`, `input` (of the policy engine) and `archive` (of the CIB); `list` with one of them as name has
-    a JSON array of `console.keeper.library.Kept`. Raises Failure. None: no node is behind it.
+    a JSON array of `console.keeper.library.ListedFile`. Raises Failure. None: no node is behind it.
     """
     ask: Callable[[str, str], Awaitable[bytes]] | None = None
     """What the console of another node answers him: its name, and a path as /api/v1/health. Raises Failure."""
     here: str = "/"
     """The page that he asks for: where a form leads back to that all pages have."""
-    account: Account | None = None
+    account: AccountRoutes | None = None
     """What he may know and end of who gets in. None: nobody has to log in."""
 
 
-class Entrance(Protocol):
+class Authenticator(Protocol):
     """Decides who is let in."""
 
-    async def let_in(self, request: Request) -> Visitor | Response:
+    async def let_in(self, request: Request) -> RequestContext | Response:
         """Whoever asks, or what he is told instead."""
 
 
@@ -68,8 +68,8 @@ def place_of(request: Request) -> str:
     return f"{path}?{query}" if query and request.method == "GET" else path
 
 
-def visitor_of(request: Request) -> Visitor:
+def visitor_of(request: Request) -> RequestContext:
     """Whom the entrance has let in."""
     visitor = request.state.visitor
-    assert isinstance(visitor, Visitor)
+    assert isinstance(visitor, RequestContext)
     return visitor

@@ -10,7 +10,7 @@ from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
 from console.drafts.draft import Draft
-from console.drafts.fields import Part
+from console.drafts.fields import FieldGroup
 from console.drafts.wizardry import (
     all_wizards,
     fencing_parts,
@@ -22,14 +22,14 @@ from console.drafts.wizardry import (
 )
 from console.picture import Picture
 from console.web.bodies import form_of
-from console.web.draft_room import PLACE, Room, reasons
+from console.web.draft_room import PLACE, DraftContext, reasons
 from console.web.visitor import visitor_of
 from crmsh.actions.fencing_choice import choices
 from crmsh.agents.metadata import AgentMetadata, agent_types
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError, did_you_mean
 from crmsh.ground.failure import Failure
-from crmsh.language.objects import Agent
+from crmsh.language.objects import AgentSpec
 from crmsh.wizards.describing import preparations
 from ipc import exit_codes
 
@@ -39,7 +39,7 @@ WIZARDS = "/wizards"
 class WizardPages:
     """The addresses. With `draft` what a wizard makes is added to that one."""
 
-    def __init__(self, room: Room) -> None:
+    def __init__(self, room: DraftContext) -> None:
         self._room = room
 
     def routes(self) -> list[Route]:
@@ -89,7 +89,7 @@ class WizardPages:
                     draft=request.query_params.get("draft", ""),
                 ),
             )  # fmt: skip
-        device = Agent("stonith", "", agent)
+        device = AgentSpec("stonith", "", agent)
         await self._room.know(request, lambda picture: [device])
         metadata = self._room.agents.of(device)
         if metadata is None:
@@ -110,7 +110,7 @@ class WizardPages:
         request: Request,
         title: str,
         about: str,
-        form: Callable[[WorkingCopy, dict[str, str]], list[Part]],
+        form: Callable[[WorkingCopy, dict[str, str]], list[FieldGroup]],
         place: Callable[[WorkingCopy, dict[str, str]], None],
         before: Callable[[], list[tuple[str, str]]] = list,
     ) -> Response:

@@ -24,7 +24,7 @@ _SELECTIONS: dict[str, Kind] = {
 _UNLESS_SELECTED = frozenset(KINDS) - {"attribute", "service"}
 
 
-class Alert(msgspec.Struct, frozen=True):
+class AlertTarget(msgspec.Struct, frozen=True):
     """One program for one recipient."""
 
     id: str
@@ -45,13 +45,13 @@ class Alert(msgspec.Struct, frozen=True):
         return named and event.kind in self.kinds
 
 
-def alerts(document: Document) -> tuple[Alert, ...]:
+def alerts(document: Document) -> tuple[AlertTarget, ...]:
     """Return what is to be run, in document order. What is not enabled is left out."""
     section = document.section("alerts")
     return () if section is None else tuple(each for alert in section.iterchildren("alert") for each in _alerts(alert))
 
 
-def _alerts(alert: Element) -> list[Alert]:
+def _alerts(alert: Element) -> list[AlertTarget]:
     if not _is_enabled(alert):
         return []  # whatever its recipients say
     recipients = list(alert.iterchildren("recipient"))
@@ -64,7 +64,7 @@ def _is_enabled(element: Element) -> bool:
     return is_true(values_of([element], "meta_attributes").get("enabled", "true"))
 
 
-def _alert(alert: Element, sources: list[Element], recipient: str) -> Alert:
+def _alert(alert: Element, sources: list[Element], recipient: str) -> AlertTarget:
     meta = values_of(sources, "meta_attributes")
     selected = [each for select in alert.iterchildren("select") for each in select.iterchildren(*_SELECTIONS)]
     kinds = {_SELECTIONS[str(each.tag)] for each in selected} or set(_UNLESS_SELECTED)
@@ -74,7 +74,7 @@ def _alert(alert: Element, sources: list[Element], recipient: str) -> Alert:
         kinds = {"service"}
     elif is_true(services):
         kinds.add("service")
-    return Alert(
+    return AlertTarget(
         id=alert.get("id", ""),
         path=alert.get("path", ""),
         recipient=recipient,

@@ -27,7 +27,7 @@ _SHELL = "/bin/sh"
 _ROUNDS = 5
 
 
-class Run(msgspec.Struct, frozen=True):
+class AlertRun(msgspec.Struct, frozen=True):
     """One program to be run."""
 
     sequence: int
@@ -37,7 +37,7 @@ class Run(msgspec.Struct, frozen=True):
     environment: dict[str, str]
 
 
-class Ended(msgspec.Struct, frozen=True):
+class AlertEnded(msgspec.Struct, frozen=True):
     """How it ended."""
 
     sequence: int
@@ -59,7 +59,7 @@ def user() -> str:
     return ""
 
 
-def run(wanted: Run) -> Ended:
+def run(wanted: AlertRun) -> AlertEnded:
     """Run it and wait for its end."""
     begun = time.monotonic()
     output, problem = b"", ""
@@ -79,7 +79,7 @@ def run(wanted: Run) -> Ended:
     except (OSError, ValueError) as error:
         problem = f"it can't be run: {error.strerror if isinstance(error, OSError) else error}"
     took_ms = int((time.monotonic() - begun) * 1000)
-    return Ended(wanted.sequence, wanted.alert, problem, output.decode(errors="replace"), took_ms)
+    return AlertEnded(wanted.sequence, wanted.alert, problem, output.decode(errors="replace"), took_ms)
 
 
 def _begin(command: list[str], environment: dict[str, str]) -> subprocess.Popen[bytes]:

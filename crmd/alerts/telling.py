@@ -14,11 +14,11 @@ from datetime import datetime
 import msgspec
 
 from cib.document import Document
-from crmd.alerts.configuration import Alert, alerts
+from crmd.alerts.configuration import AlertTarget, alerts
 from crmd.alerts.events import AlertEvent
-from crmd.alerts.running import USERS, Ended, Run, user
+from crmd.alerts.running import USERS, AlertEnded, AlertRun, user
 from crmd.alerts.variables import variables
-from crmd.alerts.watching import Watch
+from crmd.alerts.watching import AlertWatch
 from crmd.events import CibPatched, CibReplaced, Effect, Event
 from ipc.counted_notes import CountedNotes
 from ipc.directories import NodeDirectories
@@ -41,16 +41,16 @@ class Alerts:
         self, node: str, directories: NodeDirectories, note: Callable[[Note], None], command: Sequence[str] = ()
     ) -> None:
         """`command` starts another process than ours, for tests."""
-        self._watch = Watch(node)
+        self._watch = AlertWatch(node)
         self._note = note
         self._counted = CountedNotes(note)
         self._command = list(command) or child_command("crmd.alerts.worker")
         self._environment = base_environment(os.environ, directories, directories.run / "commands")
-        self._alerts: tuple[Alert, ...] | None = None
+        self._alerts: tuple[AlertTarget, ...] | None = None
         """None: the configuration has to be read."""
         self._sequence = 0
         self._open: set[int] = set()
-        self._waiting: asyncio.Queue[Run | None] = asyncio.Queue()
+        self._waiting: asyncio.Queue[AlertRun | None] = asyncio.Queue()
         """None: only have the process ready, so that it is not started in the middle of a recovery."""
         self._writer: asyncio.StreamWriter | None = None
         self._listening: asyncio.Task[None] | None = None
@@ -70,13 +70,13 @@ class Alerts:
         if events and self._alerts:
             asyncio.get_running_loop().call_soon(self._tell, events, self._alerts, datetime.now().astimezone())
 
-    def _tell(self, events: list[AlertEvent], wanted: tuple[Alert, ...], at: datetime) -> None:
+    def _tell(self, events: list[AlertEvent], wanted: tuple[AlertTarget, ...], at: datetime) -> None:
         for event in events:
             for alert in wanted:
                 if alert.wants(event):
                     self._put(alert, event, at)
 
-    def _put(self, alert: Alert, event: AlertEvent, at: datetime) -> None:
+    def _put(self, alert: AlertTarget, event: AlertEvent, at: datetime) -> None:
         if len(self._open) >= MAX_OPEN:
             text = f"alert {alert.id} is not told of a {event.kind} event: {MAX_OPEN} runs of alerts are not over yet"
             self._counted.tell("dropped", Note("warning", "alert.dropped", text, {"alert": alert.id}))
@@ -84,7 +84,7 @@ class Alerts:
         self._sequence += 1
         self._open.add(self._sequence)
         environment = self._environment | variables(alert, event, self._sequence, at)
-        self._waiting.put_nowait(Run(self._sequence, alert.id, alert.path, alert.timeout_ms, environment))
+        self._waiting.put_nowait(AlertRun(self._sequence, alert.id, alert.path, alert.timeout_ms, environment))
 
     async def run(self) -> None:
         """Give the process what is to be run, until cancelled; then it has the rest, and ends when that is done."""
@@ -101,7 +101,7 @@ class Alerts:
                 with suppress(OSError):
                     await self._writer.wait_closed()
 
-    async def _give(self, run: Run | None) -> None:
+    async def _give(self, run: AlertRun | None) -> None:
         try:
             if self._writer is None:
                 self._writer = await self._start()
@@ -130,7 +130,7 @@ class Alerts:
     async def _listen(self, reader: asyncio.StreamReader, process: subprocess.Popen[bytes]) -> None:
         with suppress(OSError):
             while line := await reader.readline():
-                self._ended(msgspec.json.decode(line, type=Ended))
+                self._ended(msgspec.json.decode(line, type=AlertEnded))
         if self._writer is not None:
             self._writer.close()
             self._writer = None
@@ -139,7 +139,7 @@ class Alerts:
         self._open.clear()
         self._counted.tell("lost", Note("error", "alert.lost", text, {"exit": code}))
 
-    def _ended(self, ended: Ended) -> None:
+    def _ended(self, ended: AlertEnded) -> None:
         self._open.discard(ended.sequence)
         fields: dict[str, str | int | bool] = {"alert": ended.alert, "took_ms": ended.took_ms}
         if not ended.problem:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from datetime import datetime
 
-from crmd.alerts.configuration import Alert
+from crmd.alerts.configuration import AlertTarget
 from crmd.alerts.events import AlertEvent
 from ipc.version import VERSION
 
@@ -17,7 +17,7 @@ _FRACTION = re.compile(r"%%|%(\d*)N")
 _MICROSECONDS_DIGITS = 6
 
 
-def variables(alert: Alert, event: AlertEvent, sequence: int, at: datetime) -> dict[str, str]:
+def variables(alert: AlertTarget, event: AlertEvent, sequence: int, at: datetime) -> dict[str, str]:
     """All variables of one run. `sequence` grows with each on this node; `at` has a time zone."""
     told = {
         "kind": event.kind,

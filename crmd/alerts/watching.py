@@ -26,7 +26,7 @@ RESULTS_KNOWN = 1000
 """An executor reports a result again until it is in the CIB, which it is soon."""
 
 
-class Watch:
+class AlertWatch:
     """Knows what was told, so that nothing is told twice."""
 
     def __init__(self, node: str) -> None:

@@ -16,7 +16,7 @@ from contextlib import suppress
 
 import msgspec
 
-from crmd.alerts.running import Ended, Run, end_all, run
+from crmd.alerts.running import AlertEnded, AlertRun, end_all, run
 from ipc.ordinary import become_ordinary
 from ipc.output import follow_rotation
 
@@ -35,12 +35,14 @@ def give_up() -> None:
     os._exit(1)
 
 
-def serve(connection: socket.socket, perform: Callable[[Run], Ended] = run, last: Callable[[], None] = give_up) -> None:
+def serve(
+    connection: socket.socket, perform: Callable[[AlertRun], AlertEnded] = run, last: Callable[[], None] = give_up
+) -> None:
     """Run what comes until the other side is gone and all is done; `last` begins when the other side is gone."""
-    decoder = msgspec.json.Decoder(Run)
+    decoder = msgspec.json.Decoder(AlertRun)
     sending = threading.Lock()
 
-    def carry_out(wanted: Run) -> None:
+    def carry_out(wanted: AlertRun) -> None:
         line = msgspec.json.encode(perform(wanted)) + b"\n"
         with sending, suppress(OSError):  # the controller may be gone
             connection.sendall(line)

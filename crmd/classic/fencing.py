@@ -11,7 +11,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from crmd.classic.plan import OnlyOn, Operation, Primitive
+from crmd.classic.plan import OnlyOn, PlannedOperation, PlannedPrimitive
 
 _CLASSIC: dict[str, tuple[str, tuple[str, ...]]] = {
     "apcmaster": ("fence_apc", ("ip", "username", "password")),
@@ -58,7 +58,7 @@ _TAKES_THE_REST = ("hostlist", "serial_to_targets")
 """Lists: at the end they are all the words that are left."""
 _AGENT = re.compile(r"fence_[A-Za-z0-9_.-]{1,64}|external/[A-Za-z0-9_-][A-Za-z0-9_.-]{0,63}")
 _PARAMETER = re.compile(r"[A-Za-z_][\w-]*")
-_OPERATIONS = (Operation("start", "60s"), Operation("monitor", "60s", "60s"))
+_OPERATIONS = (PlannedOperation("start", "60s"), PlannedOperation("monitor", "60s", "60s"))
 
 
 class FencingProblem(ValueError):
@@ -74,7 +74,7 @@ class FoundDevice(msgspec.Struct, frozen=True):
     """A device without its final id, and the only node that reaches it (empty: every node)."""
 
     base: str
-    primitive: Primitive
+    primitive: PlannedPrimitive
     only_from: str
 
 
@@ -129,10 +129,10 @@ def _device(directive: str, kind: str, words: list[str], only_from: str) -> Foun
         raise FencingProblem(f"{directive}: {kind} has no parameters", "", f"{len(names)} ({', '.join(names)})")
     parameters = {**dict(zip(names, positional, strict=False)), **named}
     base = "fence_" + re.sub(r"[^A-Za-z0-9]+", "_", agent.removeprefix("fence_")).strip("_")
-    primitive = Primitive("", "stonith", "", agent, tuple(parameters.items()), _OPERATIONS)
+    primitive = PlannedPrimitive("", "stonith", "", agent, tuple(parameters.items()), _OPERATIONS)
     return FoundDevice(base, primitive, only_from)
 
 
-def only_on(device: Primitive, node: str) -> OnlyOn:
+def only_on(device: PlannedPrimitive, node: str) -> OnlyOn:
     """The constraint for a device that only one node reaches."""
     return OnlyOn(f"{device.id}_only_from_{re.sub(r'[^A-Za-z0-9]+', '_', node)}", device.id, node)

@@ -11,13 +11,13 @@ import msgspec
 
 from crmd.classic.haresources import read_haresources
 from crmd.classic.importing import ImportRefused, LegacySettings, plan_import
-from crmd.classic.plan import Plan
+from crmd.classic.plan import ImportPlan
 from crmd.classic.resources import FindScript, KnowsStatus, executable, script_finder
 from heartbeat.classic_lines import ForImport, StonithLine
 from ipc.problems import has_errors, render
-from lrmd.classes.heartbeat import Heartbeat
-from lrmd.classes.stonith import Stonith
-from lrmd.classes.systemd import Systemd
+from lrmd.classes.heartbeat import HeartbeatClass
+from lrmd.classes.stonith import StonithClass
+from lrmd.classes.systemd import SystemdClass
 
 INIT_DIRECTORIES = (Path("/etc/init.d"),)
 INIT_VARIABLE = "PACEKEEPER_LSB_DIRS"
@@ -66,7 +66,7 @@ def has_lines(config: Path, nodes: tuple[str, ...]) -> bool:
     return bool(result.lines or has_errors(result.problems))
 
 
-def read_plan(config: Path, ha_cf: ForImport) -> Plan | None:
+def read_plan(config: Path, ha_cf: ForImport) -> ImportPlan | None:
     """What the files of `config` become; None where there is no haresources or nothing in it.
 
     Raises ImportRefused with every error of haresources and of ha.cf's stonith lines.
@@ -91,13 +91,13 @@ def read_plan(config: Path, ha_cf: ForImport) -> Plan | None:
 
 def finder_of(config: Path) -> FindScript:
     """What finds the services that haresources names, on this node."""
-    return script_finder(config / "resource.d", init_directories(), Systemd({}, os.environ).has)
+    return script_finder(config / "resource.d", init_directories(), SystemdClass({}, os.environ).has)
 
 
 def status_reader_of(config: Path) -> KnowsStatus:
     """What tells whether one of these services can say that it runs."""
     by_text = status_reader((config / "resource.d", *init_directories()))
-    scripts = Heartbeat({}, os.environ, config)
+    scripts = HeartbeatClass({}, os.environ, config)
     return lambda name: by_text(name) or scripts.has_own_unit(name)
 
 
@@ -127,7 +127,7 @@ def init_directories() -> tuple[Path, ...]:
 
 def can_fence_with(agent: str) -> bool:
     """Whether a fence agent, or a plugin of the classic stack, is on this node."""
-    return any(each.type == agent for each in Stonith({}, os.environ).find())
+    return any(each.type == agent for each in StonithClass({}, os.environ).find())
 
 
 def parameter_files(lines: tuple[StonithLine, ...]) -> dict[str, str]:

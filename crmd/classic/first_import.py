@@ -9,7 +9,7 @@ from cib.configuration import cluster_options
 from cib.document import Document
 from crmd.classic.files import HaCfUnusable, has_lines, read_ha_cf_apart, read_plan
 from crmd.classic.importing import MARK, ImportRefused, requests
-from crmd.classic.plan import Plan
+from crmd.classic.plan import ImportPlan
 from crmd.messages import ApplyCib, CibApplied, ClientReply, ClusterState, Failed
 from ipc.directories import NodeDirectories
 from ipc.note import Note
@@ -72,7 +72,7 @@ class FirstImport:
             self._note(Note("warning", "import.warning", warning))
         self._ask(ApplyCib(1, requests(plan), force=True))
 
-    def _read(self) -> Plan | None:
+    def _read(self) -> ImportPlan | None:
         if not has_lines(self._config, self._nodes):
             return None
         return read_plan(self._config, replace(read_ha_cf_apart(self._config, self._node), nodes=self._nodes))

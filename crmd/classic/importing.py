@@ -14,7 +14,7 @@ import msgspec
 from cib.requests import Request
 from crmd.classic.fencing import FencingProblem, convert_line, only_on
 from crmd.classic.haresources import ResourceLine
-from crmd.classic.plan import Group, OnlyOn, Plan, Preference, Primitive, configuration_xml
+from crmd.classic.plan import ImportPlan, OnlyOn, PlannedGroup, PlannedPreference, PlannedPrimitive, configuration_xml
 from crmd.classic.resources import FindScript, KnowsStatus, convert
 from heartbeat.classic_lines import StonithLine
 from ipc.problems import Problem, render
@@ -50,13 +50,13 @@ def plan_import(
     settings: LegacySettings,
     find: FindScript,
     knows_status: KnowsStatus = lambda name: True,
-) -> Plan:
+) -> ImportPlan:
     """Work out what the classic files mean. Raises ImportRefused with everything that is wrong."""
     problems: list[Problem] = []
     warnings: list[str] = []
     unique = _unique_names()
-    groups: list[Group] = []
-    constraints: list[Preference | OnlyOn] = []
+    groups: list[PlannedGroup] = []
+    constraints: list[PlannedPreference | OnlyOn] = []
     for line in lines:
         if line.node not in settings.nodes:
             expected = "one of " + ", ".join(settings.nodes)
@@ -71,16 +71,16 @@ def plan_import(
             if each.warning:
                 problem = Problem("warning", settings.config / "haresources", resource.line, each.warning)
                 warnings.append(render(problem))
-        group = Group(unique("group_" + _short(line.node, settings.nodes)), members)
+        group = PlannedGroup(unique("group_" + _short(line.node, settings.nodes)), members)
         groups.append(group)
         name = unique(f"{group.id}_prefers_{_short(line.node, settings.nodes)}")
-        constraints.append(Preference(name, group.id, line.node, PREFERENCE))
+        constraints.append(PlannedPreference(name, group.id, line.node, PREFERENCE))
     devices = _devices(settings, unique, constraints, problems, warnings)
     if problems:
         raise ImportRefused(problems)
     if not devices:
         warnings.extend(_risks(groups))
-    return Plan(
+    return ImportPlan(
         nodes=settings.nodes,
         groups=tuple(groups),
         devices=devices,
@@ -91,12 +91,12 @@ def plan_import(
     )
 
 
-def requests(plan: Plan) -> tuple[Request, ...]:
+def requests(plan: ImportPlan) -> tuple[Request, ...]:
     """The change that writes the plan into the CIB: one, so that it is one version."""
     return (Request("modify", section="configuration", xml=configuration_xml(plan), allow_create=True),)
 
 
-def describe(plan: Plan) -> list[str]:
+def describe(plan: ImportPlan) -> list[str]:
     """The plan in the words of the crm shell, one line for each object."""
     lines = [f"node {name}" for name in plan.nodes]
     for primitive in [member for group in plan.groups for member in group.members] + list(plan.devices):
@@ -108,7 +108,7 @@ def describe(plan: Plan) -> list[str]:
         )
     lines += [f"group {group.id} {' '.join(member.id for member in group.members)}" for group in plan.groups]
     for item in plan.constraints:
-        if isinstance(item, Preference):
+        if isinstance(item, PlannedPreference):
             lines.append(f"location {item.id} {item.resource} {item.score}: {item.node}")
         else:
             lines.append(f"location {item.id} {item.resource} rule -inf: #uname ne {item.node}")
@@ -120,11 +120,11 @@ def describe(plan: Plan) -> list[str]:
 def _devices(
     settings: LegacySettings,
     unique: Callable[[str], str],
-    constraints: list[Preference | OnlyOn],
+    constraints: list[PlannedPreference | OnlyOn],
     problems: list[Problem],
     warnings: list[str],
-) -> tuple[Primitive, ...]:
-    devices: list[Primitive] = []
+) -> tuple[PlannedPrimitive, ...]:
+    devices: list[PlannedPrimitive] = []
     file = settings.config / "ha.cf"
     for stonith in settings.stonith:
         try:
@@ -139,7 +139,7 @@ def _devices(
     return tuple(devices)
 
 
-def _risks(groups: Iterable[Group]) -> list[str]:
+def _risks(groups: Iterable[PlannedGroup]) -> list[str]:
     """What it means that ha.cf names no fencing device."""
     shared = [
         f"{member.id} ({dict(member.parameters).get('device', '')})"

@@ -5,7 +5,7 @@ import html
 import msgspec
 
 
-class Operation(msgspec.Struct, frozen=True):
+class PlannedOperation(msgspec.Struct, frozen=True):
     """An `op` of a primitive; times as the CIB has them."""
 
     name: str
@@ -13,7 +13,7 @@ class Operation(msgspec.Struct, frozen=True):
     interval: str = "0s"
 
 
-class Primitive(msgspec.Struct, frozen=True):
+class PlannedPrimitive(msgspec.Struct, frozen=True):
     """A resource to be created."""
 
     id: str
@@ -21,7 +21,7 @@ class Primitive(msgspec.Struct, frozen=True):
     provider: str
     type: str
     parameters: tuple[tuple[str, str], ...]
-    operations: tuple[Operation, ...]
+    operations: tuple[PlannedOperation, ...]
 
     @property
     def agent(self) -> str:
@@ -29,14 +29,14 @@ class Primitive(msgspec.Struct, frozen=True):
         return ":".join(part for part in (self.standard, self.provider, self.type) if part)
 
 
-class Group(msgspec.Struct, frozen=True):
+class PlannedGroup(msgspec.Struct, frozen=True):
     """The resources of one line, in the order in which they start."""
 
     id: str
-    members: tuple[Primitive, ...]
+    members: tuple[PlannedPrimitive, ...]
 
 
-class Preference(msgspec.Struct, frozen=True):
+class PlannedPreference(msgspec.Struct, frozen=True):
     """`resource` runs on `node` where it can."""
 
     id: str
@@ -53,19 +53,19 @@ class OnlyOn(msgspec.Struct, frozen=True):
     node: str
 
 
-class Plan(msgspec.Struct, frozen=True):
+class ImportPlan(msgspec.Struct, frozen=True):
     """Everything that the classic files say, ready to be written into an empty CIB."""
 
     nodes: tuple[str, ...]
-    groups: tuple[Group, ...]
-    devices: tuple[Primitive, ...]
-    constraints: tuple[Preference | OnlyOn, ...]
+    groups: tuple[PlannedGroup, ...]
+    devices: tuple[PlannedPrimitive, ...]
+    constraints: tuple[PlannedPreference | OnlyOn, ...]
     properties: tuple[tuple[str, str], ...]
     stickiness: str
     warnings: tuple[str, ...]
 
 
-def configuration_xml(plan: Plan) -> bytes:
+def configuration_xml(plan: ImportPlan) -> bytes:
     """The plan as a `configuration` element with the sections that it fills."""
     nodes = "".join(f'<node id="{number}" uname={_quoted(name)}/>' for number, name in enumerate(plan.nodes, start=1))
     options = _pairs("cib-bootstrap-options", plan.properties)
@@ -86,7 +86,7 @@ def configuration_xml(plan: Plan) -> bytes:
     return f"<configuration>{''.join(sections)}</configuration>".encode()
 
 
-def _primitive(primitive: Primitive) -> str:
+def _primitive(primitive: PlannedPrimitive) -> str:
     provider = f" provider={_quoted(primitive.provider)}" if primitive.provider else ""
     head = (
         f"<primitive id={_quoted(primitive.id)} class={_quoted(primitive.standard)}{provider}"
@@ -102,7 +102,7 @@ def _primitive(primitive: Primitive) -> str:
     return "".join(parts) + "</primitive>"
 
 
-def _operation(resource: str, operation: Operation) -> str:
+def _operation(resource: str, operation: PlannedOperation) -> str:
     name = f"{resource}-{operation.name}-{operation.interval}"
     return (
         f"<op id={_quoted(name)} name={_quoted(operation.name)} interval={_quoted(operation.interval)}"
@@ -110,9 +110,9 @@ def _operation(resource: str, operation: Operation) -> str:
     )
 
 
-def _constraint(item: Preference | OnlyOn) -> str:
+def _constraint(item: PlannedPreference | OnlyOn) -> str:
     name, resource, node = _quoted(item.id), _quoted(item.resource), _quoted(item.node)
-    if isinstance(item, Preference):
+    if isinstance(item, PlannedPreference):
         return f"<rsc_location id={name} rsc={resource} node={node} score={_quoted(item.score)}/>"
     rule, expression = _quoted(f"{item.id}-rule"), _quoted(f"{item.id}-rule-expression")
     return (

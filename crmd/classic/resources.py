@@ -8,7 +8,7 @@ from typing import Literal
 import msgspec
 
 from crmd.classic.haresources import Resource, ServiceAddress
-from crmd.classic.plan import Operation, Primitive
+from crmd.classic.plan import PlannedOperation, PlannedPrimitive
 
 ScriptPlace = Literal["resource.d", "init.d", "systemd"]
 FindScript = Callable[[str], ScriptPlace | None]
@@ -39,16 +39,16 @@ _OCF_SHIMS: dict[str, tuple[str, ...]] = {
 The one argument of SendArp holds both of its parameters."""
 
 
-class Found(msgspec.Struct, frozen=True):
+class ClassicPrimitive(msgspec.Struct, frozen=True):
     """A primitive without its final id, and what should be told about it."""
 
     base: str
     """A readable id, not yet made unique."""
-    primitive: Primitive
+    primitive: PlannedPrimitive
     warning: str = ""
 
 
-def convert(resource: Resource, find: FindScript, knows_status: KnowsStatus = lambda name: True) -> Found:
+def convert(resource: Resource, find: FindScript, knows_status: KnowsStatus = lambda name: True) -> ClassicPrimitive:
     """Turn a resource of haresources into a primitive."""
     if isinstance(resource, ServiceAddress):
         return _address(resource)
@@ -64,10 +64,10 @@ def convert(resource: Resource, find: FindScript, knows_status: KnowsStatus = la
     # The classic program asked before it took a group, and never again: a monitor would start it over and over.
     operations = tuple(each for each in found.primitive.operations if each.name != "monitor")
     warning = f"the script '{resource.name}' knows no 'status': it is started once with its group, and not monitored"
-    return Found(found.base, msgspec.structs.replace(found.primitive, operations=operations), warning)
+    return ClassicPrimitive(found.base, msgspec.structs.replace(found.primitive, operations=operations), warning)
 
 
-def _address(address: ServiceAddress) -> Found:
+def _address(address: ServiceAddress) -> ClassicPrimitive:
     parameters = [
         ("ip", address.address),
         ("cidr_netmask", "" if address.prefix is None else str(address.prefix)),
@@ -78,27 +78,37 @@ def _address(address: ServiceAddress) -> Found:
     return _ipaddr2(tuple((name, value) for name, value in parameters if value))
 
 
-def _address6(text: str) -> Found:
+def _address6(text: str) -> ClassicPrimitive:
     """`address[/bits[/interface]]`, as the classic IPv6addr takes it."""
     address, *rest = text.split("/")
     parameters = (("ip", address), *zip(("cidr_netmask", "nic"), rest, strict=False))
     return _ipaddr2(parameters)
 
 
-def _ipaddr2(parameters: tuple[tuple[str, str], ...]) -> Found:
-    operations = (Operation("start", "20s"), Operation("stop", "20s"), Operation("monitor", "20s", "5s"))
-    return Found("vip_" + _word(parameters[0][1]), Primitive("", "ocf", OURS, "IPaddr2", parameters, operations))
+def _ipaddr2(parameters: tuple[tuple[str, str], ...]) -> ClassicPrimitive:
+    operations = (
+        PlannedOperation("start", "20s"),
+        PlannedOperation("stop", "20s"),
+        PlannedOperation("monitor", "20s", "5s"),
+    )
+    return ClassicPrimitive(
+        "vip_" + _word(parameters[0][1]), PlannedPrimitive("", "ocf", OURS, "IPaddr2", parameters, operations)
+    )
 
 
-def _filesystem(arguments: tuple[str, ...]) -> Found:
+def _filesystem(arguments: tuple[str, ...]) -> ClassicPrimitive:
     names = ("device", "directory", "fstype", "options")
     parameters = tuple(zip(names, arguments, strict=False))
-    operations = (Operation("start", "60s"), Operation("stop", "60s"), Operation("monitor", "40s", "20s"))
-    primitive = Primitive("", "ocf", OURS, "Filesystem", parameters, operations)
-    return Found("fs_" + (_word(arguments[1]) or "root"), primitive)
+    operations = (
+        PlannedOperation("start", "60s"),
+        PlannedOperation("stop", "60s"),
+        PlannedOperation("monitor", "40s", "20s"),
+    )
+    primitive = PlannedPrimitive("", "ocf", OURS, "Filesystem", parameters, operations)
+    return ClassicPrimitive("fs_" + (_word(arguments[1]) or "root"), primitive)
 
 
-def _delay(arguments: tuple[str, ...]) -> Found:
+def _delay(arguments: tuple[str, ...]) -> ClassicPrimitive:
     """The OCF agent also where the classic script is there: that one can't say that a monitor need not wait.
 
     The agent waits 30 s in each monitor unless it is told otherwise, which was of no matter as long as nobody asked.
@@ -106,31 +116,39 @@ def _delay(arguments: tuple[str, ...]) -> Found:
     parameters = (*zip(_OCF_SHIMS["Delay"], arguments, strict=False), ("mondelay", "0"))
     longest = max((int(word) for word in arguments), default=_DELAY_DEFAULT_S)
     limit = f"{60 + max(longest, _DELAY_DEFAULT_S)}s"
-    operations = (Operation("start", limit), Operation("stop", limit), Operation("monitor", "30s", "10s"))
+    operations = (
+        PlannedOperation("start", limit),
+        PlannedOperation("stop", limit),
+        PlannedOperation("monitor", "30s", "10s"),
+    )
     base = "_".join(("Delay", *arguments[:1]))
-    return Found(base, Primitive("", "ocf", "heartbeat", "Delay", parameters, operations))
+    return ClassicPrimitive(base, PlannedPrimitive("", "ocf", "heartbeat", "Delay", parameters, operations))
 
 
-def _script(name: str, arguments: tuple[str, ...], find: FindScript) -> Found:
-    operations = (Operation("start", "60s"), Operation("stop", "60s"), Operation("monitor", "30s", "10s"))
+def _script(name: str, arguments: tuple[str, ...], find: FindScript) -> ClassicPrimitive:
+    operations = (
+        PlannedOperation("start", "60s"),
+        PlannedOperation("stop", "60s"),
+        PlannedOperation("monitor", "30s", "10s"),
+    )
     positional = tuple((str(number), value) for number, value in enumerate(arguments, 1))
     base = "_".join(_word(word) for word in (name, *arguments[:1]))
     place = find(name)
     if place == "resource.d":
-        return Found(base, Primitive("", "heartbeat", "", name, positional, operations))
+        return ClassicPrimitive(base, PlannedPrimitive("", "heartbeat", "", name, positional, operations))
     if place in (None, "systemd") and name in _OCF_SHIMS:
         words = arguments[0].split("/") if name == "SendArp" else arguments
         named = tuple(zip(_OCF_SHIMS[name], words, strict=False))
-        return Found(base, Primitive("", "ocf", "heartbeat", name, named, operations))
+        return ClassicPrimitive(base, PlannedPrimitive("", "ocf", "heartbeat", name, named, operations))
     if place == "systemd" and not arguments:
-        return Found(base, Primitive("", "systemd", "", name, (), operations))
+        return ClassicPrimitive(base, PlannedPrimitive("", "systemd", "", name, (), operations))
     warning = ""
     if place in (None, "systemd"):
         warning = f"there is no script '{name}' in resource.d or init.d of this node; it can't be started here"
     if arguments:
         # An init script gets no arguments, but the classic resource manager passed them on to any script.
-        return Found(base, Primitive("", "heartbeat", "", name, positional, operations), warning)
-    return Found(base, Primitive("", "lsb", "", name, (), operations), warning)
+        return ClassicPrimitive(base, PlannedPrimitive("", "heartbeat", "", name, positional, operations), warning)
+    return ClassicPrimitive(base, PlannedPrimitive("", "lsb", "", name, (), operations), warning)
 
 
 def _word(text: str) -> str:

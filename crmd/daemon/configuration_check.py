@@ -6,11 +6,11 @@ from cib.errors import CibError
 from cib.schema import validate
 from crmd.classic.files import HaCfUnusable, read_ha_cf_apart, read_plan
 from crmd.classic.importing import ImportRefused, describe
-from crmd.classic.plan import Plan
+from crmd.classic.plan import ImportPlan
 from ipc.directories import NodeDirectories
 
 
-class Unusable(ValueError):
+class UnusableConfiguration(ValueError):
     """The files can't be used; `lines` says why, one line for each problem."""
 
     def __init__(self, lines: list[str]) -> None:
@@ -23,25 +23,26 @@ def problems(directories: NodeDirectories, node: str) -> list[str]:
     found: list[str] = []
     try:
         plan_of(directories, node)
-    except Unusable as error:
+    except UnusableConfiguration as error:
         found += error.lines
     return found + cib_problems(directories)
 
 
 def preview(directories: NodeDirectories, node: str) -> tuple[list[str], tuple[str, ...]]:
-    """What the first start would write into an empty CIB, in the shell's words, and the warnings. Raises Unusable."""
+    """What the first start would write into an empty CIB, in the shell's words, and the warnings. Raises
+    UnusableConfiguration."""
     plan = plan_of(directories, node)
     if plan is None:
         return [], (f"{directories.config / 'haresources'}: no line to import",)
     return describe(plan), plan.warnings
 
 
-def plan_of(directories: NodeDirectories, node: str) -> Plan | None:
-    """The import of the classic files, None without haresources. Raises Unusable."""
+def plan_of(directories: NodeDirectories, node: str) -> ImportPlan | None:
+    """The import of the classic files, None without haresources. Raises UnusableConfiguration."""
     try:
         return read_plan(directories.config, read_ha_cf_apart(directories.config, node))
     except (HaCfUnusable, ImportRefused) as error:
-        raise Unusable(str(error).splitlines()) from error
+        raise UnusableConfiguration(str(error).splitlines()) from error
 
 
 def cib_problems(directories: NodeDirectories) -> list[str]:

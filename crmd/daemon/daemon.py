@@ -35,7 +35,7 @@ from crmd.corosync_conf import CorosyncConf
 from crmd.daemon.apart_worker import ApartWorker
 from crmd.daemon.daily_check import CHECK_CLIENT, DailyCheck
 from crmd.daemon.errands import Errands
-from crmd.daemon.input_keeper import InputKeeper
+from crmd.daemon.input_keeper import InputWriter
 from crmd.daemon.link import Link
 from crmd.daemon.pe_inputs import InputFiles
 from crmd.daemon.pengine_worker import PolicyWorker
@@ -43,7 +43,6 @@ from crmd.daemon.persistence import Persistence
 from crmd.daemon.pump import Pump, boottime_ms
 from crmd.daemon.tools_process import ToolsProcess
 from crmd.events import (
-    Answer,
     CibPatched,
     CibReplaced,
     ClientAsked,
@@ -58,17 +57,18 @@ from crmd.events import (
     FromHeartbeat,
     HeartbeatGone,
     KeepInput,
-    Schedule,
     StateChanged,
     StopWorker,
+    ToClient,
     ToExecutor,
     ToHeartbeat,
+    ToPolicyEngine,
     ToStore,
     WorkApart,
 )
 from crmd.incidents.files import DIRECTORY as INCIDENTS
 from crmd.incidents.files import IncidentFiles
-from crmd.incidents.keeper import IncidentKeeper
+from crmd.incidents.keeper import IncidentTracker
 from crmd.log import NoteLog
 from crmd.messages import ClientRequest, Failed
 from crmd.remote_access.port import RemotePort
@@ -109,7 +109,7 @@ CLOSE_S = 2.0
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class ControllerPlace:
     """Where a controller lives: its directories, its log, and the CIB as its store had it."""
 
     directories: NodeDirectories
@@ -117,10 +117,10 @@ class Place:
     store: Store
 
 
-class Daemon:
+class ControllerDaemon:
     """One life of a controller, from the messaging layer's Welcome to its end."""
 
-    def __init__(self, place: Place, welcome: Welcome) -> None:
+    def __init__(self, place: ControllerPlace, welcome: Welcome) -> None:
         directories, log = place.directories, place.log
         self._directories = directories
         self._log = log
@@ -137,7 +137,7 @@ class Daemon:
         self._alerts = Alerts(welcome.node, directories, log.note)
         self._pump = Pump(self._handle, self._perform)
         self._worker = PolicyWorker(self._whole_document, self._pump.post, log.note)
-        self._inputs = InputKeeper(inputs, log.note)
+        self._inputs = InputWriter(inputs, log.note)
         self._decided_at = 0
         """The wall clock in seconds that the policy engine was last told."""
         self._persistence = Persistence(place.store, directories.cib, self._pump.post, log.note, self._broken)
@@ -154,7 +154,7 @@ class Daemon:
             lambda request: outline(request, self._core.document, self._incidents.seen),
         )
         files = IncidentFiles(directories.state / INCIDENTS)
-        self._incidents = IncidentKeeper(
+        self._incidents = IncidentTracker(
             welcome.node, welcome.settings.deadtime_ms, files, self._worker.look, self._alerts.tell, log.note
         )
         self._errands = Errands(directories, files, self._pump.post, log.note)
@@ -292,14 +292,14 @@ class Daemon:
                 self._worker.replaced()
                 self._api.replaced()
                 self._follow()
-            case Schedule():
+            case ToPolicyEngine():
                 self._decided_at = effect.at
                 self._worker.schedule(effect)
             case FencingRecorded():
                 pass  # alerts and incidents see it by themselves
             case StopWorker():
                 pass  # it stays warm: this node may be DC again, and then every millisecond counts
-            case Answer(client, reply):
+            case ToClient(client, reply):
                 if client == IMPORT_CLIENT:
                     self._import.answered(reply)
                 elif client == CHECK_CLIENT:
@@ -471,7 +471,7 @@ async def _live(directories: NodeDirectories, log: NoteLog) -> int:
         reason = reason_of(error) if isinstance(error, OSError) else str(error)
         log.note(Note("critical", "cib.unusable", f"the CIB of this node can't be used: {reason}"))
         return exit_codes.CONFIG
-    daemon = Daemon(Place(directories, log, store), welcome)
+    daemon = ControllerDaemon(ControllerPlace(directories, log, store), welcome)
     loop = asyncio.get_running_loop()
     loop.set_exception_handler(daemon.loop_failed)
     loop.add_signal_handler(signal.SIGHUP, daemon.reopen_logs)

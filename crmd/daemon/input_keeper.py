@@ -10,7 +10,7 @@ MAX_WAITING = 8
 """Documents that may wait for the disk; when it is slower than transitions come, some are not kept."""
 
 
-class InputKeeper:
+class InputWriter:
     """Writes one input after the other in a worker thread."""
 
     def __init__(self, files: InputFiles, note: Callable[[Note], None]) -> None:

@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 
 from cib.patches.patch import Patch
-from crmd.events import Schedule, Scheduled, ScheduleFailed
+from crmd.events import Scheduled, ScheduleFailed, ToPolicyEngine
 from ipc.frames import MAX_FRAME_BYTES, FrameReader, FrameTooLarge, encode_frame
 from ipc.module_command import child_command
 from ipc.note import Note
@@ -64,7 +64,7 @@ class PolicyWorker:
         self._loaded = False
         self._patches: list[ApplyPatch] = []
         """What the worker has not been told yet of this turn of the event loop."""
-        self._outstanding: deque[Schedule] = deque()
+        self._outstanding: deque[ToPolicyEngine] = deque()
         """What is not answered, oldest first; all were sent if there is a process."""
         self._limit: asyncio.TimerHandle | None = None
         self._looking: asyncio.Future[Seen | None] | None = None
@@ -87,7 +87,7 @@ class PolicyWorker:
             with contextlib.suppress(ProcessLookupError):
                 self._process.send_signal(signal.SIGHUP)
 
-    def schedule(self, wanted: Schedule) -> None:
+    def schedule(self, wanted: ToPolicyEngine) -> None:
         """Ask for the graph of the document as it is now."""
         self._outstanding.append(wanted)
         if self._process is not None:
@@ -199,7 +199,7 @@ class PolicyWorker:
             self._send(LoadDocument(self._document()))
             self._loaded = True
 
-    def _send_schedule(self, wanted: Schedule) -> None:
+    def _send_schedule(self, wanted: ToPolicyEngine) -> None:
         self._bring_up_to_date()
         self._send(Question(wanted.request, wanted.at, wanted.version, wanted.configuration, wanted.busy))
 

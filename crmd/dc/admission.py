@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 
 from cib.configuration import ClusterOptions
-from crmd.dc.join import JoinMember, Phase
+from crmd.dc.join import JoinMember, JoinPhase
 from crmd.peer_messages import NO_TERM, JoinRequest
 from crmd.recorded.cib_view import NodeRow
 
@@ -53,7 +53,7 @@ def spared(
         and ((row := rows.get(name)) is None or row.in_ccm or row.online or row.expected_member)
     ]
     terms = {
-        entry.request.served if entry.phase is Phase.CONFIRMED and entry.request is not None else NO_TERM
+        entry.request.served if entry.phase is JoinPhase.CONFIRMED and entry.request is not None else NO_TERM
         for entry in members
     }
     term = terms.pop()

@@ -24,7 +24,7 @@ class _Adopted(NamedTuple):
     deadline: Milliseconds
 
 
-class Adopted:
+class ForeignOperations:
     """Owns them, by all that a member may say of one: what a node orders itself has the same key each time."""
 
     def __init__(self, outbox: DcOutbox, load: Load) -> None:

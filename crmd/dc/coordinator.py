@@ -16,7 +16,7 @@ from cib.replication.history import Relation, choose, relation
 from crmd.dc.abort import Due
 from crmd.dc.cib_choice import chosen_member
 from crmd.dc.execution import Execution
-from crmd.dc.join import Join, JoinMember, Phase
+from crmd.dc.join import Join, JoinMember, JoinPhase
 from crmd.dc.outbox import (
     ActionWritten,
     AdoptCib,
@@ -35,7 +35,7 @@ from crmd.dc.outbox import (
     Upkeep,
 )
 from crmd.dc.private_changes import PrivateChanges
-from crmd.dc.register import Register
+from crmd.dc.register import NodeRegister
 from crmd.dc.resets import Resets
 from crmd.dc.tool_requests import DcClients
 from crmd.dc.under_way import entries
@@ -55,7 +55,7 @@ from crmd.peer_messages import (
 from crmd.recorded import other_manager
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.left_running import sentence, withhold, without_starts
-from crmd.states import Input, State
+from crmd.states import FsaInput, State
 from crmd.timers import Timer, Whose
 from heartbeat.messages import NO_QUORUM, Member, PeerState, Quorum
 from ipc.units import Milliseconds
@@ -108,7 +108,7 @@ class Coordinator:
         self.execution = execution
         self.clients = DcClients(outbox, term, cib, join, execution)
         self.private = PrivateChanges(outbox, term, cib, join, private)
-        self.register = Register(outbox, term, cib, join, execution, resets, settings.join_bound_ms)
+        self.register = NodeRegister(outbox, term, cib, join, execution, resets, settings.join_bound_ms)
         self._to_start = False
         """Whether a graph waits until every member knows what was written of the nodes."""
         self._notes: tuple[str, ...] = ()
@@ -247,7 +247,7 @@ class Coordinator:
     def peer(self, name: str, peer_state: PeerState, state: State, now: Milliseconds) -> None:
         """The state of a member's controller changed."""
         before = self.join.find(name)
-        phase = before.phase if before is not None else Phase.GONE
+        phase = before.phase if before is not None else JoinPhase.GONE
         self.join.fencing = self._cib.options().stonith_enabled
         self.join.peer(name, peer_state, now)
         entry = self.join.find(name)
@@ -258,7 +258,7 @@ class Coordinator:
         """A controller that is new in this view showed itself."""
         entry = self.join.find(name)
         if entry is None or (entry.request is not None and entry.request.incarnation == incarnation):
-            joined = entry is not None and entry.phase is not Phase.GONE
+            joined = entry is not None and entry.phase is not JoinPhase.GONE
             if entry is None or joined:
                 return
         self.join.tell_all(name)
@@ -275,7 +275,7 @@ class Coordinator:
                 self._phase_changed(entry, "did not come in time", state, now)
 
     def _phase_changed(self, entry: JoinMember, why: str, state: State, now: Milliseconds) -> None:
-        if entry.phase in (Phase.ABSENT, Phase.GONE, Phase.OFFERED):
+        if entry.phase in (JoinPhase.ABSENT, JoinPhase.GONE, JoinPhase.OFFERED):
             self.register.away(entry.member.name, now)
             self.clients.files.away(entry.member.name, now)
             if self._agreed:
@@ -288,7 +288,7 @@ class Coordinator:
         self._outbox.note("info", "join.again", f"{name}: {why}", node=name)
         self.execution.abort(f"{name}: {why}", now)
         if state is not State.INTEGRATION:
-            self._outbox.put(Happened(Input.REJOIN))
+            self._outbox.put(Happened(FsaInput.REJOIN))
 
     def _generation(self, name: str) -> int:
         entry = self.join.find(name)
@@ -305,7 +305,9 @@ class Coordinator:
         candidates = [
             entry
             for entry in self.join.members
-            if entry.phase is Phase.REQUESTED and entry.request is not None and entry.member.name not in self._unfetched
+            if entry.phase is JoinPhase.REQUESTED
+            and entry.request is not None
+            and entry.member.name not in self._unfetched
         ]
         chosen = chosen_member(candidates, self._me.name)
         if chosen.member.name == self._me.name:
@@ -333,10 +335,10 @@ class Coordinator:
         self._agreed = True
         self.join.tell_all()
         for entry in self.join.members:
-            if entry.phase is not Phase.REQUESTED or entry.request is None or entry.request.table is not None:
+            if entry.phase is not JoinPhase.REQUESTED or entry.request is None or entry.request.table is not None:
                 continue
             if entry.member.name == self._me.name:
-                entry.phase = Phase.OFFERED
+                entry.phase = JoinPhase.OFFERED
                 self._outbox.put(AskOwnTable())
             else:
                 self.join.offer(entry.member.name, now)
@@ -358,12 +360,12 @@ class Coordinator:
         match state:
             case State.INTEGRATION:
                 if self.join.requests_in and self._agree(now):
-                    self._outbox.put(Happened(Input.REQUESTS_IN))
+                    self._outbox.put(Happened(FsaInput.REQUESTS_IN))
             case State.FINALIZE_JOIN:
                 if self.join.complete:
-                    self._outbox.put(Happened(Input.CONFIRMED))
-                elif not self.join.requests_in or any(e.phase is Phase.REQUESTED for e in self.join.members):
-                    self._outbox.put(Happened(Input.REJOIN))
+                    self._outbox.put(Happened(FsaInput.CONFIRMED))
+                elif not self.join.requests_in or any(e.phase is JoinPhase.REQUESTED for e in self.join.members):
+                    self._outbox.put(Happened(FsaInput.REJOIN))
             case State.POLICY_ENGINE:
                 self._ask(now)
             case State.TRANSITION_ENGINE:
@@ -371,12 +373,12 @@ class Coordinator:
                     self._to_start = False
                     self.execution.start(now)
                 if not self.execution.busy:
-                    self._outbox.put(Happened(Input.COMPUTE if self._dirty else Input.NOTHING_TO_DO))
+                    self._outbox.put(Happened(FsaInput.COMPUTE if self._dirty else FsaInput.NOTHING_TO_DO))
                 elif self._dirty and self.execution.may_compute(now):
-                    self._outbox.put(Happened(Input.COMPUTE))
+                    self._outbox.put(Happened(FsaInput.COMPUTE))
             case State.IDLE:
                 if self._dirty:
-                    self._outbox.put(Happened(Input.COMPUTE))
+                    self._outbox.put(Happened(FsaInput.COMPUTE))
             case _:
                 pass
 
@@ -401,7 +403,7 @@ class Coordinator:
         return tuple(
             entry.member.name
             for entry in self.join.members
-            if entry.phase in (Phase.ACKED, Phase.CONFIRMED) or entry.member.name == self._me.name
+            if entry.phase in (JoinPhase.ACKED, JoinPhase.CONFIRMED) or entry.member.name == self._me.name
         )
 
     def record(self, now: Milliseconds) -> None:
@@ -503,9 +505,9 @@ class Coordinator:
             self._outbox.note("notice", "transition.begins", text, transition=number)
             self._outbox.put(KeepInput(number, "input"))
         if busy:
-            self._outbox.put(Happened(Input.GRAPH))
+            self._outbox.put(Happened(FsaInput.GRAPH))
         else:
-            self._outbox.put(Happened(Input.NOTHING_TO_DO))
+            self._outbox.put(Happened(FsaInput.NOTHING_TO_DO))
 
     def schedule_failed(self, request: int, reason: str, now: Milliseconds) -> None:
         """The policy engine could not answer: again, after a moment. The same reason is told once."""
@@ -573,7 +575,7 @@ class Coordinator:
                     self.private.recorded()
                     self.register.written(self.recorded_members(), now)
                 else:
-                    self._outbox.put(Happened(Input.REJOIN))
+                    self._outbox.put(Happened(FsaInput.REJOIN))
             case PrivateWritten():
                 self.private.written(purpose, "" if ok else reason)
             case CleanedUp():
@@ -622,5 +624,5 @@ class Coordinator:
         return {
             entry.member.name: entry.member
             for entry in self.join.members
-            if entry.phase is Phase.CONFIRMED and entry.recorded
+            if entry.phase is JoinPhase.CONFIRMED and entry.recorded
         }

@@ -14,7 +14,7 @@ from typing import Literal
 from cib.values.attribute_names import failures_of
 from cib.values.scalars import INFINITY
 from crmd.dc.abort import Due
-from crmd.dc.adopted import Adopted
+from crmd.dc.adopted import ForeignOperations
 from crmd.dc.fencing_orders import FENCE_RETRY_TIMER, FencingOrders
 from crmd.dc.judgement import FailureOffsets, Judgement, in_words, is_unanswered_probe, judge
 from crmd.dc.load import Load
@@ -88,7 +88,7 @@ class Execution:
         self._told: frozenset[Busy] = frozenset()
         """What the policy engine left out of its last decision."""
         self._offsets = FailureOffsets()
-        self._adopted = Adopted(outbox, self._load)
+        self._adopted = ForeignOperations(outbox, self._load)
         self.results = ResultIntake(outbox, cib, self)
         self.fencings = FencingOrders(outbox, me, cib, resets, self, joined)
         self._recompute = Due.NOT

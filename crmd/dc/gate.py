@@ -33,7 +33,7 @@ _QUESTION = Request("query", xpath="/cib/status/heard")
 """About something that is not there, so that the answer is short."""
 
 
-class Gate:
+class Admission:
     """Owns the questions of one term, and who is held back."""
 
     def __init__(self, outbox: DcOutbox, term: Term, resets: Resets, bound_ms: int) -> None:

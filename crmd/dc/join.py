@@ -29,7 +29,7 @@ UNFENCED_BOUND_MS = 90_000
 than its messaging layer needs to find that a controller hangs, and to have everything stopped."""
 
 
-class Phase(Enum):
+class JoinPhase(Enum):
     """Where a member's join stands."""
 
     OFFERED = "offered"
@@ -43,7 +43,7 @@ class Phase(Enum):
 
 
 _EVER, _NEVER = Milliseconds(0), Milliseconds(2**62)
-_AWAITED_FIRST = (Phase.OFFERED, Phase.ABSENT)
+_AWAITED_FIRST = (JoinPhase.OFFERED, JoinPhase.ABSENT)
 
 
 @dataclass(slots=True)
@@ -51,7 +51,7 @@ class JoinMember:
     """One member of the view, as the DC sees it."""
 
     member: Member
-    phase: Phase
+    phase: JoinPhase
     deadline: Milliseconds
     """Until when OFFERED, ACKED or ABSENT is waited for."""
     request: JoinRequest | None = None
@@ -107,10 +107,10 @@ class Join:
         for member in members:
             if member.name == self._me:
                 # Our own state is waited for without a bound: a DC without its executor decides nothing.
-                phase = Phase.REQUESTED if own is not None else Phase.OFFERED
+                phase = JoinPhase.REQUESTED if own is not None else JoinPhase.OFFERED
                 self._members[member.name] = JoinMember(member, phase, _NEVER, own)
             else:
-                self._members[member.name] = JoinMember(member, Phase.GONE, now)
+                self._members[member.name] = JoinMember(member, JoinPhase.GONE, now)
                 self._appear(member.name, peers.get(member.name, "up"), now)
         self._set_timer()
 
@@ -132,16 +132,16 @@ class Join:
             return
         match state:
             case "up":
-                if entry.phase in (Phase.ABSENT, Phase.GONE):
+                if entry.phase in (JoinPhase.ABSENT, JoinPhase.GONE):
                     self.offer(name, now)
                     return
             case "restarting" | "emptying" if state == "restarting" or not self.fencing:
-                if entry.phase not in (Phase.ABSENT, Phase.GONE) or entry.request is None:
-                    entry.phase = Phase.ABSENT
+                if entry.phase not in (JoinPhase.ABSENT, JoinPhase.GONE) or entry.request is None:
+                    entry.phase = JoinPhase.ABSENT
                     entry.since = now
                     entry.deadline = Milliseconds(now + self._restart_bound_ms)
             case _:
-                entry.phase = Phase.GONE
+                entry.phase = JoinPhase.GONE
         self._set_timer()
 
     def offer(self, name: str, now: Milliseconds) -> None:
@@ -149,7 +149,7 @@ class Join:
         entry = self._members.get(name)
         if entry is None or name == self._me:
             return
-        entry.phase = Phase.OFFERED
+        entry.phase = JoinPhase.OFFERED
         entry.since = now
         entry.deadline = Milliseconds(now + self._join_bound_ms)
         self._say_offer(entry)
@@ -164,7 +164,7 @@ class Join:
         entry = self._members.get(name)
         if entry is None or request.term != self.term:
             return False
-        entry.phase = Phase.REQUESTED
+        entry.phase = JoinPhase.REQUESTED
         entry.request = request
         entry.recorded = False
         self.tell_all(name)
@@ -174,9 +174,9 @@ class Join:
         """The members that are acknowledged now: all that requested, this node included (which needs no message)."""
         names = []
         for name, entry in self._members.items():
-            if entry.phase is Phase.REQUESTED:
+            if entry.phase is JoinPhase.REQUESTED:
                 names.append(name)
-                entry.phase = Phase.CONFIRMED if name == self._me else Phase.ACKED
+                entry.phase = JoinPhase.CONFIRMED if name == self._me else JoinPhase.ACKED
                 entry.since = now
                 entry.deadline = Milliseconds(now + self._join_bound_ms)
         return names
@@ -184,9 +184,9 @@ class Join:
     def confirmed(self, name: str) -> bool:
         """A member confirmed; False if that was not expected."""
         entry = self._members.get(name)
-        if entry is None or entry.phase is not Phase.ACKED:
+        if entry is None or entry.phase is not JoinPhase.ACKED:
             return False
-        entry.phase = Phase.CONFIRMED
+        entry.phase = JoinPhase.CONFIRMED
         return True
 
     def told_later(self, name: str, results: tuple[Finished, ...]) -> bool:
@@ -196,7 +196,7 @@ class Join:
         state is written already.
         """
         entry = self._members.get(name)
-        if entry is None or entry.request is None or entry.recorded or entry.phase is not Phase.CONFIRMED:
+        if entry is None or entry.request is None or entry.recorded or entry.phase is not JoinPhase.CONFIRMED:
             return False
         known = {result_key(result) for result in entry.request.unrecorded}
         new = tuple(result for result in results if result_key(result) not in known)
@@ -214,9 +214,9 @@ class Join:
         """JOIN_TIMER fired: whoever did not come in time is gone, as far as that is safe."""
         accepted = self._accepted_by_most
         for name, entry in self._members.items():
-            if entry.phase not in (Phase.OFFERED, Phase.ACKED, Phase.ABSENT) or entry.deadline > now:
+            if entry.phase not in (JoinPhase.OFFERED, JoinPhase.ACKED, JoinPhase.ABSENT) or entry.deadline > now:
                 continue
-            if entry.phase is Phase.OFFERED and not accepted:
+            if entry.phase is JoinPhase.OFFERED and not accepted:
                 entry.deadline = Milliseconds(now + self._join_bound_ms)
                 self._miss(name, entry)
                 self._say_offer(entry)
@@ -226,14 +226,14 @@ class Join:
                 continue
             text = f"the controller of {name} did not come in time ({entry.phase.value}): going on without it"
             self._outbox.note("warning", "join.gone", text, node=name, phase=entry.phase.value)
-            entry.phase = Phase.GONE
+            entry.phase = JoinPhase.GONE
         self._set_timer()
 
     @property
     def _accepted_by_most(self) -> bool:
         """Whether more than half of the controllers that are said to run have accepted this DC, itself included."""
-        running = [entry for entry in self._members.values() if entry.phase not in (Phase.ABSENT, Phase.GONE)]
-        return 2 * sum(entry.phase is not Phase.OFFERED for entry in running) > len(running)
+        running = [entry for entry in self._members.values() if entry.phase not in (JoinPhase.ABSENT, JoinPhase.GONE)]
+        return 2 * sum(entry.phase is not JoinPhase.OFFERED for entry in running) > len(running)
 
     def _miss(self, name: str, entry: JoinMember) -> None:
         if entry.missed:
@@ -249,7 +249,7 @@ class Join:
         """Count a member as gone at once (it was fenced, or its CIB could not be fetched)."""
         entry = self._members.get(name)
         if entry is not None and name != self._me:
-            entry.phase = Phase.GONE
+            entry.phase = JoinPhase.GONE
 
     @property
     def members(self) -> tuple[JoinMember, ...]:
@@ -267,7 +267,7 @@ class Join:
     def joined(self, name: str) -> bool:
         """Whether the member takes orders."""
         entry = self._members.get(name)
-        return entry is not None and entry.phase is Phase.CONFIRMED
+        return entry is not None and entry.phase is JoinPhase.CONFIRMED
 
     @property
     def requests_in(self) -> bool:
@@ -277,19 +277,21 @@ class Join:
     @property
     def complete(self) -> bool:
         """Whether every member is either joined or gone."""
-        return all(entry.phase in (Phase.CONFIRMED, Phase.GONE) for entry in self._members.values())
+        return all(entry.phase in (JoinPhase.CONFIRMED, JoinPhase.GONE) for entry in self._members.values())
 
     def waiting(self) -> tuple[str, ...]:
         """The members that are waited for."""
         return tuple(
-            name for name, entry in self._members.items() if entry.phase in (Phase.OFFERED, Phase.ACKED, Phase.ABSENT)
+            name
+            for name, entry in self._members.items()
+            if entry.phase in (JoinPhase.OFFERED, JoinPhase.ACKED, JoinPhase.ABSENT)
         )
 
     def _set_timer(self) -> None:
         deadlines = [
             entry.deadline
             for entry in self._members.values()
-            if entry.phase in (Phase.OFFERED, Phase.ACKED, Phase.ABSENT) and entry.deadline != _NEVER
+            if entry.phase in (JoinPhase.OFFERED, JoinPhase.ACKED, JoinPhase.ABSENT) and entry.deadline != _NEVER
         ]
         if deadlines:
             self._outbox.timer(JOIN_TIMER, min(deadlines))

@@ -9,7 +9,7 @@ from cib.replication.history import HistoryPoint
 from cib.requests import Request
 from crmd.dc.judgement import Judgement
 from crmd.outbox import Outbox
-from crmd.states import Input
+from crmd.states import FsaInput
 from lrmd.messages import Finished
 from pengine.graph import Busy
 from stonith.device import FenceAction
@@ -121,7 +121,7 @@ class FenceForTool(msgspec.Struct, frozen=True, tag=True):
 class Happened(msgspec.Struct, frozen=True, tag=True):
     """Put this into the state machine."""
 
-    input: Input
+    input: FsaInput
 
 
 class AskOwnTable(msgspec.Struct, frozen=True, tag=True):

@@ -16,7 +16,7 @@ from cib.editing.merge import incremented
 from cib.requests import Request
 from cib.typed.changes import AttributeChanged, Change
 from cib.typed.transient import may_decide
-from crmd.dc.join import Join, Phase
+from crmd.dc.join import Join, JoinPhase
 from crmd.dc.outbox import DcOutbox, PrivateWritten
 from crmd.member.private_attributes import PrivateAttributes, excess
 from crmd.messages import Done, Failed, UpdateAttribute
@@ -44,7 +44,7 @@ class PrivateChanges:
 
     def gather(self) -> tuple[PrivateSet, ...]:
         """Take the newest of what those who join have; returns all that they are to get."""
-        joining = (entry.request for entry in self._join.members if entry.phase is Phase.REQUESTED)
+        joining = (entry.request for entry in self._join.members if entry.phase is JoinPhase.REQUESTED)
         self._tell(self._kept.take(each for request in joining if request is not None for each in request.private))
         return self._kept.sets
 

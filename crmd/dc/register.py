@@ -12,8 +12,8 @@ from cib.requests import Request as CibRequest
 from cib.values.attribute_names import SHUTDOWN, promotion_score_name
 from crmd.dc.admission import runs_nothing, spared, waits_for_quorum
 from crmd.dc.execution import Execution
-from crmd.dc.gate import Gate
-from crmd.dc.join import Join, JoinMember, Phase
+from crmd.dc.gate import Admission
+from crmd.dc.join import Join, JoinMember, JoinPhase
 from crmd.dc.outbox import DcOutbox, JoinRecorded, NodesEntered, Upkeep
 from crmd.dc.resets import Resets
 from crmd.peer_messages import NODE_NUMBERS, FencingHere, JoinRequest, Term
@@ -24,7 +24,7 @@ from ipc.units import Milliseconds
 from lrmd.messages import ResourceTable
 
 
-class Register:
+class NodeRegister:
     """Owns the node states of one term."""
 
     def __init__(
@@ -43,7 +43,7 @@ class Register:
         self._join = join
         self._execution = execution
         self._resets = resets
-        self._gate = Gate(outbox, term, resets, answer_bound_ms)
+        self._gate = Admission(outbox, term, resets, answer_bound_ms)
         self._first_record = True
         self._unprobed: dict[str, frozenset[tuple[str, int]]] = {}
         """Members that are held back until a reset succeeds, with the resets that had before."""
@@ -193,11 +193,11 @@ class Register:
         names = []
         for entry in self._join.members:
             name = entry.member.name
-            if entry.phase is Phase.CONFIRMED and not entry.recorded and entry.request is not None:
+            if entry.phase is JoinPhase.CONFIRMED and not entry.recorded and entry.request is not None:
                 requests += self._member_requests(entry, entry.request, rows.get(name), quorum)
                 self._execution.adopt_in_flight(name, entry.request.in_flight, now)
                 names.append(name)
-            elif entry.phase is Phase.GONE and name not in over and not self._was_fenced(entry.member):
+            elif entry.phase is JoinPhase.GONE and name not in over and not self._was_fenced(entry.member):
                 requests += self._cib.controller_gone(name)
                 if self._is_new_life(entry.member, rows.get(name)):
                     # From now on it is recorded as a member, and nothing would tell that they are of another life.

@@ -10,9 +10,9 @@ from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 
-from crmd.incidents.facts import Came, Done, Fact, Fenced, Lost, Occasion
+from crmd.incidents.facts import Came, Fact, Fenced, NodeLost, Occasion, OperationEnded
 from crmd.incidents.records import Incident, Outage, Step
-from pengine.explain.service_values import Part, Service
+from pengine.explain.service_values import Service, ServicePart
 
 TOGETHER_MS = 5000
 """What happens to another service so soon after the last step of an incident belongs to it."""
@@ -25,7 +25,7 @@ _ATTEMPTS = {"start": "start", "stop": "stop", "promote": "promote", "demote": "
 _UNEXPLAINED = "moved by the cluster's rules"
 
 
-class Unfinished(Struct):
+class UnfinishedIncidents(Struct):
     """What a node's next controller goes on with."""
 
     since: int
@@ -37,13 +37,13 @@ class Unfinished(Struct):
 class Chronicle:
     """Owns the incidents that are not over. Invariant: a service has at most one outage that has not ended."""
 
-    def __init__(self, node: str, kept: Unfinished, alive_at: int) -> None:
+    def __init__(self, node: str, kept: UnfinishedIncidents, alive_at: int) -> None:
         """`alive_at`: when the controller that left `kept` was known to run last."""
         self._node = node
         self._since = kept.since
         self.open = kept.incidents
         self._services: dict[str, Service] = {}
-        self._parts: dict[str, tuple[str, Part]] = {}
+        self._parts: dict[str, tuple[str, ServicePart]] = {}
         """By primitive, with the name of its service."""
         self._places: dict[str, set[str]] = {}
         self._away = {each.service: (one, each) for one in self.open for each in one.outages if not each.back_at}
@@ -66,10 +66,10 @@ class Chronicle:
                 self._goes(unseen, Outage(name, alive_at))
 
     @property
-    def unfinished(self) -> Unfinished:
+    def unfinished(self) -> UnfinishedIncidents:
         """All that is to outlive this controller."""
         served = [name for name, each in self._services.items() if each.is_served or name in self._unwatched]
-        return Unfinished(self._since, served, self.open)
+        return UnfinishedIncidents(self._since, served, self.open)
 
     def take(
         self,
@@ -123,14 +123,14 @@ class Chronicle:
                 self._occasion = fact
             case Came():
                 self._absent.discard(fact.node)
-            case Lost():
+            case NodeLost():
                 incident = self._trouble(fact.at, f"{fact.node} lost ({fact.why})", node=fact.node)
                 self._node_gone(incident, fact.node, fact.heard_at)
             case Fenced():
                 self._fenced(fact)
-            case Done() if fact.resource in self._parts:
+            case OperationEnded() if fact.resource in self._parts:
                 self._done(fact, *self._parts[fact.resource])
-            case Done() if not fact.failure and fact.task in ("start", "promote"):
+            case OperationEnded() if not fact.failure and fact.task in ("start", "promote"):
                 self._places.setdefault(fact.resource, set()).add(fact.node)
 
     def _fenced(self, fact: Fenced) -> None:
@@ -150,7 +150,7 @@ class Chronicle:
             if not self._is_served(name):
                 self._goes(incident, Outage(name, heard_at - _interval_ms(self._services[name]), lost_with=node))
 
-    def _done(self, fact: Done, name: str, part: Part) -> None:
+    def _done(self, fact: OperationEnded, name: str, part: ServicePart) -> None:
         was_served, places = self._is_served(name), self._places.setdefault(part.name, set())
         incident = self._away[name][0] if name in self._away else None
         if fact.failure:
@@ -323,7 +323,7 @@ class Chronicle:
         return incident
 
 
-def _failure(fact: Done) -> str:
+def _failure(fact: OperationEnded) -> str:
     if fact.task in _ATTEMPTS:
         return f"attempt to {_ATTEMPTS[fact.task]} {fact.resource} on {fact.node} failed ({fact.failure})"
     return f"{fact.task} of {fact.resource} failed on {fact.node} ({fact.failure})"

@@ -19,7 +19,7 @@ CLOCKS_APART_MS = 120_000
 """A time that another node names is believed where it is no longer ago than that."""
 
 
-class Done(Struct, frozen=True):
+class OperationEnded(Struct, frozen=True):
     """An operation has ended."""
 
     at: int
@@ -36,7 +36,7 @@ class Done(Struct, frozen=True):
     key: str
 
 
-class Lost(Struct, frozen=True):
+class NodeLost(Struct, frozen=True):
     """A node is gone without a goodbye."""
 
     at: int
@@ -68,10 +68,10 @@ class Occasion(Struct, frozen=True):
     text: str
 
 
-Fact = Done | Lost | Fenced | Came | Occasion
+Fact = OperationEnded | NodeLost | Fenced | Came | Occasion
 
 
-def of_result(result: Result) -> Done:
+def of_result(result: Result) -> OperationEnded:
     """What the policy engine's process has found in a patch."""
     entry = result.entry
     latest, named = result.at_ms - entry.exec_ms, entry.last_rc_change * 1000
@@ -80,10 +80,12 @@ def of_result(result: Result) -> Done:
     failure = failure_words(entry.exit_reason, entry.rc, entry.status) if entry.has_failed else ""
     key = f"{entry.node} {entry.resource} {entry.call_id} {entry.last_rc_change}"  # calls count anew at a boot
     resource = base_name(entry.resource)
-    return Done(result.at_ms, began, entry.node, resource, task, entry.interval_ms, failure, entry.exit_reason, key)
+    return OperationEnded(
+        result.at_ms, began, entry.node, resource, task, entry.interval_ms, failure, entry.exit_reason, key
+    )
 
 
-class Listener:
+class FactCollector:
     """Takes from the controller's events and effects what is not in the results of operations."""
 
     def __init__(self, deadtime_ms: int) -> None:
@@ -109,7 +111,7 @@ class Listener:
         heard_at = at - (now - (message.detected_at or now)) - self._deadtime_ms
         for node in message.lost:
             why = unheard(node, message.deaf) or ("it began anew" if node in self._members else SILENT)
-            yield Lost(at, node, heard_at, why)
+            yield NodeLost(at, node, heard_at, why)
         yield from (Occasion(at, f"{node} was stopped") for node in message.left)
         for node in sorted(self._members - (before - set(message.lost) if before is not None else self._members)):
             yield Came(at, node)

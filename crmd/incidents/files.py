@@ -13,7 +13,7 @@ from pathlib import Path
 
 import msgspec
 
-from crmd.incidents.chronicle import Unfinished
+from crmd.incidents.chronicle import UnfinishedIncidents
 from crmd.incidents.records import Incident
 from ipc.modes import make_directory
 
@@ -24,7 +24,7 @@ BYTES_MAX = 4 << 20
 AGE_MAX_MS = 2 * 366 * 86_400_000
 
 
-class Account(msgspec.Struct):
+class NodeIncidents(msgspec.Struct):
     """All that one node has to tell. Times are milliseconds since the epoch."""
 
     since: int
@@ -38,11 +38,11 @@ class IncidentFiles:
     def __init__(self, directory: Path) -> None:
         self._directory = directory
 
-    def unfinished(self) -> tuple[Unfinished | None, int]:
+    def unfinished(self) -> tuple[UnfinishedIncidents | None, int]:
         """What the last controller has left, and when it was known to run last."""
         path = self._directory / OPEN
         try:
-            return msgspec.json.decode(path.read_bytes(), type=Unfinished), int(path.stat().st_mtime * 1000)
+            return msgspec.json.decode(path.read_bytes(), type=UnfinishedIncidents), int(path.stat().st_mtime * 1000)
         except (OSError, msgspec.MsgspecError):
             return None, 0
 
@@ -59,7 +59,7 @@ class IncidentFiles:
         else:
             self._replace(OPEN, unfinished)
 
-    def account(self, since: int) -> Account:
+    def account(self, since: int) -> NodeIncidents:
         """Those that were not over by a time. Raises OSError."""
         lines = self._lines()
         ended = list(_read(lines))
@@ -67,7 +67,9 @@ class IncidentFiles:
         begun = kept.since if kept is not None else min((each.began for each in ended), default=0)
         if lines[:1] and lines[0].isdigit():
             begun = max(begun, int(lines[0]))
-        return Account(begun, [*(each for each in ended if each.ended >= since), *(kept.incidents if kept else ())])
+        return NodeIncidents(
+            begun, [*(each for each in ended if each.ended >= since), *(kept.incidents if kept else ())]
+        )
 
     def _lines(self) -> list[bytes]:
         with suppress(FileNotFoundError):

@@ -13,8 +13,8 @@ from cib.document import Document
 from cib.patches.patch import Patch
 from crmd.alerts.events import AlertEvent, service_event
 from crmd.events import CibPatched, CibReplaced, Effect, Event, StateChanged
-from crmd.incidents.chronicle import Chronicle, Unfinished
-from crmd.incidents.facts import Fact, Listener, of_result
+from crmd.incidents.chronicle import Chronicle, UnfinishedIncidents
+from crmd.incidents.facts import Fact, FactCollector, of_result
 from crmd.incidents.files import IncidentFiles
 from crmd.messages import ClusterState
 from ipc.counted_notes import CountedNotes
@@ -32,7 +32,7 @@ ALIVE_S = 60.0
 Look = Callable[[], Awaitable[Seen | None]]
 
 
-class IncidentKeeper:
+class IncidentTracker:
     """Owns the facts that no look has followed yet."""
 
     def __init__(
@@ -50,7 +50,7 @@ class IncidentKeeper:
         self._look = look
         self._tell = tell
         self._counted = CountedNotes(note)
-        self._listener = Listener(deadtime_ms)
+        self._listener = FactCollector(deadtime_ms)
         self._facts: list[Fact] = []
         self._state: ClusterState | None = None
         self._changed = asyncio.Event()
@@ -80,7 +80,7 @@ class IncidentKeeper:
     async def run(self) -> None:
         """Until cancelled."""
         kept, alive_at = await asyncio.to_thread(self._files.unfinished)
-        chronicle = Chronicle(self._node, kept or Unfinished(_wall_ms()), alive_at)
+        chronicle = Chronicle(self._node, kept or UnfinishedIncidents(_wall_ms()), alive_at)
         pause_s, looked = PAUSE_S, False
         while True:
             with suppress(TimeoutError):

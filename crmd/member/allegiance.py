@@ -7,7 +7,7 @@ from enum import Enum
 from crmd.peer_messages import NO_TERM, Term
 
 
-class Verdict(Enum):
+class OfferVerdict(Enum):
     """What a member makes of an offer."""
 
     ACCEPT = "accept"
@@ -18,7 +18,7 @@ class Verdict(Enum):
     """It is from a DC of an earlier round, or from a second one of the same round."""
 
 
-class Allegiance:
+class AcceptedDc:
     """Which DC this node obeys. Invariant: in one (view, round) at most one DC is ever accepted."""
 
     def __init__(self) -> None:
@@ -28,16 +28,16 @@ class Allegiance:
         """Whether the join is complete, so that orders may be taken."""
         self._newest: Term = NO_TERM
 
-    def offered(self, term: Term) -> Verdict:
+    def offered(self, term: Term) -> OfferVerdict:
         """Judge an offer; what is accepted holds from now on."""
         if self.term == term:
             self.serving = False
-            return Verdict.AGAIN
+            return OfferVerdict.AGAIN
         if not term.newer(self._newest):
-            return Verdict.REFUSE
+            return OfferVerdict.REFUSE
         self.term = self._newest = term
         self.serving = False
-        return Verdict.ACCEPT
+        return OfferVerdict.ACCEPT
 
     def obeys(self, term: Term) -> bool:
         """Whether an order of this term is to be carried out."""

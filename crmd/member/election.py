@@ -24,7 +24,7 @@ VOTE_TIMER = Timer(Whose.ELECTION, "votes")
 MINUTE_MS = 60_000
 
 
-class Standing(msgspec.Struct, frozen=True):
+class Candidacy(msgspec.Struct, frozen=True):
     """What speaks for this node in an election."""
 
     is_dc: bool
@@ -39,13 +39,13 @@ class RoundBegan(msgspec.Struct, frozen=True, tag=True):
     reason: str
 
 
-class Won(msgspec.Struct, frozen=True, tag=True):
+class WonElection(msgspec.Struct, frozen=True, tag=True):
     """Effect: this node is to be DC."""
 
     round: int
 
 
-class Lost(msgspec.Struct, frozen=True, tag=True):
+class LostElection(msgspec.Struct, frozen=True, tag=True):
     """Effect: `winner` is to be DC."""
 
     round: int
@@ -59,7 +59,7 @@ class VotedLate(msgspec.Struct, frozen=True, tag=True):
     incarnation: int
 
 
-ElectionEffect = RoundBegan | Won | Lost | VotedLate
+ElectionEffect = RoundBegan | WonElection | LostElection | VotedLate
 
 
 def rank(name: str, vote: Vote) -> tuple[bool, int, int, str]:
@@ -84,7 +84,7 @@ class Election:
         self._round = 0
         self._votes: dict[str, Vote] = {}
         self._over = True
-        self.standing = Standing(is_dc=False, served=0)
+        self.standing = Candidacy(is_dc=False, served=0)
         """Kept up to date by the aggregate; read when a round begins."""
 
     @property
@@ -185,4 +185,4 @@ class Election:
         winner = min(self._votes, key=lambda name: rank(name, self._votes[name]))
         self._over = True
         self._outbox.cancel(VOTE_TIMER)
-        self._outbox.put(Won(self._round) if winner == self._me else Lost(self._round, winner))
+        self._outbox.put(WonElection(self._round) if winner == self._me else LostElection(self._round, winner))

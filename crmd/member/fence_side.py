@@ -27,10 +27,10 @@ from stonith.events import (
     FencedAlive,
     FenceRequested,
     FencerEvent,
+    FencerMembers,
     FencingDone,
     HistoryCleaned,
     KillAgent,
-    MembersChanged,
     OwnReset,
     OwnResetsKnown,
     PeerSaid,
@@ -67,7 +67,7 @@ class FencingOver(msgspec.Struct, frozen=True, tag=True):
     done: FencingDone
 
 
-class FenceSide:
+class LocalFencer:
     """Owns the numbers of requests: the fencer answers each exactly once."""
 
     def __init__(self, outbox: Outbox[FencingOver], fencer: Fencer, cib: CibView, open_orders: OpenOrders) -> None:
@@ -117,7 +117,7 @@ class FenceSide:
 
     def members(self, names: tuple[str, ...], lives: dict[str, int], now: Milliseconds) -> None:
         """Another view; `lives`: in which life each node was last seen."""
-        self._give(MembersChanged(names, tuple(lives.items())), now)
+        self._give(FencerMembers(names, tuple(lives.items())), now)
 
     def own_resets(self, nodes: tuple[OwnReset, ...], now: Milliseconds) -> None:
         """Who resets himself, and since when he is alone."""

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from cib.configuration import nodes
 from crmd.events import ToExecutor
-from crmd.member.membership import Membership
+from crmd.member.membership import KnownMembership
 from crmd.member.open_orders import OpenOrders
 from crmd.messages import CheckFencing, ClientReply, Failed, FencingChecked
 from crmd.outbox import Outbox
@@ -31,7 +31,7 @@ class FencingChecks:
     """
 
     def __init__(
-        self, outbox: Outbox[Never], me: str, cib: CibView, membership: Membership, open_orders: OpenOrders
+        self, outbox: Outbox[Never], me: str, cib: CibView, membership: KnownMembership, open_orders: OpenOrders
     ) -> None:
         self._outbox = outbox
         self._me = me

@@ -12,7 +12,7 @@ from crmd.peer_messages import FilesAnswer, FilesOrder, Term
 from heartbeat.file_changes import FilesTaken
 
 
-class FilesSide:
+class LocalFiles:
     """Each answer goes to the DC that ordered, in its term."""
 
     def __init__(self, outbox: Outbox[Never]) -> None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 
 from cib.replication.history import HistoryPoint
-from crmd.member.allegiance import Allegiance, Verdict
-from crmd.member.node_side import NodeSide
+from crmd.member.allegiance import AcceptedDc, OfferVerdict
+from crmd.member.node_side import LocalExecutor
 from crmd.member.private_attributes import PrivateAttributes
 from crmd.outbox import Outbox
 from crmd.peer_messages import (
@@ -57,11 +57,11 @@ class LetGo(msgspec.Struct, frozen=True, tag=True):
     """All members know what it means that something is left running."""
 
 
-class MemberSide:
+class Follower:
     """Owns this node's obedience. Invariant: an order is carried out only while `serving` its DC's very term."""
 
     def __init__(
-        self, outbox: Outbox[LetGo], me: str, incarnation: int, node: NodeSide, cib: CibView, beat_ms: int
+        self, outbox: Outbox[LetGo], me: str, incarnation: int, node: LocalExecutor, cib: CibView, beat_ms: int
     ) -> None:
         self._me = me
         self._incarnation = incarnation
@@ -69,7 +69,7 @@ class MemberSide:
         self._cib = cib
         self._outbox = outbox
         self._beat_ms = beat_ms
-        self._allegiance = Allegiance()
+        self._allegiance = AcceptedDc()
         self._dc_incarnation = 0
         self._dc_tells_first = False
         self._fencing_told = NO_FENCING
@@ -120,12 +120,12 @@ class MemberSide:
         """Whether the accepted DC's controller is another one than that which made the offer."""
         return node == self.term.dc and incarnation != self._dc_incarnation
 
-    def judge_offer(self, sender: str, offer: Offer) -> Verdict:
+    def judge_offer(self, sender: str, offer: Offer) -> OfferVerdict:
         """Judge an offer; a refused one is answered."""
         if offer.term.dc != sender:
-            return Verdict.REFUSE
+            return OfferVerdict.REFUSE
         verdict = self._allegiance.offered(offer.term)
-        if verdict is Verdict.REFUSE:
+        if verdict is OfferVerdict.REFUSE:
             self.refuse(sender, offer.term, "an offer")
         else:
             self._pending, self._acknowledged = offer, False
@@ -146,7 +146,7 @@ class MemberSide:
 
     def accept_oneself(self, term: Term) -> bool:
         """This node is DC itself; False if another DC of that round was accepted."""
-        if self._allegiance.offered(term) is not Verdict.ACCEPT:
+        if self._allegiance.offered(term) is not OfferVerdict.ACCEPT:
             return False
         self._dc_incarnation, self._dc_tells_first = self._incarnation, True
         self.dc_keeps_private = True

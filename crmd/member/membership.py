@@ -17,7 +17,7 @@ from ipc.units import Milliseconds
 NO_CLUSTER = ClusterSettings(deadtime_ms=10_000)
 
 
-class Membership:
+class KnownMembership:
     """Facts that others read. Invariant: without a view there is no quorum."""
 
     def __init__(self) -> None:

@@ -43,7 +43,7 @@ class RanHere(msgspec.Struct, frozen=True, tag=True):
 NodeEffect = TableHere | RanHere | EverythingStopped
 
 
-class NodeSide:
+class LocalExecutor:
     """Owns what is in flight, unrecorded and active on this node."""
 
     def __init__(self, outbox: Outbox[NodeEffect], node: str, resend_ms: int) -> None:

@@ -21,7 +21,7 @@ from cib.settings import add_node, delete_node_attribute, set_node_attribute, se
 from cib.tree.xml import serialise
 from cib.typed.status_view import (
     HistoryEntryView,
-    NodeState,
+    NodeStateView,
     node_history,
     node_states,
     recorded_agent,
@@ -34,7 +34,7 @@ from cib.values.parameter_digests import operation_digest, restart_digest, secur
 from cib.values.scalars import is_true
 from cib.values.version import ConfigurationVersion
 from crmd.recorded import journeys, other_manager
-from crmd.recorded.left_running import LeftResource, Mark, marks, to_text
+from crmd.recorded.left_running import LeftResource, LeftRunningMark, marks, to_text
 from crmd.recorded.node_numbers import NodeNumbers
 from crmd.recorded.result_places import kept
 from ipc.version import NAME, VERSION
@@ -366,7 +366,7 @@ class CibView:
 
     # writing: nodes
 
-    def left_running(self) -> tuple[Mark, ...]:
+    def left_running(self) -> tuple[LeftRunningMark, ...]:
         """What nodes left running when they stopped."""
         return marks(nodes(self.document))
 
@@ -518,7 +518,7 @@ def _first(value: str) -> str:
     return "1" if value == "value++" else value.removeprefix("value+=")
 
 
-def _row(state: NodeState) -> NodeRow:
+def _row(state: NodeStateView) -> NodeRow:
     return NodeRow(state.id, state.in_ccm, state.crmd, state.expected == "member", state.join == "pending")
 
 

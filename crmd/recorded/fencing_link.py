@@ -10,7 +10,7 @@ from cib.document import Document
 from crmd.messages import FenceRecord as ShownRecord
 from ipc.units import WallSeconds
 from lrmd.messages import AgentName, OperationStatus, Ran, RunOnce
-from stonith.device import Device, Level
+from stonith.device import Device, TopologyLevel
 from stonith.events import AgentRan, DevicesChanged, RunAgent
 from stonith.hosts import static_names
 from stonith.messages import FenceRecord
@@ -38,16 +38,16 @@ def devices_of(document: Document, *, concurrent: bool, watchdog_ms: int = 0) ->
     return DevicesChanged(devices, levels, concurrent, watchdog_ms, hosts)
 
 
-def _levels(level: FencingLevel, known: tuple[ConfiguredNode, ...]) -> Iterable[Level]:
+def _levels(level: FencingLevel, known: tuple[ConfiguredNode, ...]) -> Iterable[TopologyLevel]:
     """A configured level in the fencer's terms. A node by name or pattern need not be configured to be meant."""
     if level.target:
-        yield Level(level.target, level.index, level.devices)
+        yield TopologyLevel(level.target, level.index, level.devices)
     elif level.target_pattern:
-        yield Level(level.target_pattern, level.index, level.devices, "pattern")
+        yield TopologyLevel(level.target_pattern, level.index, level.devices, "pattern")
     else:
         for node in known:
             if node.attributes.get(level.target_attribute) == level.target_value:
-                yield Level(node.uname, level.index, level.devices, "attribute")
+                yield TopologyLevel(node.uname, level.index, level.devices, "attribute")
 
 
 def shown(record: FenceRecord) -> ShownRecord:

@@ -37,7 +37,7 @@ class LeftResource(msgspec.Struct, frozen=True):
     """Its promotion score there, which ends with the node's membership; empty: none."""
 
 
-class Mark(msgspec.Struct, frozen=True):
+class LeftRunningMark(msgspec.Struct, frozen=True):
     """What one node left running."""
 
     node: str
@@ -63,9 +63,9 @@ def from_text(text: str) -> tuple[LeftResource, ...]:
     return tuple(found)
 
 
-def marks(nodes: Iterable[ConfiguredNode]) -> tuple[Mark, ...]:
+def marks(nodes: Iterable[ConfiguredNode]) -> tuple[LeftRunningMark, ...]:
     """All marks of the configuration."""
-    read = (Mark(node.uname, from_text(node.attributes.get(LEFT_RUNNING, ""))) for node in nodes)
+    read = (LeftRunningMark(node.uname, from_text(node.attributes.get(LEFT_RUNNING, ""))) for node in nodes)
     return tuple(mark for mark in read if mark.resources)
 
 
@@ -77,7 +77,9 @@ class Withheld(msgspec.Struct, frozen=True):
     """Which left it running."""
 
 
-def withhold(graph: Graph, present: tuple[Mark, ...], cluster_size: int) -> tuple[Graph, tuple[Withheld, ...]]:
+def withhold(
+    graph: Graph, present: tuple[LeftRunningMark, ...], cluster_size: int
+) -> tuple[Graph, tuple[Withheld, ...]]:
     """Take out of a graph what the marks forbid, with all that waits for it; and what was forbidden.
 
     `present` are the marks of nodes that are not here, `cluster_size` is the number of configured nodes.
@@ -122,7 +124,7 @@ def sentence(withheld: tuple[Withheld, ...]) -> str:
     )
 
 
-def _forbidden(action: Action, present: tuple[Mark, ...], cluster_size: int) -> Withheld | None:
+def _forbidden(action: Action, present: tuple[LeftRunningMark, ...], cluster_size: int) -> Withheld | None:
     resource = action.resource
     if resource is None or action.kind == PSEUDO_EVENT or action.task not in (*_ACTIVATES, "promote"):
         return None

@@ -17,7 +17,7 @@ import msgspec
 
 from crmd.client_errors import ClientError, NotConnected
 from crmd.messages import Done, Failed, Login
-from crmd.remote_access.files import CA, DEFAULT_PORT, REQUEST_BYTES_MAX, Unusable, client_context
+from crmd.remote_access.files import CA, DEFAULT_PORT, REQUEST_BYTES_MAX, UnusableFile, client_context
 from crmd.wire import MalformedClientMessage, decode_reply
 from ipc import exit_codes
 from ipc.blocking import FramedSocket, Unreachable
@@ -110,7 +110,7 @@ def _context() -> ssl.SSLContext:
     """Raises ClientError."""
     try:
         context = client_context(_ca())
-    except Unusable as error:
+    except UnusableFile as error:
         raise ClientError(exit_codes.CONFIG, str(error)) from error
     if certificate := os.environ.get("CIB_cert_file"):  # noqa: SIM112
         try:

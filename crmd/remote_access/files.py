@@ -30,7 +30,7 @@ REQUEST_BYTES_MAX = CONFIGURATION_BYTES_MAX + MIB
 """A request of a client can put a whole configuration in place, not more."""
 
 
-class Unusable(Exception):
+class UnusableFile(Exception):
     """A file that is needed is missing or can't be used; the text says what to do."""
 
 
@@ -47,12 +47,12 @@ def stamp(directory: Path) -> tuple[tuple[int, int, int], ...]:
 
 
 def users_of(directory: Path) -> RemoteUsers:
-    """Read who may log in. Raises Unusable."""
+    """Read who may log in. Raises UnusableFile."""
     return read_users(read_private(directory / USERS).decode(errors="replace"))
 
 
 def server_context(directory: Path) -> ssl.SSLContext:
-    """What a node speaks TLS with. A client may show a certificate, and then it must be signed. Raises Unusable."""
+    """What a node speaks TLS with. A client may show a certificate, and then it must be signed. Raises UnusableFile."""
     read_private(directory / SERVER)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -63,19 +63,19 @@ def server_context(directory: Path) -> ssl.SSLContext:
         context.load_cert_chain(directory / SERVER)
         context.load_verify_locations(directory / CA)
     except OSError as error:
-        raise Unusable(f"the certificates in {directory} can't be used: {error.strerror or error}") from error
+        raise UnusableFile(f"the certificates in {directory} can't be used: {error.strerror or error}") from error
     return context
 
 
 def client_context(ca: Path) -> ssl.SSLContext:
-    """What a client checks a node with. Raises Unusable."""
+    """What a client checks a node with. Raises UnusableFile."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     try:
         context.load_verify_locations(ca)
     except OSError as error:
         text = f"without the cluster's certificate nobody can tell who answers ({ca}: {error.strerror or error})"
-        raise Unusable(
+        raise UnusableFile(
             f"{text}: copy {CA} from 'remote' beside a node's ha.cf, and name the copy in CIB_ca_file"
         ) from error
     context.check_hostname = not all(_organisation(known) == OWN_CA for known in context.get_ca_certs())
@@ -88,20 +88,20 @@ def _organisation(certificate: object) -> str:
 
 
 def read_private(path: Path) -> bytes:
-    """Read what others must neither read nor write. Raises Unusable."""
+    """Read what others must neither read nor write. Raises UnusableFile."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
         try:
             status = os.fstat(descriptor)
             if not stat.S_ISREG(status.st_mode):
-                raise Unusable(f"{path} is no regular file")
+                raise UnusableFile(f"{path} is no regular file")
             if status.st_uid not in (0, os.geteuid()) or status.st_mode & 0o077:
-                raise Unusable(f"{path} must belong to root alone: chown root {path}; chmod 600 {path}")
+                raise UnusableFile(f"{path} must belong to root alone: chown root {path}; chmod 600 {path}")
             return os.read(descriptor, FILE_BYTES_MAX)
         finally:
             os.close(descriptor)
     except OSError as error:
-        raise Unusable(
+        raise UnusableFile(
             f"{path} can't be read ({error.strerror}): 'crm cluster remote enable' makes it; on further nodes copy the "
             "directory"
         ) from error

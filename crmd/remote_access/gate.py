@@ -19,9 +19,9 @@ import msgspec
 
 from crmd.log import NoteLog
 from crmd.messages import Failed
-from crmd.remote_access.files import USERS, Unusable, server_context, stamp, users_of
-from crmd.remote_access.limits import Limits, block_of
-from crmd.remote_access.session import Known, LoginRefused, PasswordCheck, Streams, hand_over, log_in, secure
+from crmd.remote_access.files import USERS, UnusableFile, server_context, stamp, users_of
+from crmd.remote_access.limits import AddressLimits, block_of
+from crmd.remote_access.session import Authenticated, LoginRefused, PasswordCheck, Streams, hand_over, log_in, secure
 from crmd.remote_access.users import RemoteUsers
 from ipc import exit_codes
 from ipc.counted_notes import CountedNotes
@@ -43,7 +43,7 @@ GONE_AFTER_S = 120
 """and is gone when it has not taken what was sent for so long."""
 
 
-class Gate:
+class RemoteListener:
     """The port and the connections over it."""
 
     def __init__(self, directories: NodeDirectories, address: tuple[str, int], log: NoteLog) -> None:
@@ -51,13 +51,13 @@ class Gate:
         self._address = address
         self._log = log
         self._notes = CountedNotes(log.note)
-        self._limits = Limits()
+        self._limits = AddressLimits()
         self._check = PasswordCheck(os.urandom(32))
         self._context: ssl.SSLContext | None = None
         self._users = RemoteUsers({}, {})
         self._stamp: object = None
         self._trouble = ""
-        self._inside: dict[asyncio.StreamWriter, Known] = {}
+        self._inside: dict[asyncio.StreamWriter, Authenticated] = {}
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def run(self) -> None:
@@ -101,7 +101,7 @@ class Gate:
         self._stamp = now
         try:
             self._context, self._users = server_context(directory), users_of(directory)
-        except Unusable as error:
+        except UnusableFile as error:
             self._context, self._users = None, RemoteUsers({}, {})
             self._say_trouble(str(error))
         if self._users.wrong_lines:
@@ -136,7 +136,7 @@ class Gate:
             return
         _notice_death(accepted)
         outside: Streams | None = None
-        known: Known | None = None
+        known: Authenticated | None = None
         try:
             async with asyncio.timeout(LOGIN_S):
                 outside = await secure(accepted, context)
@@ -165,7 +165,7 @@ class Gate:
         else:
             await self._serve_known(outside, known, address)
 
-    async def _serve_known(self, outside: Streams, known: Known, address: str) -> None:
+    async def _serve_known(self, outside: Streams, known: Authenticated, address: str) -> None:
         self._note("info", "remote.client", f"{known.user} uses the cluster from {address}")
         self._inside[outside.writer] = known
         try:
@@ -219,7 +219,7 @@ def main(arguments: list[str]) -> int:
     log.configure(node, 0)
     address = (os.environ.get(ADDRESS_VARIABLE, ""), int(port))
     try:
-        asyncio.run(_until_input_ends(Gate(NodeDirectories.from_environment(), address, log).run()))
+        asyncio.run(_until_input_ends(RemoteListener(NodeDirectories.from_environment(), address, log).run()))
     finally:
         log.close()
     return 0

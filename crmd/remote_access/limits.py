@@ -23,7 +23,7 @@ ADDRESSES_MAX = 10_000
 """Addresses with wrong logins that are remembered; the oldest is forgotten first."""
 
 
-class Limits:
+class AddressLimits:
     """Counts connections and wrong logins by address.
 
     An address is what one machine can't change easily: that of IPv4, of IPv6 the network (`block_of`).

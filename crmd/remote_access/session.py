@@ -14,7 +14,7 @@ import msgspec
 
 from crmd.messages import ActFor, Done, Failed, Login
 from crmd.remote_access.files import REQUEST_BYTES_MAX
-from crmd.remote_access.users import Checked, Password, RemoteUsers
+from crmd.remote_access.users import Password, PasswordCache, RemoteUsers
 from crmd.wire import decode_reply, encode
 from ipc import exit_codes
 from ipc.frames import FrameTooLarge, encode_frame
@@ -32,7 +32,7 @@ _login = msgspec.msgpack.Decoder(Login)
 
 
 @dataclass(frozen=True, slots=True)
-class Known:
+class Authenticated:
     """Who has logged in, and with what."""
 
     user: str
@@ -86,7 +86,7 @@ class PasswordCheck:
     """Checks passwords beside the event loop, one at a time: each takes a processor and 16 MiB for a while."""
 
     def __init__(self, key: bytes) -> None:
-        self._checked = Checked(key)
+        self._checked = PasswordCache(key)
         self._one = asyncio.Lock()
 
     async def matches(self, users: RemoteUsers, user: str, password: str) -> bool:
@@ -97,7 +97,7 @@ class PasswordCheck:
             return await asyncio.to_thread(self._checked.matches, users, user, password)
 
 
-async def log_in(outside: Streams, users: RemoteUsers, check: PasswordCheck, wait_ms: int) -> Known:
+async def log_in(outside: Streams, users: RemoteUsers, check: PasswordCheck, wait_ms: int) -> Authenticated:
     """Have the client say who it is. A right login is answered by `hand_over`.
 
     `wait_ms`: how long its address may not log in at all.
@@ -109,14 +109,14 @@ async def log_in(outside: Streams, users: RemoteUsers, check: PasswordCheck, wai
         outside.send(Failed(login.id, exit_codes.TRY_AGAIN, text))
         raise EOFError(text)
     certificate = outside.writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
-    known: Known | None = None
+    known: Authenticated | None = None
     if certificate and not login.password:
         fingerprint = hashlib.sha256(certificate).hexdigest()
         user = users.certificates.get(fingerprint, "")
         if user and login.user in ("", user):
-            known = Known(user, login.program, None, fingerprint)
+            known = Authenticated(user, login.program, None, fingerprint)
     elif await check.matches(users, login.user, login.password):
-        known = Known(login.user, login.program, users.passwords[login.user])
+        known = Authenticated(login.user, login.program, users.passwords[login.user])
     if known is None:
         await asyncio.sleep(WRONG_LOGIN_PAUSE_S)
         outside.send(Failed(login.id, exit_codes.INSUFFICIENT_PRIVILEGES, _REFUSED))
@@ -124,7 +124,7 @@ async def log_in(outside: Streams, users: RemoteUsers, check: PasswordCheck, wai
     return known
 
 
-async def hand_over(outside: Streams, known: Known, address: str, controller: Path) -> None:
+async def hand_over(outside: Streams, known: Authenticated, address: str, controller: Path) -> None:
     """Connect the client with the controller, and pass on what both send until one of them ends.
 
     Raises FrameTooLarge for a request that is too long.

@@ -36,7 +36,7 @@ class Password:
 
 
 @dataclass(frozen=True, slots=True)
-class Token:
+class StoredToken:
     """What is kept of a token, by which a program uses the web console as a user. Times in seconds since the epoch."""
 
     user: str
@@ -55,10 +55,10 @@ class RemoteUsers:
     """User by the SHA-256 of the certificate, in lower case."""
     wrong_lines: tuple[int, ...] = ()
     """Lines that can't be understood, counted from 1; they let nobody in."""
-    tokens: dict[str, Token] = field(default_factory=dict)
+    tokens: dict[str, StoredToken] = field(default_factory=dict)
     """By the SHA-256 of what the program has, in lower case."""
 
-    def token(self, digest: str, now: int) -> Token | None:
+    def token(self, digest: str, now: int) -> StoredToken | None:
         """A token that holds: it has not ended, and its user is still there."""
         found = self.tokens.get(digest)
         return found if found is not None and now < found.ends and found.user in self.names() else None
@@ -72,7 +72,7 @@ NOBODY = Password(COST, bytes(SALT_BYTES), bytes(64))
 """No password matches; it is compared where a user is unknown, so that the answer takes as long."""
 
 
-class Checked:
+class PasswordCache:
     """Passwords that were right, so that a tool in a loop need not wait each time."""
 
     def __init__(self, key: bytes) -> None:
@@ -120,7 +120,7 @@ def read_users(text: str) -> RemoteUsers:
             case [name, "token", digest, made, ends, ("all" | "look") as rights] if (
                 is_user_name(name) and _is_hex(digest, 32) and _is_number(made) and _is_number(ends)
             ):
-                users.tokens[digest.lower()] = Token(name, int(made), int(ends), rights == "look")
+                users.tokens[digest.lower()] = StoredToken(name, int(made), int(ends), rights == "look")
             case [name, "scrypt", *rest] if is_user_name(name) and (password := _password(rest)):
                 users.passwords[name] = password
             case _:
@@ -139,7 +139,7 @@ def with_certificate(text: str, user: str, fingerprint: str) -> str:
     return (text or _HEAD) + f"{user} certificate {fingerprint}\n"
 
 
-def with_token(text: str, digest: str, token: Token) -> str:
+def with_token(text: str, digest: str, token: StoredToken) -> str:
     """Return the file's content with one more token. `digest`: SHA-256 of what the program gets."""
     rights = "look" if token.looks_only else "all"
     return (text or _HEAD) + f"{token.user} token {digest} {token.made} {token.ends} {rights}\n"

@@ -63,7 +63,7 @@ from crmd.serving.fair_turns import FairTurns
 from crmd.serving.query_process import AT_ONCE, QueryProcesses
 from crmd.serving.reception import LARGE_BYTES, Reception, ToolClient, subject_of, unread_text
 from crmd.serving.shares import CONNECTIONS_MAX, NoRoom
-from crmd.serving.subscription import Replica, Subscription, View
+from crmd.serving.subscription import LocalCib, ReadableCib, Subscription
 from crmd.wire import MalformedClientMessage, decode_request
 from heartbeat.messages import Status
 from ipc import exit_codes, unix
@@ -118,7 +118,7 @@ class ClientApi:
 
     def __init__(
         self,
-        replica: Replica,
+        replica: LocalCib,
         ask: Callable[[int, ClientRequest, str, Asker], None],
         divergences: Callable[[], Awaitable[tuple[Divergence, ...]]],
         defect: Callable[[Exception], None],
@@ -328,7 +328,7 @@ class ClientApi:
         client.user = await _acting(client, request.user)
         self._reception.shares.watch(client.seat)
         await _until_read(client)
-        view = View(self._replica, client.user)
+        view = ReadableCib(self._replica, client.user)
         subscription = Subscription(
             request.id, client.connection, client.send, self._state_for, view, lambda: client.is_crowded
         )

@@ -14,15 +14,15 @@ from msgspec.structs import replace
 from cib.access.lists import Subject
 from cib.access.private_attributes import rights_to
 from cib.errors import CibError
-from crmd.events import Answer, ClientAsked
-from crmd.member.member_side import MemberSide
-from crmd.member.membership import Membership
+from crmd.events import ClientAsked, ToClient
+from crmd.member.member_side import Follower
+from crmd.member.membership import KnownMembership
 from crmd.member.private_attributes import excess
 from crmd.messages import ClientReply, Failed, PrivateValues, QueryPrivate, UpdateAttribute
 from crmd.outbox import Outbox, TellDc
 from crmd.peer_messages import NO_TERM, Forward, ForwardAnswer, Term
 from crmd.recorded.cib_view import CibView
-from crmd.serving.requests import Clients, WriteForTool
+from crmd.serving.requests import ToolRequests, WriteForTool
 from crmd.timers import Timer, Whose
 from ipc import exit_codes
 from ipc.units import Milliseconds
@@ -49,9 +49,9 @@ class PrivateRequests:
         outbox: Outbox[WriteForTool],
         me: str,
         cib: CibView,
-        membership: Membership,
-        member: MemberSide,
-        clients: Clients,
+        membership: KnownMembership,
+        member: Follower,
+        clients: ToolRequests,
     ) -> None:
         self._outbox = outbox
         self._me = me
@@ -177,4 +177,4 @@ class PrivateRequests:
 
     def _close(self, number: int, reply: ClientReply) -> None:
         entry = self._open.pop(number)
-        self._outbox.put(Answer(entry.event.client, replace(reply, id=entry.request.id)))
+        self._outbox.put(ToClient(entry.event.client, replace(reply, id=entry.request.id)))

@@ -15,7 +15,7 @@ import msgspec
 
 from cib.errors import CibError
 from cib.requests import Request
-from crmd.serving.query_worker import Found, Question
+from crmd.serving.query_worker import Query, QueryResult
 from ipc import exit_codes
 from ipc.limits import MIB
 from ipc.module_command import child_command
@@ -57,7 +57,7 @@ class QueryProcesses:
 
     async def answer(self, query: Request, user: str, document: bytes) -> bytes:
         """Return what `cib.operations.read` does. Raises CibError, `QueryTookTooMuch` where it was ended."""
-        question = msgspec.msgpack.encode(Question(query, user, document))
+        question = msgspec.msgpack.encode(Query(query, user, document))
         pipe = asyncio.subprocess.PIPE
         with rotation_waits():
             process = await asyncio.create_subprocess_exec(*self._command, stdin=pipe, stdout=pipe)
@@ -71,7 +71,7 @@ class QueryProcesses:
             # Its pipes end with it. Left open they would outlive the event loop.
             await asyncio.wait((answering,))
         try:
-            found = msgspec.msgpack.decode(output, type=Found)
+            found = msgspec.msgpack.decode(output, type=QueryResult)
         except msgspec.DecodeError:
             text = f"the process that answers {query.xpath} ended with exit code {process.returncode}"
             raise QueryTookTooMuch(text) from None

@@ -18,7 +18,7 @@ from ipc.ordinary import become_ordinary
 NICENESS = 10
 
 
-class Question(msgspec.Struct, frozen=True):
+class Query(msgspec.Struct, frozen=True):
     """What is asked of which document, and for whom (as `cib.access.lists.Subject` writes it)."""
 
     query: Request
@@ -26,7 +26,7 @@ class Question(msgspec.Struct, frozen=True):
     document: bytes
 
 
-class Found(msgspec.Struct, frozen=True):
+class QueryResult(msgspec.Struct, frozen=True):
     """What was found, or where `rc` is not 0 why nothing was."""
 
     xml: bytes = b""
@@ -35,19 +35,19 @@ class Found(msgspec.Struct, frozen=True):
     details: tuple[str, ...] = ()
 
 
-def answer(question: Question) -> Found:
+def answer(question: Query) -> QueryResult:
     """Carry the query out."""
     try:
-        return Found(read(Document.from_bytes(question.document), question.query, Subject.of(question.user)))
+        return QueryResult(read(Document.from_bytes(question.document), question.query, Subject.of(question.user)))
     except CibError as error:
-        return Found(rc=error.rc, text=error.text, details=error.details)
+        return QueryResult(rc=error.rc, text=error.text, details=error.details)
 
 
 def main() -> None:
     """Answer the question on standard input."""
     become_ordinary()
     os.nice(NICENESS)
-    question = msgspec.msgpack.decode(sys.stdin.buffer.read(), type=Question)
+    question = msgspec.msgpack.decode(sys.stdin.buffer.read(), type=Query)
     sys.stdout.buffer.write(msgspec.msgpack.encode(answer(question)))
     sys.stdout.buffer.flush()
     os._exit(0)  # the document is given back with the process

@@ -11,7 +11,7 @@ from cib.access.lists import EXEMPT, Subject
 from crmd.asker import NAME_MAX, Asker, one_line, program_name
 from crmd.messages import ActFor, CibApplied, ClientReply, Failed
 from crmd.serving.local_askers import name_of, program_at, trusted_accounts
-from crmd.serving.shares import CONNECTIONS_MAX, SILENT_S, NoRoom, Seat, Shares
+from crmd.serving.shares import CONNECTIONS_MAX, SILENT_S, NoRoom, Seat, UserQuotas
 from crmd.serving.subscription import Subscription
 from crmd.serving.tool_connection import ToolConnection
 from crmd.wire import encode
@@ -36,7 +36,7 @@ class ToolClient:
     connection: ToolConnection
     seat: Seat
     asker: Asker
-    shares: Shares
+    shares: UserQuotas
     user: str = ""
     """Whose access lists hold, as `cib.access.lists.Subject` writes it; empty for those who may act for others."""
     subscriptions: list[Subscription] = field(default_factory=list)
@@ -80,7 +80,7 @@ class Reception:
     """Owns the shares of users, and knows their names."""
 
     def __init__(self, note: Callable[[Note], None], connections_max: int = CONNECTIONS_MAX) -> None:
-        self.shares = Shares(connections_max)
+        self.shares = UserQuotas(connections_max)
         self._notes = CountedNotes(note)
         self._trusted = trusted_accounts()
         self._last = 0

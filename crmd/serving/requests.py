@@ -18,8 +18,8 @@ from cib.operations import read
 from cib.replica_messages import Outcome
 from cib.requests import Request as CibRequest
 from crmd.dc.file_changes import NOT_ALL
-from crmd.events import Answer, ClientAsked, ToExecutor
-from crmd.member.membership import Membership
+from crmd.events import ClientAsked, ToClient, ToExecutor
+from crmd.member.membership import KnownMembership
 from crmd.member.open_orders import OpenOrders
 from crmd.messages import (
     ApplyCib,
@@ -81,7 +81,7 @@ class _Open:
     """To whom it was passed on; empty while nobody can be asked."""
 
 
-class Clients:
+class ToolRequests:
     """Open requests of this node's tools."""
 
     def __init__(
@@ -90,7 +90,7 @@ class Clients:
         me: str,
         incarnation: int,
         cib: CibView,
-        membership: Membership,
+        membership: KnownMembership,
         open_orders: OpenOrders,
         all_know: Callable[[str], bool],
         has_heard: Callable[[], bool] = lambda: True,
@@ -126,7 +126,7 @@ class Clients:
         request, user = self._by_name(event.request), event.user
         if len(self._open) >= OPEN_MAX:
             text = "too many requests are open, try again later"
-            self._outbox.put(Answer(event.client, Failed(request.id, exit_codes.TIMEOUT, text)))
+            self._outbox.put(ToClient(event.client, Failed(request.id, exit_codes.TIMEOUT, text)))
             return
         number = self.next_number()
         self._open[number] = _Open(event.client, request, user, event.asker, self._dc)
@@ -355,6 +355,6 @@ class Clients:
 
     def _close(self, number: int, reply: ClientReply) -> None:
         entry = self._open.pop(number)
-        self._outbox.put(Answer(entry.client, reply))
+        self._outbox.put(ToClient(entry.client, reply))
         if isinstance(entry.request, WaitIdle):
             self._outbox.cancel(WAIT_TIMER.of(number))

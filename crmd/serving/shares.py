@@ -50,7 +50,7 @@ class Seat:
     """False once it was given to somebody else."""
 
 
-class Shares:
+class UserQuotas:
     """Owns the seats, and counts open requests."""
 
     def __init__(self, connections_max: int = CONNECTIONS_MAX) -> None:

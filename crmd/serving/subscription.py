@@ -18,7 +18,7 @@ BEHIND_BYTES_MAX = 8 * 1024 * 1024
 """So much may wait for a watcher beside the document that it was sent; then it gets no more until it has read that."""
 
 
-class Replica(Protocol):
+class LocalCib(Protocol):
     """What this node has of the CIB."""
 
     def read(self, query: Request, user: str) -> bytes:
@@ -34,10 +34,10 @@ class Replica(Protocol):
         """Version of the document."""
 
 
-class View:
+class ReadableCib:
     """The CIB as far as one user may read it."""
 
-    def __init__(self, replica: Replica, user: str) -> None:
+    def __init__(self, replica: LocalCib, user: str) -> None:
         """`user`: as `cib.access.lists.Subject` writes it; empty for those who may read everything."""
         self._replica = replica
         self._user = user
@@ -64,7 +64,7 @@ class Subscription:
         connection: Connection,
         send: Callable[[ClientReply], None],
         state: Callable[[int], ClusterState | Failed],
-        view: View,
+        view: ReadableCib,
         crowded: Callable[[], bool] = lambda: False,
     ) -> None:
         """`state` and `view` tell what holds now; `crowded`, whether too much waits for this user elsewhere."""

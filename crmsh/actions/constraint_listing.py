@@ -7,7 +7,7 @@ from msgspec import Struct, field
 from cib.tree.xml import Element
 from crmsh.configuration.references import constraints_of
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.envelope import Tag
+from crmsh.ground.envelope import XmlTag
 
 
 class _Entry(Struct, frozen=True):
@@ -30,7 +30,7 @@ def listing(copy: WorkingCopy, name: str, recursive: bool) -> str:
     return "".join(f"{line}\n" for line in _lines(_lists(copy, name, recursive), 0))
 
 
-def add_listing(below: Tag, copy: WorkingCopy, name: str, recursive: bool) -> None:
+def add_listing(below: XmlTag, copy: WorkingCopy, name: str, recursive: bool) -> None:
     """The same as XML, all constraints side by side."""
     _add(below, _lists(copy, name, recursive))
 
@@ -106,7 +106,7 @@ def _lines(lists: list[_List], depth: int) -> list[str]:
     return lines
 
 
-def _add(parent: Tag, lists: list[_List]) -> None:
+def _add(parent: XmlTag, lists: list[_List]) -> None:
     for each in lists:
         for entry, below in each.entries:
             parent.add(entry.tag, **{key.replace("-", "__"): value for key, value in entry.attributes.items()})

@@ -28,7 +28,7 @@ _MACHINES = (
 _SHARED = ("-iscsi-", "-fc-", "-fc0x", "-sas-exp")
 
 
-class Choice(Struct, frozen=True):
+class SuitableAgent(Struct, frozen=True):
     """An agent that could fence machines like this one."""
 
     agent: str
@@ -37,28 +37,28 @@ class Choice(Struct, frozen=True):
     """Parameters that are known already."""
 
 
-def choices(root: Path = Path("/")) -> list[Choice]:
+def choices(root: Path = Path("/")) -> list[SuitableAgent]:
     """What speaks for which agent, the surest first; `root` is where the machine's files are."""
     return [*_boards(root), *_machines(root), *_disks(root)]
 
 
-def _boards(root: Path) -> Iterator[Choice]:
+def _boards(root: Path) -> Iterator[SuitableAgent]:
     device = next((each for each in _BOARDS if (root / each).exists()), None)
     if device is None:
         return
     vendor = _firmware(root, "sys_vendor")
     agent = next((agent for maker, agent in _BOARD_OF if vendor.startswith(maker)), "fence_ipmilan")
-    yield Choice(agent, f"it has a management board (/{device}{f', {vendor}' if vendor else ''})")
+    yield SuitableAgent(agent, f"it has a management board (/{device}{f', {vendor}' if vendor else ''})")
 
 
-def _machines(root: Path) -> Iterator[Choice]:
+def _machines(root: Path) -> Iterator[SuitableAgent]:
     for field, text, what, agents in _MACHINES:
         if _firmware(root, field).startswith(text):
-            yield from (Choice(agent, f"it is {what}") for agent in agents)
+            yield from (SuitableAgent(agent, f"it is {what}") for agent in agents)
             return
 
 
-def _disks(root: Path) -> Iterator[Choice]:
+def _disks(root: Path) -> Iterator[SuitableAgent]:
     """Whole disks that come over a network: other machines may have them too."""
     try:
         names = sorted(each.name for each in (root / "dev/disk/by-path").iterdir())
@@ -67,7 +67,7 @@ def _disks(root: Path) -> Iterator[Choice]:
     for name in names:
         if any(mark in name for mark in _SHARED) and "-part" not in name:
             disk = f"/dev/disk/by-path/{name}"
-            yield Choice("fence_sbd", f"the disk {disk} may be shared", (("devices", disk),))
+            yield SuitableAgent("fence_sbd", f"the disk {disk} may be shared", (("devices", disk),))
 
 
 def _firmware(root: Path, field: str) -> str:

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
-from crmsh.agents.metadata import AgentMetadata, Parameter, ask_fence_agent
+from crmsh.agents.metadata import AgentMetadata, AgentParameter, ask_fence_agent
 from crmsh.configuration.agents_check import GIVEN_BY_THE_CLUSTER, belongs_to_one_machine
 from crmsh.ground.errors import did_you_mean
 from crmsh.language.words import quote
@@ -60,7 +60,7 @@ def parse(words: Sequence[str], nodes: Sequence[str], metadata: AgentMetadata) -
     return given
 
 
-class Question(Struct, frozen=True):
+class OpenParameter(Struct, frozen=True):
     """Something that nobody has said yet. `node`: for which one; empty: for all."""
 
     name: str
@@ -69,10 +69,10 @@ class Question(Struct, frozen=True):
     required: bool
 
 
-def questions(metadata: AgentMetadata, nodes: Sequence[str], given: Given) -> list[Question]:
+def questions(metadata: AgentMetadata, nodes: Sequence[str], given: Given) -> list[OpenParameter]:
     """What is still to be said, in the order in which a person knows it."""
     own_address = belongs_to_one_machine(metadata)
-    found: list[Question] = []
+    found: list[OpenParameter] = []
     for parameter in sorted(metadata.parameters, key=_rank):
         needed = parameter.required and parameter.name not in GIVEN_BY_THE_CLUSTER
         if parameter.deprecated or not (needed or parameter.name in USUAL):
@@ -80,22 +80,22 @@ def questions(metadata: AgentMetadata, nodes: Sequence[str], given: Given) -> li
         about = parameter.short or parameter.name
         if own_address and parameter.name == "ip":
             found += [
-                Question("ip", node, f"{about}, of the board of {node}", required=True)
+                OpenParameter("ip", node, f"{about}, of the board of {node}", required=True)
                 for node in nodes
                 if not given.value(node, "ip")
             ]
         elif not given.common.get(parameter.name) and not all(given.value(node, parameter.name) for node in nodes):
-            found.append(Question(parameter.name, "", about, needed))
+            found.append(OpenParameter(parameter.name, "", about, needed))
     if not own_address and not any(name in given.common for name in ("pcmk_host_map", "pcmk_host_list")):
         found += [
-            Question(PLUG, node, f"What the device calls {node} (nothing: {node})", required=False)
+            OpenParameter(PLUG, node, f"What the device calls {node} (nothing: {node})", required=False)
             for node in nodes
             if any(parameter.name == PLUG for parameter in metadata.parameters) and not given.value(node, PLUG)
         ]
     return found
 
 
-def _rank(parameter: Parameter) -> int:
+def _rank(parameter: AgentParameter) -> int:
     return USUAL.index(parameter.name) if parameter.name in USUAL else len(USUAL)
 
 

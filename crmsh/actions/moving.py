@@ -156,7 +156,7 @@ def node_of(element: Element) -> str:
     )
 
 
-class Leftover(Struct, frozen=True):
+class MoveConstraint(Struct, frozen=True):
     """A constraint that move or ban left."""
 
     constraint: str
@@ -173,10 +173,10 @@ class Leftover(Struct, frozen=True):
         return remedy("crm resource clear", self.resource, text="{} removes it")
 
 
-def leftovers(copy: WorkingCopy) -> list[Leftover]:
+def leftovers(copy: WorkingCopy) -> list[MoveConstraint]:
     """The constraints that move and ban left."""
     return [
-        Leftover(element.get("id", ""), element.get("rsc", ""))
+        MoveConstraint(element.get("id", ""), element.get("rsc", ""))
         for element in children(section_for(copy.document, "rsc_location"))
         if element.get("id", "").startswith((_PREFER, _BAN))
     ]

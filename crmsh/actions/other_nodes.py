@@ -37,7 +37,7 @@ class NoWay(Exception):
     """A command was not run over the cluster's connections; the text says why, unless the cluster does not run here."""
 
 
-class Ran(Struct, frozen=True):
+class NodeResult(Struct, frozen=True):
     """What a command did on a node. `reached`: whether it was run at all."""
 
     node: str
@@ -47,7 +47,7 @@ class Ran(Struct, frozen=True):
     reached: bool = True
 
 
-def why(ran: Ran) -> str:
+def why(ran: NodeResult) -> str:
     """What a command that failed said, in one line."""
     return " ".join(ran.err.split()) or f"exit code {ran.code}"
 
@@ -80,7 +80,7 @@ def known_nodes(backend: Backend) -> list[str]:
 
 def run_on(
     nodes: Sequence[str], command: Sequence[str], timeout_s: float, given: bytes = b"", *, by_ssh: bool = False
-) -> list[Ran]:
+) -> list[NodeResult]:
     """Run a command on several nodes at once; the results are in the order of the nodes.
 
     `given`: its input. `by_ssh`: it stops the cluster software, or is to outlive it.
@@ -89,7 +89,7 @@ def run_on(
         return list(pool.map(lambda node: _run_anyhow(node, command, timeout_s, given, by_ssh=by_ssh), nodes))
 
 
-def through_cluster(node: str, command: Sequence[str], timeout_s: float, given: bytes, out: BinaryIO) -> Ran:
+def through_cluster(node: str, command: Sequence[str], timeout_s: float, given: bytes, out: BinaryIO) -> NodeResult:
     """Have a member run a command, whose output is written to `out`. Raises NoWay."""
     if names_server() or len(given) > GIVEN_BYTES_MAX:
         raise NoWay("this machine is no node" if names_server() else f"it is more than {GIVEN_BYTES_MAX >> 20} MiB")
@@ -103,11 +103,11 @@ def through_cluster(node: str, command: Sequence[str], timeout_s: float, given: 
     except ClientError as error:
         if not is_sent or error.rc in _NOT_RUN:
             raise NoWay("" if isinstance(error, NotConnected) else error.text) from error
-        return Ran(node, _REFUSED, "", f"it may have run or not: {error.text}")
-    return Ran(node, done.code, "", done.err.decode(errors="replace"))
+        return NodeResult(node, _REFUSED, "", f"it may have run or not: {error.text}")
+    return NodeResult(node, done.code, "", done.err.decode(errors="replace"))
 
 
-def _run_anyhow(node: str, command: Sequence[str], timeout_s: float, given: bytes, *, by_ssh: bool) -> Ran:
+def _run_anyhow(node: str, command: Sequence[str], timeout_s: float, given: bytes, *, by_ssh: bool) -> NodeResult:
     if by_ssh or is_here(node):
         return _run(node, command, timeout_s, given)
     out = io.BytesIO()
@@ -123,21 +123,21 @@ def _run_anyhow(node: str, command: Sequence[str], timeout_s: float, given: byte
     return replace(ran, out=out.getvalue().decode(errors="replace"))
 
 
-def put_file(nodes: Sequence[str], path: str, content: bytes, mode: int, timeout_s: float) -> list[Ran]:
+def put_file(nodes: Sequence[str], path: str, content: bytes, mode: int, timeout_s: float) -> list[NodeResult]:
     """Put a file in its place on several nodes, and make its directory where there is none."""
     # Written beside and renamed, so that nobody ever reads half of it.
     script = 'umask 022 && mkdir -p "${1%/*}" && umask 077 && cat >"$1.new" && chmod "$2" "$1.new" && mv "$1.new" "$1"'
     return run_on(nodes, ["sh", "-c", script, "sh", path, f"{mode:o}"], timeout_s, content)
 
 
-def _run(node: str, command: Sequence[str], timeout_s: float, given: bytes) -> Ran:
+def _run(node: str, command: Sequence[str], timeout_s: float, given: bytes) -> NodeResult:
     here = is_here(node)
     whole = list(command) if here else over_ssh(node, command)
     try:
         done = subprocess.run(whole, input=given, capture_output=True, timeout=timeout_s, check=False)
     except FileNotFoundError as error:
-        return Ran(node, _REFUSED, "", f"{error.filename} is not installed here", reached=False)
+        return NodeResult(node, _REFUSED, "", f"{error.filename} is not installed here", reached=False)
     except subprocess.TimeoutExpired:
-        return Ran(node, _REFUSED, "", f"no answer within {timeout_s:.0f} s", reached=False)
+        return NodeResult(node, _REFUSED, "", f"no answer within {timeout_s:.0f} s", reached=False)
     out, err = (text.decode(errors="replace") for text in (done.stdout, done.stderr))
-    return Ran(node, done.returncode, out, err, reached=here or done.returncode != _REFUSED)
+    return NodeResult(node, done.returncode, out, err, reached=here or done.returncode != _REFUSED)

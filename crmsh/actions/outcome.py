@@ -30,7 +30,7 @@ class Before(Struct, frozen=True):
         return cls(backend.read(), int(time.time()))
 
 
-class Outcome(Struct, frozen=True):
+class ChangeOutcome(Struct, frozen=True):
     """Sentences."""
 
     mishaps: list[str]
@@ -40,7 +40,7 @@ class Outcome(Struct, frozen=True):
     others: list[str]
 
 
-def outcome(backend: Backend, before: Before, promised: Collection[str] = ()) -> Outcome:
+def outcome(backend: Backend, before: Before, promised: Collection[str] = ()) -> ChangeOutcome:
     """What is other than before. `promised`: primitives that were foretold to run. Raises BackendError, CibError."""
     then, now = read_served(before.data, before.at), read_served(backend.parsed())
     live = live_parts(backend)
@@ -67,7 +67,7 @@ def outcome(backend: Backend, before: Before, promised: Collection[str] = ()) ->
     if len(others) > SERVICES_MAX:
         others[SERVICES_MAX:] = [f"{len(others) - SERVICES_MAX} more services have changed: 'crm status services'"]
     noticed = [_in_words(each) for each in failed if each.interval_ms]
-    return Outcome(list(dict.fromkeys(mishaps)), [*noticed, *unserved], others)
+    return ChangeOutcome(list(dict.fromkeys(mishaps)), [*noticed, *unserved], others)
 
 
 def _in_words(failure: FailureView) -> str:

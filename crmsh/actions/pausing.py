@@ -9,7 +9,7 @@ from cib.tree.xml import children
 from crmsh.actions.editing import ActionError, edit
 from crmsh.actions.parameters import find_resource
 from crmsh.actions.roles import left_alone
-from crmsh.actions.waiting import Failed, StillToDo, wait_until_idle
+from crmsh.actions.waiting import OperationFailed, StillToDo, wait_until_idle
 from crmsh.backend import Backend
 from crmsh.configuration.sections import section_for
 from crmsh.configuration.working_copy import WorkingCopy
@@ -40,7 +40,7 @@ def end_pause(copy: WorkingCopy, constraint: str) -> None:
         copy.document.remove(element)
 
 
-def restart_surely(backend: Backend, names: Sequence[str], tell: Callable[[StillToDo | Failed], None]) -> None:
+def restart_surely(backend: Backend, names: Sequence[str], tell: Callable[[StillToDo | OperationFailed], None]) -> None:
     """Stop resources and start them again where the cluster wants them. Raises ActionError and what `edit` raises.
 
     Their target-role is not touched: what keeps them stopped ends by itself, whatever becomes of this process.

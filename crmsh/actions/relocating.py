@@ -9,7 +9,7 @@ from msgspec import Struct
 from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.moving import ban, clear, for_the_whole, prefer
 from crmsh.actions.parameters import find_resource
-from crmsh.actions.waiting import Failed, StillToDo, wait_until_idle
+from crmsh.actions.waiting import OperationFailed, StillToDo, wait_until_idle
 from crmsh.backend import Backend
 from crmsh.configuration.plan import destinations_of, explanation_of, interruptions, plan_of
 from crmsh.configuration.working_copy import WorkingCopy
@@ -45,7 +45,7 @@ class Constrained(Struct, frozen=True):
         return f"{self.whole}{'; ' * bool(self.whole)}{self.constraint} was made: {effect}{self.remedy}"
 
 
-class Settled(Struct, frozen=True):
+class Relocated(Struct, frozen=True):
     """Where a resource that was moved runs now, and whether the constraint had to stay for that."""
 
     resource: str
@@ -108,12 +108,12 @@ def _only(resource: str, nodes: list[str], wanted: str) -> str:
 def settle(
     backend: Backend,
     resource: str,
-    tell: Callable[[StillToDo | Failed], None],
+    tell: Callable[[StillToDo | OperationFailed], None],
     *,
     node: str = "",
     left: str = "",
     force: bool = False,
-) -> Settled:
+) -> Relocated:
     """Wait until a move is done, and take back what it made, unless something would run elsewhere without it.
 
     `node` is where the resource was to go, `left` where it was not to stay.
@@ -126,7 +126,7 @@ def settle(
     nodes = tuple(active_nodes(copy.cib, name))
     if (node and node not in nodes) or not nodes or left in nodes:
         edit(backend, lambda copy: clear(copy, name), force)
-        return Settled(name, nodes, is_held=False, is_there=False)
+        return Relocated(name, nodes, is_held=False, is_there=False)
     before = plan_of(copy.document, notes=False)
     made = clear(copy, name)
     is_held = bool(interruptions(plan_of(copy.document, notes=False), before))
@@ -135,5 +135,5 @@ def settle(
         edit(backend, lambda copy: clear(copy, name), force)
     elif is_banned and len(nodes) == 1:
         edit(backend, lambda copy: (clear(copy, name), prefer(copy, name, nodes[0])), force)
-        return Settled(name, nodes, is_held, is_preferred=True)
-    return Settled(name, nodes, is_held)
+        return Relocated(name, nodes, is_held, is_preferred=True)
+    return Relocated(name, nodes, is_held)

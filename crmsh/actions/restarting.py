@@ -10,7 +10,7 @@ from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.moving import ban_for_now, lift
 from crmsh.actions.parameters import delete_parameter, find_resource, get_parameter, set_meta_of, set_parameter
 from crmsh.actions.roles import left_alone
-from crmsh.actions.waiting import WAIT_LIMIT_MS, Failed, StillToDo, wait_until_idle
+from crmsh.actions.waiting import WAIT_LIMIT_MS, OperationFailed, StillToDo, wait_until_idle
 from crmsh.backend import Backend
 from crmsh.configuration.nesting import Nesting
 from crmsh.configuration.working_copy import WorkingCopy
@@ -21,7 +21,7 @@ from ipc import exit_codes
 _META, _ROLE = "meta_attributes", "target-role"
 
 
-class Step(Struct, frozen=True):
+class RestartStep(Struct, frozen=True):
     """A restart has begun to do something with the resources."""
 
     verb: str
@@ -40,7 +40,7 @@ class Adjusted(Struct, frozen=True):
     text: str
 
 
-Told = Step | Adjusted | StillToDo | Failed
+Told = RestartStep | Adjusted | StillToDo | OperationFailed
 
 
 def restart(
@@ -109,13 +109,13 @@ def restart_on(
     for found in left_alone(backend, [whole], node):
         raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")
     named = (f"{name} on {node}",)
-    tell(Step("stopping", named))
+    tell(RestartStep("stopping", named))
     ban = edit(backend, lambda copy: ban_for_now(copy, whole, node), force)
     try:
         wait_until_idle(backend, tell, limit_ms)
         has_stopped = node not in active_nodes(read_copy(backend).cib, name)
     finally:
-        tell(Step("starting", named))
+        tell(RestartStep("starting", named))
         edit(backend, lambda copy: lift(copy, ban), force)
     wait_until_idle(backend, tell, limit_ms)
     if not has_stopped:
@@ -151,13 +151,13 @@ def _restart_whole(
     def stop(copy: WorkingCopy) -> list[str]:
         return [sentence for name in names for sentence in set_meta_of(copy, name, _ROLE, "Stopped", may_remove)]
 
-    tell(Step("stopping", tuple(names)))
+    tell(RestartStep("stopping", tuple(names)))
     for sentence in edit(backend, stop, force):
         tell(Adjusted(sentence))
     try:
         wait_until_idle(backend, tell, limit_ms)
     finally:
-        tell(Step("starting", tuple(names)))
+        tell(RestartStep("starting", tuple(names)))
         edit(backend, lambda copy: _give_back(copy, before), force)
     wait_until_idle(backend, tell, limit_ms)
 

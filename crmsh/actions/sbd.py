@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import Struct, field
 
-from crmsh.actions.other_nodes import Ran, run_on, why
+from crmsh.actions.other_nodes import NodeResult, run_on, why
 from stonith.sbd import SETTINGS, disks_of, read_settings, timeouts_in
 
 TIMEOUTS = {"watchdog": "-1", "allocate": "-2", "loop": "-3", "msgwait": "-4"}
@@ -22,7 +22,7 @@ _WATCHER = re.compile(r"sbd: watcher: (/.+) - slot: ")
 """How a process of sbd's calls itself that reads a disk."""
 
 
-class Watcher(Struct, frozen=True):
+class SbdDaemon(Struct, frozen=True):
     """sbd on a node. `watched`: the disks that it reads now; `problem`: why nothing is known about it."""
 
     node: str
@@ -44,16 +44,16 @@ class Slot(Struct, frozen=True):
     sender: str
 
 
-def look(nodes: Sequence[str]) -> list[Watcher]:
+def look(nodes: Sequence[str]) -> list[SbdDaemon]:
     """See what sbd does on nodes."""
     return [_watcher(ran) for ran in run_on(nodes, ["sh", "-c", _LOOK, "sh", SETTINGS], _TIMEOUT_S)]
 
 
-def _watcher(ran: Ran) -> Watcher:
+def _watcher(ran: NodeResult) -> SbdDaemon:
     if ran.code:
-        return Watcher(ran.node, problem=why(ran) if ran.reached else f"not reached: {why(ran)}")
+        return SbdDaemon(ran.node, problem=why(ran) if ran.reached else f"not reached: {why(ran)}")
     processes, _, text = ran.out.partition("--\n")
-    return Watcher(ran.node, tuple(_WATCHER.findall(processes)), read_settings(text))
+    return SbdDaemon(ran.node, tuple(_WATCHER.findall(processes)), read_settings(text))
 
 
 def read_timeouts(node: str, disks: Iterable[str]) -> dict[str, dict[str, int]]:

@@ -12,7 +12,7 @@ from typing import TypeVar
 
 from msgspec import Struct
 
-from crmsh.actions.other_nodes import Ran, is_here, run_on, why
+from crmsh.actions.other_nodes import NodeResult, is_here, run_on, why
 from crmsh.ground.failure import Failure
 from crmsh.ground.whole_files import write_whole
 from ipc import exit_codes
@@ -100,7 +100,7 @@ def _make_directory(path: str) -> None:
         raise Failure(exit_codes.CANNOT_CREATE, f"cannot make {own}: {error.strerror}") from None
 
 
-def _failures(all_ran: list[Ran]) -> list[str]:
+def _failures(all_ran: list[NodeResult]) -> list[str]:
     return [f"{ran.node}: {ran.err.strip() or f'exit code {ran.code}'}" for ran in all_ran if ran.code]
 
 

@@ -55,7 +55,7 @@ _NOT_ASKED = (exit_codes.UNAVAILABLE, exit_codes.NO_HOST, exit_codes.INSUFFICIEN
 """Of an earlier version, just leaving, or not for this user to ask."""
 
 
-class Sight(msgspec.Struct, frozen=True):
+class Observation(msgspec.Struct, frozen=True):
     """What one node has found. `{}` in the finding's text stands for all nodes that found the same."""
 
     finding: Finding | None = None
@@ -83,7 +83,7 @@ def about_surroundings(backend: Backend, told: Sequence[Finding]) -> list[Findin
     return [*found, *_astray(sights)]
 
 
-def _ask(member: str) -> list[Sight]:
+def _ask(member: str) -> list[Observation]:
     try:
         with Client.connect() as client:
             output = client.look_around(member)
@@ -92,16 +92,18 @@ def _ask(member: str) -> list[Sight]:
     seen = []
     for line in output.out.splitlines():
         with suppress(msgspec.MsgspecError):
-            seen.append(msgspec.json.decode(line, type=Sight))
+            seen.append(msgspec.json.decode(line, type=Observation))
     why = (output.err.decode(errors="replace").strip().splitlines() or ["it took too long"])[-1]
     return [*seen, _unseen(why)] if output.code else seen
 
 
-def _unseen(why: str) -> Sight:
-    return Sight(Finding(UNSEEN, f"units, addresses and disks of the services on {{}} were not all looked at: {why}"))
+def _unseen(why: str) -> Observation:
+    return Observation(
+        Finding(UNSEEN, f"units, addresses and disks of the services on {{}} were not all looked at: {why}")
+    )
 
 
-def _astray(sights: dict[str, list[Sight]]) -> Iterator[Finding]:
+def _astray(sights: dict[str, list[Observation]]) -> Iterator[Finding]:
     own = {member: addresses for member, seen in sights.items() for sight in seen if (addresses := sight.own)}
     for member, seen in sights.items():
         for name, address in (each for sight in seen for each in sight.names.items()):
@@ -109,7 +111,7 @@ def _astray(sights: dict[str, list[Sight]]) -> Iterator[Finding]:
                 yield Finding(RISK, found.text, Remedy("", (), found.remedy))
 
 
-def look_around(read: Callable[[], bytes], name: str) -> Iterator[Sight]:
+def look_around(read: Callable[[], bytes], name: str) -> Iterator[Observation]:
     """On this node, which has that name; what may hang comes last. `read` gives the CIB as it is then."""
     document = Document.from_bytes(read(), "the CIB")
     cluster = _cluster(document)
@@ -119,10 +121,10 @@ def look_around(read: Callable[[], bytes], name: str) -> Iterator[Sight]:
     with Kernel() as kernel:
         others = [each.name for each in cluster.nodes if each is not node]
         own = tuple(kernel.own_addresses())
-        yield Sight(names=_in_hosts(others), own=own)
+        yield Observation(names=_in_hosts(others), own=own)
         for report in check_units(document.root):
             if report.code == "agent.enabled":
-                yield Sight(Finding(RISK, _ON + report.at(0).sentence()))
+                yield Observation(Finding(RISK, _ON + report.at(0).sentence()))
         primitives = [each for each in cluster.by_id.values() if each.kind == PRIMITIVE and _is_watched(each)]
         probes = [(each, operation_on(cluster, each, "monitor", node)) for each in primitives]
         single = [(each, probe) for each, probe in probes if each.top().kind < CLONE]
@@ -130,12 +132,12 @@ def look_around(read: Callable[[], bytes], name: str) -> Iterator[Sight]:
             station for each, probe in single if node in each.found.running_on for station in _station(kernel, probe)
         ]
     with ThreadPoolExecutor(AT_ONCE * 4) as pool:
-        yield from map(Sight, filter(None, pool.map(lambda each: _used_elsewhere(*each), stations)))
+        yield from map(Observation, filter(None, pool.map(lambda each: _used_elsewhere(*each), stations)))
     absent = [probe for each, probe in single if node not in each.found.running_on]
-    yield from map(Sight, _started_by_hand(absent, own, read, node))
+    yield from map(Observation, _started_by_hand(absent, own, read, node))
     failed = {each.resource_id for each in cluster.failed_operations}
     here = [probe for each, probe in probes if node in each.found.running_on or each.base_id in failed]
-    yield from map(Sight, _full_disks(here))
+    yield from map(Observation, _full_disks(here))
 
 
 def _cluster(document: Document) -> Cluster:

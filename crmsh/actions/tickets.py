@@ -6,7 +6,7 @@ from cib.requests import Request
 from cib.tree.xml import Element
 from crmsh.actions.editing import ActionError
 from crmsh.backend import Backend, BackendError
-from crmsh.tickets import Ticket, change, removal, states, tickets
+from crmsh.tickets import TicketAttributes, change, removal, states, tickets
 from ipc import exit_codes
 
 
@@ -18,7 +18,7 @@ def change_ticket(
     Raises ActionError where it is granted or revoked without `force`: nobody here knows about the other sites.
     """
     if not force:
-        if Ticket(name, wanted).granted:
+        if TicketAttributes(name, wanted).granted:
             raise _forbidden(_granting(name))
         if "granted" in wanted or "granted" in removed:
             raise _forbidden(_revoking(name))

@@ -37,7 +37,7 @@ class StillToDo(Struct, frozen=True):
         return f"after {self.after_s:.0f} s: {', '.join(self.plans)}"
 
 
-class Failed(Struct, frozen=True):
+class OperationFailed(Struct, frozen=True):
     """An operation has failed meanwhile, told when the cluster is idle."""
 
     failure: FailureView
@@ -49,7 +49,7 @@ class Failed(Struct, frozen=True):
 
 
 def wait_until_idle(
-    backend: Backend, tell: Callable[[StillToDo | Failed], None], limit_ms: int = WAIT_LIMIT_MS
+    backend: Backend, tell: Callable[[StillToDo | OperationFailed], None], limit_ms: int = WAIT_LIMIT_MS
 ) -> None:
     """Return when the cluster is idle. Raises ActionError when that takes too long."""
     begun = time.monotonic()
@@ -74,7 +74,7 @@ def wait_until_idle(
         slice_ms = max(SLICE_MS, int((time.monotonic() - looked) * 1000 * RESTS))
     for failure in _failures(backend) if before is not None else ():
         if before is not None and failure_line(failure) not in before:
-            tell(Failed(failure))
+            tell(OperationFailed(failure))
 
 
 def plans_of(data: Document | bytes) -> list[str]:

@@ -39,7 +39,7 @@ from crmsh.joining import service
 from crmsh.joining.farewell import put_away
 from crmsh.joining.machine import interfaces
 from crmsh.joining.messages import File, Finding
-from crmsh.joining.node_files import AUTHKEYS, FROM_PACEMAKER, HA_CF, Entrance
+from crmsh.joining.node_files import AUTHKEYS, FROM_PACEMAKER, HA_CF, JoinFiles
 from crmsh.placing import machine
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
@@ -56,7 +56,7 @@ class Theirs(msgspec.Struct, frozen=True):
     """Empty: it has none."""
     document: Document
     secrets: stashed.Values = {}
-    settings: unit_settings.Settings = unit_settings.Settings()
+    settings: unit_settings.UnitSettings = unit_settings.UnitSettings()
 
     @property
     def names(self) -> dict[str, str]:
@@ -115,7 +115,7 @@ def adopt(theirs: Theirs, directories: NodeDirectories, tell: Tell) -> Document:
 
     Raises Failure; then Pacemaker runs here as before.
     """
-    here, entrance = os.uname().nodename, Entrance(directories)
+    here, entrance = os.uname().nodename, JoinFiles(directories)
     entrance.take_back()  # of an attempt that was killed
     tell("maintenance mode: Pacemaker touches no service any more")
     other_manager.set_option("maintenance-mode", "true")

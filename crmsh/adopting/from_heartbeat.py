@@ -22,7 +22,7 @@ from cib.operations import apply_requests
 from cib.typed.initial import empty_document
 from crmd.classic.files import HaCfUnusable, read_plan
 from crmd.classic.importing import ImportRefused, requests
-from crmd.classic.plan import Plan, Preference
+from crmd.classic.plan import ImportPlan, PlannedPreference
 from crmsh.adopting import heartbeat_here, unit_settings
 from crmsh.adopting.our_files import our_cib
 from crmsh.ground.failure import Failure
@@ -31,7 +31,7 @@ from crmsh.joining import service
 from crmsh.joining.farewell import put_away
 from crmsh.joining.machine import addresses_of, interfaces
 from crmsh.joining.messages import File, Finding
-from crmsh.joining.node_files import AUTHKEYS, FROM_HEARTBEAT, HA_CF, Entrance
+from crmsh.joining.node_files import AUTHKEYS, FROM_HEARTBEAT, HA_CF, JoinFiles
 from crmsh.placing import machine
 from heartbeat.ha_cf import HaConfig, parse_ha_cf, read_ha_cf
 from heartbeat.links_config import Ucast
@@ -51,7 +51,7 @@ class Classic(msgspec.Struct, frozen=True):
 
     config: HaConfig
     is_led_by_pacemaker: bool
-    plan: Plan
+    plan: ImportPlan
     held: str
     """Which services run here, in Heartbeat's word."""
     active: tuple[str, ...]
@@ -73,10 +73,10 @@ class Classic(msgspec.Struct, frozen=True):
         kinds = {heartbeat_here.LOCAL if self._is_own(line) else heartbeat_here.FOREIGN for line in self._lines()}
         return any(here_by_kind[kind] == here for kind in kinds)
 
-    def _lines(self) -> Iterator[Preference]:
-        return (each for each in self.plan.constraints if isinstance(each, Preference))
+    def _lines(self) -> Iterator[PlannedPreference]:
+        return (each for each in self.plan.constraints if isinstance(each, PlannedPreference))
 
-    def _is_own(self, line: Preference) -> bool:
+    def _is_own(self, line: PlannedPreference) -> bool:
         return line.node == os.uname().nodename
 
 
@@ -114,8 +114,8 @@ def look(directories: NodeDirectories) -> Classic:
     )
 
 
-def _without_services(config: HaConfig) -> Plan:
-    return Plan(config.nodes, (), (), (), (("stonith-enabled", "true"),), "0", ())
+def _without_services(config: HaConfig) -> ImportPlan:
+    return ImportPlan(config.nodes, (), (), (), (("stonith-enabled", "true"),), "0", ())
 
 
 def _places(config: HaConfig, others: list[str]) -> Iterator[tuple[str, int]]:
@@ -167,7 +167,7 @@ def against(classic: Classic) -> Iterator[Finding]:
 
 def adopt(classic: Classic, directories: NodeDirectories, tell: Tell) -> None:
     """Let this machine be a node of ours. Raises Failure; then Heartbeat runs here as before."""
-    entrance = Entrance(directories)
+    entrance = JoinFiles(directories)
     entrance.take_back()  # of an attempt that was killed
     files = {name: (directories.config / name).read_bytes() for name in _FILES if (directories.config / name).exists()}
     notes = _Notes(heartbeat_here.starts_at_boot(), files)
@@ -206,7 +206,7 @@ def _leave_systemd() -> None:
     unit_settings.leave_units()
 
 
-def first_cib(plan: Plan) -> bytes:
+def first_cib(plan: ImportPlan) -> bytes:
     """What haresources says, in maintenance, with all nodes marked as not having come over."""
     document = empty_document()
     apply_requests(document, requests(plan))

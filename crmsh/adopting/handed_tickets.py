@@ -13,7 +13,7 @@ from hashlib import sha256
 from cib.document import Document
 from cib.requests import Request
 from cib.tree.xml import add_element, new_element, to_line
-from crmsh.tickets import Ticket, tickets
+from crmsh.tickets import TicketAttributes, tickets
 
 HANDED = "handed-over"
 """The attribute with the digest of all others, as the last node took them along."""
@@ -56,19 +56,19 @@ def granted(document: Document) -> list[str]:
     return [ticket.id for ticket in _with_state(document) if ticket.granted]
 
 
-def _with_state(document: Document) -> list[Ticket]:
+def _with_state(document: Document) -> list[TicketAttributes]:
     return [ticket for ticket in tickets(document.root).values() if ticket.attributes]
 
 
-def _switches(ticket: Ticket | None) -> list[str]:
+def _switches(ticket: TicketAttributes | None) -> list[str]:
     return [name for name in ("granted", "standby") if ticket is not None and name in ticket.attributes]
 
 
-def _own(ticket: Ticket) -> dict[str, str]:
+def _own(ticket: TicketAttributes) -> dict[str, str]:
     return {name: value for name, value in ticket.attributes.items() if name != HANDED}
 
 
-def _digest(ticket: Ticket) -> str:
+def _digest(ticket: TicketAttributes) -> str:
     return sha256(repr(sorted(_own(ticket).items())).encode()).hexdigest()[:16]
 
 

@@ -22,7 +22,7 @@ from crmsh.ground.whole_files import write_whole
 from ipc import exit_codes
 from ipc.modes import make_directory
 from lrmd.classes.agent_class import read_text
-from lrmd.classes.lsb import Lsb
+from lrmd.classes.lsb import LsbClass
 from lrmd.classes.systemd import unit_name
 from lrmd.systemd import drop_in
 
@@ -44,7 +44,7 @@ _KEEP = "PACEKEEPER_KEEP"
 """Names the variables that reach agents; `heartbeat start` drops all others."""
 
 
-class Settings(Struct, frozen=True):
+class UnitSettings(Struct, frozen=True):
     """Lines for `heartbeat.service`, and a sentence for each that does not come along."""
 
     unit: tuple[str, ...] = ()
@@ -56,7 +56,7 @@ class Settings(Struct, frozen=True):
         return [*self.unit, *self.service]
 
 
-def of_pacemaker(cib: Document) -> Settings:
+def of_pacemaker(cib: Document) -> UnitSettings:
     """What drop-ins, other units and the file of variables say of Corosync and Pacemaker on this node."""
     starters, resources = Starters(units()), _units_of(cib)
     unit: list[str] = []
@@ -85,19 +85,19 @@ def of_pacemaker(cib: Document) -> Settings:
             service.append(f"EnvironmentFile=-{path}")
     if names := sorted({name for line in service for name in _variables(line) if not name.startswith(_ITS_OWN)}):
         service.append(f'Environment="{_KEEP}={" ".join(names)}"')
-    return Settings(tuple(dict.fromkeys(unit)), tuple(service), tuple(left))
+    return UnitSettings(tuple(dict.fromkeys(unit)), tuple(service), tuple(left))
 
 
-def of_heartbeat(cib: Document) -> Settings:
+def of_heartbeat(cib: Document) -> UnitSettings:
     """What the classic unit waits for; its drop-ins go on holding, as the unit has the same name."""
     own = units().file(drop_in.BEFORE)
     names = [word for key, value in settings_in(own) if key == "After" for word in value.split()] if own else []
-    return Settings(
+    return UnitSettings(
         tuple(_dependencies("After", [each for each in names if each.endswith(".service")], _units_of(cib)))
     )
 
 
-def carry(settings: Settings) -> None:
+def carry(settings: UnitSettings) -> None:
     """Let them hold for our unit, once systemd has read its files. Raises Failure."""
     if not settings.lines():
         drop()
@@ -162,7 +162,7 @@ def _dependencies(key: str, names: Iterable[str], resources: Sequence[str]) -> l
 
 def _units_of(cib: Document, *, as_units: bool = False) -> list[str]:
     """The units that resources stand for, by their own names; `as_units`: not those that Pacemaker has scripts for."""
-    starters, scripts = Starters(units()), Lsb({}, {})
+    starters, scripts = Starters(units()), LsbClass({}, {})
     found = []
     for agent in cib.root.iter("primitive", "template"):
         standard, kind = agent.get("class"), agent.get("type", "")

@@ -16,7 +16,7 @@ from ipc.module_command import module_command
 from lrmd.agent_environment import exit_reason
 from lrmd.agents import AgentFinder
 from lrmd.class_codes import SCRIPTS, to_ocf
-from lrmd.classes.agent_class import AgentNotFound, Answer, Launch
+from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.messages import OcfExit, Operation, OperationStatus
 from lrmd.systemd.drop_in import PAST_THE_CLUSTER
 from ocf.program_output import until_its_end
@@ -64,7 +64,7 @@ def ask_agent(operation: Operation, file: str = "") -> Answered:
     """
     try:
         how = finder().in_file(file, operation) if file else finder().prepare(operation)
-        if isinstance(how, Answer):
+        if isinstance(how, ImmediateResult):
             return Answered(how.exit_code, OperationStatus.DONE, "", how.output.encode())
         if operation.action not in _ONLY_LOOK:
             finder().provide_state_directory()

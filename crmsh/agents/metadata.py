@@ -16,7 +16,7 @@ from crmsh.ground.durations import seconds
 from crmsh.ground.failure import Failure
 from ipc.agent_classes import RUN
 from lrmd.classes.agent_class import AgentNotFound, Launch
-from lrmd.classes.systemd import Systemd
+from lrmd.classes.systemd import SystemdClass
 from lrmd.messages import AgentName, Operation
 
 METADATA_TIMEOUT_MS = 20_000
@@ -24,7 +24,7 @@ _COSTLY_S = 60
 _TRUE = ("1", "true", "yes")
 
 
-class Parameter(Struct, frozen=True):
+class AgentParameter(Struct, frozen=True):
     """One parameter."""
 
     name: str
@@ -41,7 +41,7 @@ class Parameter(Struct, frozen=True):
     """The names that say the same: older ones of a present parameter, or the present one of an older."""
 
 
-class Action(Struct, frozen=True):
+class AdvisedAction(Struct, frozen=True):
     """One operation with the values that the agent advises (timeout, interval, role)."""
 
     name: str
@@ -55,8 +55,8 @@ class AgentMetadata(Struct, frozen=True):
     version: str
     short: str
     long: str
-    parameters: tuple[Parameter, ...]
-    actions: tuple[Action, ...]
+    parameters: tuple[AgentParameter, ...]
+    actions: tuple[AdvisedAction, ...]
     has_costly_monitor: bool = False
     """It says `<special tag="monitor-cost">high</special>`, or advises more than a minute for a monitor."""
 
@@ -81,9 +81,9 @@ def agent_types(standard: str, provider: str = "") -> list[str]:
     return sorted({agent.type for agent in finder().find(standard, provider)})
 
 
-def units() -> Systemd:
+def units() -> SystemdClass:
     """The units of this node."""
-    return Systemd({}, INHERITED)
+    return SystemdClass({}, INHERITED)
 
 
 @cache
@@ -121,7 +121,7 @@ def parse_metadata(data: bytes) -> AgentMetadata:
     root = parse_xml(data)
     parameters = [_parameter(e) for e in descendants(root) if e.tag == "parameter"]
     actions = [
-        Action(e.get("name", ""), tuple((str(k), str(v)) for k, v in e.attrib.items() if k != "name"))
+        AdvisedAction(e.get("name", ""), tuple((str(k), str(v)) for k, v in e.attrib.items() if k != "name"))
         for e in descendants(root)
         if e.tag == "action"
     ]
@@ -151,12 +151,12 @@ def _text(element: Element, tag: str) -> str:
     return next(((child.text or "").strip() for child in children(element) if child.tag == tag), "")
 
 
-def _parameter(element: Element) -> Parameter:
+def _parameter(element: Element) -> AgentParameter:
     content = next((child for child in children(element) if child.tag == "content"), None)
     values = () if content is None else tuple(e.get("value", "") for e in children(content) if e.tag == "option")
     deprecated = next((child for child in children(element) if child.tag == "deprecated"), None)
     replacements = () if deprecated is None else tuple(child.get("name", "") for child in children(deprecated))
-    return Parameter(
+    return AgentParameter(
         element.get("name", ""),
         element.get("required", "0").lower() in _TRUE,
         element.get("unique", "0").lower() in _TRUE,

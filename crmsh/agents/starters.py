@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from lrmd.classes.agent_class import entries, read_text
-from lrmd.classes.systemd import GENERATED, Systemd, unit_name
+from lrmd.classes.systemd import GENERATED, SystemdClass, unit_name
 from lrmd.systemd.states import NOTHING
 
 _LINKS = (".wants", ".requires", ".upholds")
@@ -24,7 +24,7 @@ _AT_EVERY_BOOT = ("sysinit.target", "basic.target", "multi-user.target")
 _OF_THE_CLUSTER = ("heartbeat.service", "pacemaker.service", "corosync.service")
 
 
-class Wanted(NamedTuple):
+class Starter(NamedTuple):
     """Why a unit is started without being asked."""
 
     unit: str
@@ -35,7 +35,7 @@ class Wanted(NamedTuple):
 class Starters:
     """The units of this node at one moment."""
 
-    def __init__(self, units: Systemd) -> None:
+    def __init__(self, units: SystemdClass) -> None:
         self._units = units
         self._settings: dict[str, dict[str, list[str]]] = {}
 
@@ -51,7 +51,7 @@ class Starters:
         """Whether this is an alias that `systemctl enable` has made."""
         return unit_name(name) in self._said(self.own_name(name), "Alias")
 
-    def wanted(self, name: str, seen: frozenset[str] = frozenset()) -> Wanted | None:
+    def wanted(self, name: str, seen: frozenset[str] = frozenset()) -> Starter | None:
         """What has this unit started without being asked, at boot mostly; None where nothing has."""
         unit = self.own_name(name)
         if unit in seen or unit in _OF_THE_CLUSTER or self._units.is_masked(unit):
@@ -59,11 +59,11 @@ class Starters:
         others = []
         for place in self._links.get(unit, ()):
             if not place.parent.name.startswith(GENERATED) or place.stem.endswith(".target"):
-                return Wanted(short(unit), place.stem)
+                return Starter(short(unit), place.stem)
             others.append(place.stem)  # `disable` does not take that link away: this unit runs where the other does
         others += [other for other in self._files if unit in self._said(other, *_PULLS)]
         if target := next((other for other in others if other in _AT_EVERY_BOOT), None):
-            return Wanted(short(unit), target)
+            return Starter(short(unit), target)
         return next(filter(None, (self.wanted(other, seen | {unit}) for other in others)), None)
 
     def triggers(self, name: str) -> list[str]:

@@ -26,7 +26,7 @@ _RIGHT, _NOT_RUNNING, _PROMOTED = 0, 7, 8
 _REFUSALS = (2, 5, 6)
 
 
-class Finding(Struct, frozen=True):
+class TrialFinding(Struct, frozen=True):
     """What was looked at, and what is wrong with it; nothing where it is right."""
 
     what: str
@@ -39,7 +39,7 @@ class Finding(Struct, frozen=True):
         return not self.said
 
 
-class Step(Struct, frozen=True):
+class TrialStep(Struct, frozen=True):
     """One action, in which situation, and the exit codes that are right then."""
 
     action: str
@@ -49,74 +49,74 @@ class Step(Struct, frozen=True):
     is_advice: bool = False
 
 
-_WATCH = Step("monitor", "of what runs", interval_ms=_INTERVAL_MS)
-_GONE = Step("monitor", "after the stop", (_NOT_RUNNING,))
+_WATCH = TrialStep("monitor", "of what runs", interval_ms=_INTERVAL_MS)
+_GONE = TrialStep("monitor", "after the stop", (_NOT_RUNNING,))
 _LIFE = (
     _WATCH,
-    Step("monitor", "that asks what runs here (a probe)"),
-    Step("start", "of what runs already"),
+    TrialStep("monitor", "that asks what runs here (a probe)"),
+    TrialStep("start", "of what runs already"),
     _WATCH,
 )
-_END = (Step("stop"), _GONE, Step("stop", "of what is stopped already"), _GONE)
+_END = (TrialStep("stop"), _GONE, TrialStep("stop", "of what is stopped already"), _GONE)
 _PROMOTION = (
-    Step("demote", "of what is not promoted"),
-    Step("promote"),
-    Step("monitor", "of what is promoted", (_PROMOTED,), _INTERVAL_MS),
-    Step("promote", "of what is promoted already"),
-    Step("demote"),
+    TrialStep("demote", "of what is not promoted"),
+    TrialStep("promote"),
+    TrialStep("monitor", "of what is promoted", (_PROMOTED,), _INTERVAL_MS),
+    TrialStep("promote", "of what is promoted already"),
+    TrialStep("demote"),
     _WATCH,
 )
 
 
-def try_agent(agent: AgentName, file: str, parameters: dict[str, str]) -> Iterator[Finding]:
+def try_agent(agent: AgentName, file: str, parameters: dict[str, str]) -> Iterator[TrialFinding]:
     """Yield what was found, step by step. `file`: where the agent lies, if it is not installed.
 
     It ends early where to go on would say nothing new, or would end a service that somebody needs.
     """
     trial = _Trial(agent, file, parameters)
-    said = trial.ask(Step("meta-data"))
+    said = trial.ask(TrialStep("meta-data"))
     try:
         metadata = parse_metadata(said.output)
     except MalformedXml as error:
-        yield Finding("meta-data", said.reason or f"it is no XML: {error}")
+        yield TrialFinding("meta-data", said.reason or f"it is no XML: {error}")
         return
-    yield trial.judge(Step("meta-data"), said)
+    yield trial.judge(TrialStep("meta-data"), said)
     yield from check_metadata(metadata, agent.type)
     trial.metadata = metadata
-    for step in (Step("validate-all"), Step("monitor", "before the first start", (_NOT_RUNNING,))):
+    for step in (TrialStep("validate-all"), TrialStep("monitor", "before the first start", (_NOT_RUNNING,))):
         finding = trial.run(step)
         yield finding
         if not finding.good:
             return
-    yield trial.run(Step("stop", "of what was never started"))
+    yield trial.run(TrialStep("stop", "of what was never started"))
     try:
         yield from _live(trial)
     finally:
-        trial.ask(Step("stop"))
+        trial.ask(TrialStep("stop"))
     yield from _mistakes(trial)
 
 
-def _live(trial: _Trial) -> Iterator[Finding]:
-    started = trial.run(Step("start"))
+def _live(trial: _Trial) -> Iterator[TrialFinding]:
+    started = trial.run(TrialStep("start"))
     yield started
     if not started.good:
         return
     actions = {action.name for action in trial.metadata.actions}
     steps = list(_LIFE)
-    steps += [Step(each) for each in ("notify", "reload", "reload-agent") if each in actions]
+    steps += [TrialStep(each) for each in ("notify", "reload", "reload-agent") if each in actions]
     steps += _PROMOTION if "promote" in actions else ()
-    for step in (*steps, *_END, Step("start", "after a stop"), _WATCH, *_END[:2]):
+    for step in (*steps, *_END, TrialStep("start", "after a stop"), _WATCH, *_END[:2]):
         yield trial.run(step)
 
 
-def _mistakes(trial: _Trial) -> Iterator[Finding]:
+def _mistakes(trial: _Trial) -> Iterator[TrialFinding]:
     """What typing errors in the configuration lead to."""
-    yield trial.run(Step("no-such-action", codes=(3,), is_advice=True))
+    yield trial.run(TrialStep("no-such-action", codes=(3,), is_advice=True))
     if any(parameter.required for parameter in trial.metadata.parameters):
         trial.parameters = {}
-        yield trial.run(Step("start", "without parameters", _REFUSALS))
+        yield trial.run(TrialStep("start", "without parameters", _REFUSALS))
         # a stop that fails gets the node fenced, though nothing runs
-        yield trial.run(Step("stop", "without parameters", is_advice=True))
+        yield trial.run(TrialStep("stop", "without parameters", is_advice=True))
 
 
 class _Trial:
@@ -128,25 +128,25 @@ class _Trial:
         self.parameters = parameters
         self.metadata = AgentMetadata("", "", "", "", (), ())
 
-    def run(self, step: Step) -> Finding:
+    def run(self, step: TrialStep) -> TrialFinding:
         """Do it, and judge the answer."""
         return self.judge(step, self.ask(step))
 
-    def ask(self, step: Step) -> Answered:
+    def ask(self, step: TrialStep) -> Answered:
         """Have the agent do it, within the time that it advises itself."""
         limit_ms = _advised_ms(self.metadata, step.action)
         operation = Operation(UNNAMED, self.agent, step.action, step.interval_ms, limit_ms, self.parameters)
         return ask_agent(operation, self.file)
 
-    def judge(self, step: Step, ran: Answered) -> Finding:
+    def judge(self, step: TrialStep, ran: Answered) -> TrialFinding:
         """Compare the exit code with what is right."""
         what = f"{step.action} {step.when}".strip()
         if ran.code in step.codes:
-            return Finding(what)
+            return TrialFinding(what)
         expected = " or ".join(f"{code} ({CODE_WORDS[code]})" for code in step.codes)
         text = f"exit code {ran.code} ({CODE_WORDS.get(ran.code, 'unknown')}), expected {expected}"
         reason = ran.reason or ran.err.strip().rpartition("\n")[2]
-        return Finding(what, f"{text}: {reason}" if reason else text, step.is_advice)
+        return TrialFinding(what, f"{text}: {reason}" if reason else text, step.is_advice)
 
 
 def _advised_ms(metadata: AgentMetadata, action: str) -> int:
@@ -155,19 +155,21 @@ def _advised_ms(metadata: AgentMetadata, action: str) -> int:
     return interval_ms_or(advised[0] if advised else None, LIMIT_MS) or LIMIT_MS
 
 
-def check_metadata(metadata: AgentMetadata, name: str) -> Iterator[Finding]:
+def check_metadata(metadata: AgentMetadata, name: str) -> Iterator[TrialFinding]:
     """What tools and people miss in an agent's description of itself."""
     if metadata.name != name:
-        yield Finding("name in the meta-data", f"it is '{metadata.name}', the file's is '{name}'")
+        yield TrialFinding("name in the meta-data", f"it is '{metadata.name}', the file's is '{name}'")
     actions = {action.name: dict(action.attributes) for action in metadata.actions}
     missing = [each for each in _NEEDED if each not in actions]
-    yield Finding("actions in the meta-data", f"{', '.join(missing)} missing" if missing else "")
+    yield TrialFinding("actions in the meta-data", f"{', '.join(missing)} missing" if missing else "")
     untimed = [each for each, attributes in actions.items() if "timeout" not in attributes]
-    yield Finding("timeouts in the meta-data", f"{', '.join(untimed)} without one" if untimed else "", is_advice=True)
+    yield TrialFinding(
+        "timeouts in the meta-data", f"{', '.join(untimed)} without one" if untimed else "", is_advice=True
+    )
     names = [parameter.name for parameter in metadata.parameters]
     twice = sorted({each for each in names if names.count(each) > 1})
-    yield Finding("parameters in the meta-data", f"{', '.join(twice)} described twice" if twice else "")
+    yield TrialFinding("parameters in the meta-data", f"{', '.join(twice)} described twice" if twice else "")
     silent = [each.name for each in metadata.parameters if not (each.short and each.long and each.kind)]
     silent += [] if metadata.short and metadata.long else ["the agent"]
     text = f"{', '.join(silent)} without shortdesc, longdesc or type" if silent else ""
-    yield Finding("descriptions in the meta-data", text, is_advice=True)
+    yield TrialFinding("descriptions in the meta-data", text, is_advice=True)

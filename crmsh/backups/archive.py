@@ -49,7 +49,7 @@ class SavedFile(Struct, frozen=True):
     group: str = "root"
 
 
-class Origin(Struct, frozen=True):
+class BackupOrigin(Struct, frozen=True):
     """Where and when a backup was made, and what is known of that node besides its files."""
 
     node: str
@@ -68,7 +68,7 @@ class Origin(Struct, frozen=True):
 class Backup(Struct, frozen=True):
     """A whole cluster, but for its services' own software and data."""
 
-    origin: Origin
+    origin: BackupOrigin
     cib: bytes
     files: tuple[SavedFile, ...]
 
@@ -87,7 +87,7 @@ class _Format(Struct, frozen=True):
 
 
 class _Contents(_Format, frozen=True):
-    origin: Origin
+    origin: BackupOrigin
     cib_sha256: str
     files: tuple[_Entry, ...]
 

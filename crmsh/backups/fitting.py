@@ -22,7 +22,7 @@ from cib.requests import Request
 from cib.schema import validate
 from cib.settings import set_property
 from crmsh.backups import needs
-from crmsh.backups.archive import Backup, Origin, SavedFile
+from crmsh.backups.archive import Backup, BackupOrigin, SavedFile
 from crmsh.ground.failure import Failure
 from crmsh.joining.links import translated
 from crmsh.joining.messages import Finding, Interface, Machine
@@ -114,7 +114,7 @@ def _unusable(problems: Sequence[Problem], source: str) -> Failure:
     return Failure(exit_codes.CONFIG, f"no node can start with the files of {source}", lines)
 
 
-def _ha_cf(data: bytes, saved: HaConfig, origin: Origin, here: Machine, moved: Mapping[str, str]) -> bytes:
+def _ha_cf(data: bytes, saved: HaConfig, origin: BackupOrigin, here: Machine, moved: Mapping[str, str]) -> bytes:
     """With the nodes' addresses of today, and this machine's names of interfaces."""
     text = data.decode(errors="surrogateescape")
     used = [each for each in origin.interfaces if any(link.device == each.device for link in saved.links)]

@@ -8,18 +8,18 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from crmsh.backups.archive import Origin, SavedFile
+from crmsh.backups.archive import BackupOrigin, SavedFile
 from crmsh.ground.whole_files import write_whole
 from crmsh.joining import service
 from crmsh.joining.entering import leave_no_trace
 from crmsh.joining.messages import File, Finding
-from crmsh.joining.node_files import Entrance, belongs_to_one_cluster
+from crmsh.joining.node_files import JoinFiles, belongs_to_one_cluster
 from heartbeat.by_systemd import SYSTEMD
 from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
 
 
-def missing_packages(origin: Origin, root: Path = Path("/")) -> Iterator[Finding]:
+def missing_packages(origin: BackupOrigin, root: Path = Path("/")) -> Iterator[Finding]:
     """A service whose agent is missing would be stopped, or never be started."""
     for name, package in origin.packaged.items():
         if not (root / name.lstrip("/")).exists():
@@ -28,16 +28,16 @@ def missing_packages(origin: Origin, root: Path = Path("/")) -> Iterator[Finding
 
 def restore(
     files: Sequence[SavedFile],
-    origin: Origin,
+    origin: BackupOrigin,
     directories: NodeDirectories,
     tell: Callable[[str], None],
     root: Path = Path("/"),
 ) -> None:
     """Let this machine be a node with these files. Where that fails, it is as before. Raises Failure, OSError.
 
-    What is done stays open at the node's `Entrance`, to be kept.
+    What is done stays open at the node's `JoinFiles`, to be kept.
     """
-    entrance = Entrance(directories)
+    entrance = JoinFiles(directories)
     tops = {"config": directories.config, "state": directories.state, "machine": root}
     of_cluster = []
     with ExitStack() as undo:

@@ -16,7 +16,7 @@ import msgspec
 
 from crmsh.ground.failure import Failure
 from heartbeat.authkeys import AuthKeys
-from heartbeat.datagram_seal import DATAGRAM_BYTES_MAX, DatagramOpener, Refused
+from heartbeat.datagram_seal import DATAGRAM_BYTES_MAX, DatagramOpener, DatagramRefused
 from heartbeat.ha_cf import HaConfig
 from heartbeat.links import LinkError, open_links
 from heartbeat.packets import Heartbeat, Packet
@@ -37,7 +37,7 @@ def heard(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbeat]:
         until = time.monotonic() + _BEATS * config.keepalive / 1000
         while (left := until - time.monotonic()) > 0:
             for ready in select.select(list(links), [], [], left)[0]:
-                with suppress(OSError, Refused, msgspec.MsgspecError):  # another cluster may have the same port
+                with suppress(OSError, DatagramRefused, msgspec.MsgspecError):  # another cluster may have the same port
                     opened = opener.open(ready.recv(DATAGRAM_BYTES_MAX), links[ready])
                     if isinstance(packet := msgspec.msgpack.decode(opened.payload, type=Packet), Heartbeat):
                         found[opened.sender.name] = packet

@@ -17,7 +17,7 @@ from cib.document import Document
 from cib.schema import validate
 from cib.store import Store
 from crmsh.backups import needs
-from crmsh.backups.archive import BYTES_MAX, Backup, Origin, Place, SavedFile, from_bytes, to_bytes
+from crmsh.backups.archive import BYTES_MAX, Backup, BackupOrigin, Place, SavedFile, from_bytes, to_bytes
 from crmsh.ground.failure import Failure
 from crmsh.ground.whole_files import write_whole
 from crmsh.joining.machine import interfaces
@@ -68,7 +68,7 @@ def take(document: Document, directories: NodeDirectories, root: Path = Path("/"
         *_saved("state", directories.state, _below(directories.state / "secrets")),
         *_saved("machine", root, (path for path in machine if not path.is_relative_to(directories.config))),
     )
-    origin = Origin(
+    origin = BackupOrigin(
         here,
         int(time.time()),
         VERSION,

@@ -16,7 +16,7 @@ from typing import NoReturn
 
 from cib.errors import CibError
 from crmd.client_errors import ClientError
-from crmsh.ground.envelope import Tag, envelope, finish
+from crmsh.ground.envelope import XmlTag, envelope, finish
 from crmsh.ground.failure import NO_TEXT, Failure, in_words, is_about_characters
 from crmsh.ground.options import REQUIRED, VERSION_LINE, Option, Parsed, UsageError, help_text, parse
 from ipc import exit_codes
@@ -80,7 +80,7 @@ def _common(option: Option, formats: tuple[str, ...]) -> Option:
                   option.section)  # fmt: skip
 
 
-class Call:
+class ToolCall:
     """One run of a tool: what was given, and the envelope that an answer in XML goes into."""
 
     __slots__ = ("_root", "arguments", "errors", "form", "given", "tool", "whole")
@@ -90,7 +90,7 @@ class Call:
         self.form = given.get("output-as", tool.formats[0])
         self.errors: list[str] = []
         """Lines for the answer's list of errors, although the call did not fail."""
-        self._root: Tag | None = None
+        self._root: XmlTag | None = None
         self.whole = False
         """Set by a tool that has written its XML with envelope and status itself."""
 
@@ -105,7 +105,7 @@ class Call:
         return " ".join([self.tool.name, *(_quoted(word) for word in self.arguments)])
 
     @property
-    def root(self) -> Tag:
+    def root(self) -> XmlTag:
         """The envelope."""
         if self._root is None:
             self._root = envelope(self.request)
@@ -140,7 +140,7 @@ def _quoted(word: str) -> str:
     return f"'{escaped}'"
 
 
-def run(tool: Tool, argv: list[str] | None, body: Callable[[Call], int]) -> int:
+def run(tool: Tool, argv: list[str] | None, body: Callable[[ToolCall], int]) -> int:
     """Run a tool: `body` answers and returns the exit code, or raises UsageError, Failure, CibError or ClientError."""
     arguments = sys.argv[1:] if argv is None else argv
     for name in ("stdout", "stderr"):
@@ -158,7 +158,7 @@ def run(tool: Tool, argv: list[str] | None, body: Callable[[Call], int]) -> int:
     if given.has("version"):
         sys.stdout.write(VERSION_LINE + (tool.about() if tool.about is not None else ""))
         return exit_codes.OK
-    call = Call(tool, arguments, given)
+    call = ToolCall(tool, arguments, given)
     if call.form not in tool.formats:
         sys.stderr.write(f"{tool.name}: Unknown output format {call.form}: expected {', '.join(tool.formats)}\n")
         return exit_codes.USAGE
@@ -207,7 +207,7 @@ def leave(code: int) -> NoReturn:
     _exit(code)
 
 
-def _guarded(call: Call, body: Callable[[Call], int]) -> int:
+def _guarded(call: ToolCall, body: Callable[[ToolCall], int]) -> int:
     try:
         code = _carried_out(call, body)
         sys.stdout.flush()
@@ -221,7 +221,7 @@ def _guarded(call: Call, body: Callable[[Call], int]) -> int:
     return code
 
 
-def _carried_out(call: Call, body: Callable[[Call], int]) -> int:
+def _carried_out(call: ToolCall, body: Callable[[ToolCall], int]) -> int:
     name, given = call.tool.name, call.given
     try:
         if given.words and not call.tool.words:

@@ -37,14 +37,14 @@ _SAYS_WHOM = frozenset({"pcmk_host_list", "pcmk_host_map", "pcmk_host_check"})
 _UNDERSTOOD_EVERYWHERE = ("OCF_CHECK_LEVEL", "trace_ra", "trace_file")
 
 
-class Executor(Protocol):
+class AgentSource(Protocol):
     """Who knows the agents that this process can't find, because its environment is another than the executor's."""
 
     def metadata(self, agent: str) -> bytes:
         """The agent's meta-data. Raises crmd.client.ClientError."""
 
 
-def check_agents(copy: WorkingCopy, executor: Executor | None) -> list[Report]:
+def check_agents(copy: WorkingCopy, executor: AgentSource | None) -> list[Report]:
     """Report agents that are not on this node, and parameters that are missing or unknown to the agent.
 
     Without an executor only those agents are known that this process finds.
@@ -68,7 +68,7 @@ def _new_clashes(copy: WorkingCopy, changed: list[Element], known: Known) -> lis
     return [as_warnings([each])[0] if (each.id, each.text) in old else each for each in found]
 
 
-def _asking(executor: Executor | None) -> Known:
+def _asking(executor: AgentSource | None) -> Known:
     """The meta-data of agents on this node, each looked for once."""
 
     @cache
@@ -79,12 +79,12 @@ def _asking(executor: Executor | None) -> Known:
     return known
 
 
-def check_agent(copy: WorkingCopy, element: Element, executor: Executor | None) -> list[Report]:
+def check_agent(copy: WorkingCopy, element: Element, executor: AgentSource | None) -> list[Report]:
     """As `check_agents`, about one primitive."""
     return _check_agent(copy, element, executor, UnitsCheck(copy.cib))
 
 
-def _check_agent(copy: WorkingCopy, element: Element, executor: Executor | None, units: UnitsCheck) -> list[Report]:
+def _check_agent(copy: WorkingCopy, element: Element, executor: AgentSource | None, units: UnitsCheck) -> list[Report]:
     template = copy.find(element.get("template", ""))
     source = element if template is None else template
     standard, provider, kind = (source.get(name, "") for name in ("class", "provider", "type"))
@@ -148,7 +148,7 @@ def _short_timeouts(element: Element, metadata: AgentMetadata) -> list[Report]:
     return reports
 
 
-def _ask(executor: Executor, standard: str, provider: str, kind: str) -> AgentMetadata | None:
+def _ask(executor: AgentSource, standard: str, provider: str, kind: str) -> AgentMetadata | None:
     try:
         return parse_metadata(executor.metadata(":".join(part for part in (standard, provider, kind) if part)))
     except (ClientError, MalformedXml):

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.setting import Setting
-from crmsh.ground.envelope import Tag
+from crmsh.ground.envelope import XmlTag
 from ipc.version import VERSION
 
 TITLE = "Cluster options"
@@ -25,9 +25,9 @@ def _listed() -> Iterator[tuple[str, Setting]]:
             yield name, option
 
 
-def options_xml() -> Tag:
+def options_xml() -> XmlTag:
     """Return all options as meta-data, the form in which front ends read them."""
-    agent = Tag("resource-agent", name="cluster-options", version=VERSION)
+    agent = XmlTag("resource-agent", name="cluster-options", version=VERSION)
     agent.add("version", "1.1")
     agent.add("longdesc", ABOUT, lang="en")
     agent.add("shortdesc", TITLE, lang="en")

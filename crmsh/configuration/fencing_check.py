@@ -9,7 +9,7 @@ from cib.document import Document
 from cib.values.reports import Report
 from crmd.recorded.fencing_link import devices_of
 from crmsh.ground.errors import did_you_mean
-from stonith.device import Device, Level, is_same_node
+from stonith.device import Device, TopologyLevel, is_same_node
 from stonith.events import DevicesChanged
 from stonith.hosts import in_static_list, parse_host_list, static_names
 from stonith.topology import UnreadableLevel, levels_for, pattern_problem
@@ -71,14 +71,14 @@ def _check_levels(document: Document, names: list[str]) -> Iterable[Report]:
         if level.target and not any(is_same_node(level.target, name) for name in names):
             text = f"no node has the name '{level.target}'{did_you_mean(level.target, names)}"
         elif level.target_pattern and not pattern_problem(level.target_pattern):
-            means = Level(level.target_pattern, level.index, level.devices, "pattern")
+            means = TopologyLevel(level.target_pattern, level.index, level.devices, "pattern")
             if not any(levels_for(name, (means,)) for name in names):
                 text = f"no node has a name that matches '{level.target_pattern}' (a POSIX extended expression)"
         if text:
             yield Report("fencing.level", "warning", f"{text}, so it is never used", "fencing-level", level.id)
 
 
-def _check_use(devices: tuple[Device, ...], levels: tuple[Level, ...], names: list[str]) -> Iterable[Report]:
+def _check_use(devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...], names: list[str]) -> Iterable[Report]:
     """A device that answers for nobody is taken for protection that is not there."""
     try:
         levels_of = {name: levels_for(name, levels) for name in names}
@@ -101,7 +101,7 @@ def _check_use(devices: tuple[Device, ...], levels: tuple[Level, ...], names: li
             yield Report("fencing.device", "warning", text, "primitive", device.id)
 
 
-def _is_used(device: Device, levels: list[Level] | None) -> bool:
+def _is_used(device: Device, levels: list[TopologyLevel] | None) -> bool:
     return levels is None or any(device.id in level.devices for level in levels)
 
 
@@ -111,11 +111,11 @@ def _has_capitals(device: Device) -> bool:
     return not device.agent.startswith("fence_") and any(node != node.lower() for node in nodes)
 
 
-def _is_enough(device: Device, levels: list[Level] | None) -> bool:
+def _is_enough(device: Device, levels: list[TopologyLevel] | None) -> bool:
     return levels is None or any(level.devices == (device.id,) for level in levels)
 
 
-def _why_not(name: str, devices: tuple[Device, ...], levels: tuple[Level, ...]) -> str:
+def _why_not(name: str, devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...]) -> str:
     """Why nothing can fence a node; empty where something may."""
     usable = {device.id for device in devices if _may_fence(device, name)}
     try:

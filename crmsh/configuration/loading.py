@@ -50,7 +50,7 @@ _COMMANDS = ("commit", "verify", "configure", "exit", "quit", "bye", "end", "up"
 _PARTS = ("params", "meta", "op", "operations", "utilization", "attributes", "rule")
 
 
-class Entry(Struct, frozen=True):
+class LoadedObject(Struct, frozen=True):
     """An object of a text: the number of its line, and the remarks above it."""
 
     line: int
@@ -58,9 +58,9 @@ class Entry(Struct, frozen=True):
     remarks: tuple[str, ...] = ()
 
 
-def parse_text(text: str, source: str) -> list[Entry]:
+def parse_text(text: str, source: str) -> list[LoadedObject]:
     """The objects of a text. Raises Failure that lists every faulty line."""
-    entries: list[Entry] = []
+    entries: list[LoadedObject] = []
     remarks: list[str] = []
     problems: list[str] = []
     for number, line in logical_lines(text):
@@ -72,7 +72,7 @@ def parse_text(text: str, source: str) -> list[Entry]:
             problems.append(f"{source}:{number}: '{line.split()[0]}' is a command, not an object: {way}")
             continue
         try:
-            entries.append(Entry(number, parse_line(line), tuple(remarks)))
+            entries.append(LoadedObject(number, parse_line(line), tuple(remarks)))
         except LanguageError as error:
             place = line_at(text, number, error.start)
             hint = _hint(line[max(error.start, 0) : error.end], is_first=place == number)
@@ -83,7 +83,7 @@ def parse_text(text: str, source: str) -> list[Entry]:
         raise Failure(exit_codes.ERROR, sentence, tuple(problems))
     if remarks and entries:
         last = entries.pop()  # nothing follows that they could belong to
-        entries.append(Entry(last.line, last.thing, (*last.remarks, *remarks)))
+        entries.append(LoadedObject(last.line, last.thing, (*last.remarks, *remarks)))
     return entries
 
 

@@ -11,7 +11,7 @@ from crmsh.agents.metadata import units
 from crmsh.agents.starters import Starters, short
 from lrmd.class_codes import SCRIPTS
 from lrmd.classes.handover import unit_of
-from lrmd.classes.lsb import Lsb
+from lrmd.classes.lsb import LsbClass
 from lrmd.classes.systemd import unit_name
 from lrmd.systemd import drop_in
 
@@ -84,7 +84,7 @@ class UnitsCheck:
 
     def _about_masked(self, script: str) -> Iterator[tuple[str, str]]:
         unit = short(unit_of(script))
-        if not Lsb({}, INHERITED).hands_over(script):
+        if not LsbClass({}, INHERITED).hands_over(script):
             return
         if self._units.is_masked_by_package(unit):
             yield "agent.nothing", f"the script {script} does nothing beside systemd: its package has masked the unit"

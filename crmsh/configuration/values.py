@@ -9,14 +9,14 @@ from crmsh.configuration.sections import object_id
 from crmsh.ground.errors import LanguageError, did_you_mean
 
 
-class Named(Protocol):
+class HasNames(Protocol):
     """Something with objects that have names."""
 
     def find(self, identifier: str) -> Element | None:
         """The object of that name."""
 
 
-def find_value(copy: Named, path: str) -> tuple[Element, str]:
+def find_value(copy: HasNames, path: str) -> tuple[Element, str]:
     """The element and the attribute that hold a value: `ID.NAME`, `ID.OPERATION[.INTERVAL].NAME`.
 
     Raises LanguageError.
@@ -46,7 +46,7 @@ def find_value(copy: Named, path: str) -> tuple[Element, str]:
     raise LanguageError("set", f"'{object_id(element)}' has no '{'.'.join(words)}'{did_you_mean(words[-1], names)}")
 
 
-def _longest_id(copy: Named, path: str) -> tuple[Element | None, list[str]]:
+def _longest_id(copy: HasNames, path: str) -> tuple[Element | None, list[str]]:
     """An id may itself have dots: the longest beginning that names an object."""
     parts = path.split(".")
     for length in range(len(parts) - 1, 0, -1):

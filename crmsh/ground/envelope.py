@@ -8,7 +8,7 @@ from ipc.markup import in_quotes, in_text
 API_VERSION = "2.42"
 
 
-class Tag:
+class XmlTag:
     """An element being written."""
 
     __slots__ = ("attributes", "below", "name", "raw", "text")
@@ -20,11 +20,11 @@ class Tag:
         self.attributes = {
             key.rstrip("_").replace("__", "-"): _value(value) for key, value in attributes.items() if value is not None
         }
-        self.below: list[Tag] = []
+        self.below: list[XmlTag] = []
 
-    def add(self, name: str, /, text: str = "", **attributes: object) -> Tag:
+    def add(self, name: str, /, text: str = "", **attributes: object) -> XmlTag:
         """A new last child."""
-        child = Tag(name, text, **attributes)
+        child = XmlTag(name, text, **attributes)
         self.below.append(child)
         return child
 
@@ -46,12 +46,12 @@ def _value(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def envelope(request: str) -> Tag:
+def envelope(request: str) -> XmlTag:
     """The outermost element of every tool's XML output."""
-    return Tag("pacemaker-result", api__version=API_VERSION, request=request)
+    return XmlTag("pacemaker-result", api__version=API_VERSION, request=request)
 
 
-def finish(root: Tag, code: int, errors: list[str] | tuple[str, ...] = ()) -> str:
+def finish(root: XmlTag, code: int, errors: list[str] | tuple[str, ...] = ()) -> str:
     """Close an envelope with the exit code; the whole text."""
     status = root.add("status", code=code, message=text_of(code))
     if errors:

@@ -10,7 +10,7 @@ from crmsh.history.kept_inputs import KeptInput
 from crmsh.simulation.document import read_document
 from crmsh.simulation.explanation import explain
 from crmsh.simulation.plans import plans, subject_of
-from crmsh.simulation.summary import Summary, summarize
+from crmsh.simulation.summary import TransitionSummary, summarize
 from crmsh.simulation.text import TextWriter
 from crmsh.status.reader import outline_of
 from ipc import exit_codes
@@ -26,7 +26,7 @@ from pengine.unpack import unpack_element
 from pengine.vocabulary import PRIMITIVE
 
 
-class Decision:
+class ReplayedDecision:
     """The policy engine's work on one input, at the time that it went by then. Raises Failure if it is unusable."""
 
     def __init__(self, kept: KeptInput, *, complete: bool = False) -> None:
@@ -47,7 +47,7 @@ class Decision:
                 build_graph(self._cluster)
         except CibError as error:
             raise Failure(error.rc, f"{kept.path}: {error}") from None
-        self.summary: Summary = summarize(self._cluster)
+        self.summary: TransitionSummary = summarize(self._cluster)
 
     def words(self) -> list[str]:
         """What was to be done, a few words for each plan."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable
 
-from crmsh.history.log_entry import Entry
+from crmsh.history.log_entry import LogEntry
 
-Filter = Callable[[Entry], bool]
+Filter = Callable[[LogEntry], bool]
 
 _TROUBLE = ("warning", "error", "critical")
 _MEMBERSHIP = (
@@ -19,14 +19,14 @@ _QUIET_ORDER = re.compile(r"\S+_(?:monitor|notify)_\d+ ")
 _TASKS = "start|stop|monitor|promote|demote|notify|migrate_to|migrate_from|reload|reload-agent|delete|cancel"
 
 
-def is_event(entry: Entry) -> bool:
+def is_event(entry: LogEntry) -> bool:
     """Whether something changed, or went wrong."""
     if entry.level in _TROUBLE or entry.event in _MEMBERSHIP:
         return True
     return entry.event == "order" and _QUIET_ORDER.match(entry.text) is None
 
 
-def is_notable(entry: Entry) -> bool:
+def is_notable(entry: LogEntry) -> bool:
     """Whether it is shown by default in logs: not what only developers look for."""
     return entry.level not in ("debug", "info")
 
@@ -36,7 +36,7 @@ def about_resources(names: Iterable[str]) -> Filter:
     chosen = "|".join(re.escape(name) for name in names)
     mention = re.compile(rf"(?<![\w.-])(?:{chosen})(?::\d+)?(?:_(?:{_TASKS})_\d+|(?![\w.-]|:\w))")
 
-    def fits(entry: Entry) -> bool:
+    def fits(entry: LogEntry) -> bool:
         return mention.search(entry.line) is not None
 
     return fits
@@ -47,7 +47,7 @@ def about_nodes(names: Iterable[str]) -> Filter:
     chosen = frozenset(names)
     mention = re.compile(rf"(?<![\w.-])(?:{'|'.join(map(re.escape, chosen))})(?![\w-]|\.\w)")
 
-    def fits(entry: Entry) -> bool:
+    def fits(entry: LogEntry) -> bool:
         if entry.event == "order" or not is_event(entry):
             return False
         if entry.node in chosen and entry.event.partition(".")[0] in ("node", "process", "view", "heartbeat"):
@@ -58,7 +58,7 @@ def about_nodes(names: Iterable[str]) -> Filter:
     return fits
 
 
-def tags_of(entries: Iterable[Entry]) -> list[str]:
+def tags_of(entries: Iterable[LogEntry]) -> list[str]:
     """Words for what went on: what was started, stopped, fenced, lost; `error` and `warning` where there were any."""
     found: dict[str, None] = {}
     for entry in entries:

@@ -14,13 +14,13 @@ from concurrent.futures import ThreadPoolExecutor
 import msgspec
 
 from crmd.client import Client, ClientError
-from crmd.incidents.files import DIRECTORY, Account, IncidentFiles
+from crmd.incidents.files import DIRECTORY, IncidentFiles, NodeIncidents
 from crmd.incidents.records import Incident, Outage, merged
 from crmsh.actions.other_nodes import AT_ONCE
 from crmsh.ground.durations import in_words
 from crmsh.ground.failure import Failure
 from crmsh.history.done import listed
-from crmsh.history.source import INCIDENTS, NodeFiles, Source
+from crmsh.history.source import INCIDENTS, HistorySource, NodeLogs
 from ipc import exit_codes
 
 
@@ -50,7 +50,7 @@ class Availability(msgspec.Struct, frozen=True):
     """How often each has occurred, the most frequent first."""
 
 
-def gather(source: Source, nodes: Iterable[str], since: int, until: int) -> Incidents:
+def gather(source: HistorySource, nodes: Iterable[str], since: int, until: int) -> Incidents:
     """`nodes`: all of a running cluster. Where it does not run here, this node's files are read. Raises Failure."""
     asked = _ask_members(nodes, since) if source.live else None
     if asked is None:
@@ -59,9 +59,9 @@ def gather(source: Source, nodes: Iterable[str], since: int, until: int) -> Inci
     return together(asked, since, until)
 
 
-def together(asked: Mapping[str, Account | str], since: int, until: int) -> Incidents:
+def together(asked: Mapping[str, NodeIncidents | str], since: int, until: int) -> Incidents:
     """`asked`: by node its account, or why there is none. Raises Failure where no node has one."""
-    accounts = [each for each in asked.values() if isinstance(each, Account)]
+    accounts = [each for each in asked.values() if isinstance(each, NodeIncidents)]
     missing = {node: each for node, each in asked.items() if isinstance(each, str)}
     if not accounts:
         whys = tuple(f"{node}: {why}" for node, why in missing.items())
@@ -72,7 +72,7 @@ def together(asked: Mapping[str, Account | str], since: int, until: int) -> Inci
     return Incidents(min(max(since, kept_since), until), until, within, missing)
 
 
-def _ask_members(nodes: Iterable[str], since: int) -> dict[str, Account | str] | None:
+def _ask_members(nodes: Iterable[str], since: int) -> dict[str, NodeIncidents | str] | None:
     try:
         with Client.connect() as client:
             names = list(dict.fromkeys((*client.state().members, *nodes)))
@@ -84,7 +84,7 @@ def _ask_members(nodes: Iterable[str], since: int) -> dict[str, Account | str] |
         return dict(zip(names, pool.map(lambda name: _ask(name, since), names), strict=True))
 
 
-def _ask(node: str, since: int) -> Account | str:
+def _ask(node: str, since: int) -> NodeIncidents | str:
     try:
         with Client.connect() as client:
             return account_in(client.incidents(node, since))
@@ -92,20 +92,20 @@ def _ask(node: str, since: int) -> Account | str:
         return error.text
 
 
-def account_in(answer: bytes) -> Account | str:
+def account_in(answer: bytes) -> NodeIncidents | str:
     """What a node has answered, or why that is no account."""
     try:
-        return msgspec.json.decode(zlib.decompress(answer), type=Account)
+        return msgspec.json.decode(zlib.decompress(answer), type=NodeIncidents)
     except (zlib.error, msgspec.MsgspecError) as error:
         return f"its answer can't be read: {error}"
 
 
-def _in_files(node: NodeFiles, since: int, *, is_live: bool) -> Account | str:
+def _in_files(node: NodeLogs, since: int, *, is_live: bool) -> NodeIncidents | str:
     directory = node.inputs.parent
     try:
         if is_live:
             return IncidentFiles(directory / DIRECTORY).account(since)
-        return msgspec.json.decode((directory / INCIDENTS).read_bytes(), type=Account)
+        return msgspec.json.decode((directory / INCIDENTS).read_bytes(), type=NodeIncidents)
     except OSError as error:
         return f"{error.filename}: {error.strerror}"
     except msgspec.MsgspecError as error:

@@ -37,7 +37,7 @@ _LEVELS: dict[str, Level] = {
 }  # fmt: skip
 
 
-class Entry(Struct, frozen=True):
+class LogEntry(Struct, frozen=True):
     """What was logged at one moment. `line` is all of it as it stands in the file, further lines included."""
 
     at: float
@@ -98,17 +98,17 @@ def _zone_of(offset: str) -> tzinfo:
     return fixed_zone(int(ahead.total_seconds()) * (-1 if offset[0] == "-" else 1))
 
 
-def read_entry(at: float, node: str, line: str) -> Entry:
+def read_entry(at: float, node: str, line: str) -> LogEntry:
     """Take a line apart that was written on a node."""
     start = _TIME.match(line)
     rest = line[start.end() :] if start is not None else line
     note = _NOTE.match(rest)
     if note is not None:
         text, event, fields = _take_apart(rest[note.end() :].rstrip())
-        return Entry(at, node, line, _LEVELS[note[3]], text, note[2], event, fields)
+        return LogEntry(at, node, line, _LEVELS[note[3]], text, note[2], event, fields)
     said = _LEVEL_WORD.search(rest[:200])
     level = _LEVELS[said[1].lower()] if said is not None else "info"
-    return Entry(at, node, line, level, rest.strip(), (start[1] or "") if start is not None else "")
+    return LogEntry(at, node, line, level, rest.strip(), (start[1] or "") if start is not None else "")
 
 
 def _take_apart(said: str) -> tuple[str, str, dict[str, str]]:

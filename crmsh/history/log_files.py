@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import IO
 
 from crmsh.ground.packing import is_packed, open_unpacked
-from crmsh.history.log_entry import Entry, LineClock, read_entry
+from crmsh.history.log_entry import LineClock, LogEntry, read_entry
 
 LINE_BYTES_MAX = 65_536
 """Of a longer line the rest counts as a further line."""
@@ -46,12 +46,12 @@ def lines_between(path: Path, since: float, until: float, zone: tzinfo) -> Itera
                 yield from within(file, clock, since, until)
 
 
-def entries_between(path: Path, node: str, since: float, until: float, zone: tzinfo) -> Iterator[Entry]:
+def entries_between(path: Path, node: str, since: float, until: float, zone: tzinfo) -> Iterator[LogEntry]:
     """As `lines_between`, taken apart."""
     return (read_entry(at, node, line) for at, line in lines_between(path, since, until, zone))
 
 
-def merged(streams: Iterable[Iterator[Entry]]) -> Iterator[Entry]:
+def merged(streams: Iterable[Iterator[LogEntry]]) -> Iterator[LogEntry]:
     """The entries of several logs by their time."""
     return heapq.merge(*streams, key=lambda entry: entry.at)
 

@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from crmsh.ground.packing import is_packed, open_unpacked
 from crmsh.history.kept_file import KeptFile
-from crmsh.history.log_entry import Entry, LineClock, read_entry
+from crmsh.history.log_entry import LineClock, LogEntry, read_entry
 from crmsh.history.log_files import DISORDER_S, place_of, within
 
 WINDOW_BYTES = 16 << 20
@@ -32,7 +32,7 @@ _QUIET = re.compile(r"^.{15,200}?\[\d+\]:?(?: \([^()]{1,100}\))?\s+(?:info|debug
 class Window(Struct, frozen=True):
     """What was read, by time. `since`: from when on nothing is missing."""
 
-    entries: list[Entry]
+    entries: list[LogEntry]
     since: float
     begins: float | None = None
     """When the log itself begins, where that is within the time frame."""
@@ -52,7 +52,7 @@ def newest(
 
     Without `everything` those are left out that daemons write for developers alone, which may be most of a log.
     """
-    parts: list[list[Entry]] = []
+    parts: list[list[LogEntry]] = []
     first: float | None = None
     for file in _by_age(files):
         if file.changed_at < since - DISORDER_S:
@@ -83,7 +83,7 @@ def last_written(file: KeptFile, zone: tzinfo) -> float | None:
     return max(written, default=None)
 
 
-def following(files: Sequence[KeptFile], node: str, since: float, until: float, zone: tzinfo) -> Iterator[Entry]:
+def following(files: Sequence[KeptFile], node: str, since: float, until: float, zone: tzinfo) -> Iterator[LogEntry]:
     """What comes next, from `since` on, for AFTER_BYTES. Raises OSError and Failure."""
     left = AFTER_BYTES
     for file in reversed(_by_age(files)):

@@ -37,7 +37,7 @@ UNPACKED_BYTES_MAX = 4 << 30
 """A packed report that holds more is refused: it would fill the disk."""
 
 
-class NodeFiles(Struct, frozen=True):
+class NodeLogs(Struct, frozen=True):
     """What there is of one node."""
 
     name: str
@@ -47,11 +47,11 @@ class NodeFiles(Struct, frozen=True):
     cib: Path | None = None
 
 
-class Source(Struct, frozen=True):
+class HistorySource(Struct, frozen=True):
     """Nodes with their files. `name`: live, or the report's path."""
 
     name: str
-    nodes: tuple[NodeFiles, ...]
+    nodes: tuple[NodeLogs, ...]
     unpacked: WorkingDirectory | None = None
     """Removed when the source is given up."""
 
@@ -66,31 +66,31 @@ class Source(Struct, frozen=True):
             self.unpacked.remove()
 
 
-def open_source(name: str) -> Source:
+def open_source(name: str) -> HistorySource:
     """The source that people name: `live`, a directory or a packed report. Raises Failure."""
     if name == LIVE:
         return live_source(NodeDirectories.from_environment())
     path = Path(name).expanduser()
     if path.is_dir():
-        return Source(str(path), _nodes_below(path, name))
+        return HistorySource(str(path), _nodes_below(path, name))
     if not path.exists():
         raise Failure(exit_codes.NO_SUCH, f"there is no report {name}: 'crm report {name}' makes one")
     clear_up(None, "crm-history-")
     directory = WorkingDirectory(None, "crm-history-")
     try:
         unpack(path, directory.path)
-        return Source(str(path), _nodes_below(directory.path, name), directory)
+        return HistorySource(str(path), _nodes_below(directory.path, name), directory)
     except BaseException:
         directory.remove()
         raise
 
 
-def live_source(directories: NodeDirectories) -> Source:
+def live_source(directories: NodeDirectories) -> HistorySource:
     """This node's own log and inputs."""
     node = os.uname().nodename
     cib = directories.cib / "cib.xml"
-    return Source(
-        LIVE, (NodeFiles(node, log_of(directories), directories.state / INPUTS, zone_here(), cib),)
+    return HistorySource(
+        LIVE, (NodeLogs(node, log_of(directories), directories.state / INPUTS, zone_here(), cib),)
     )  # fmt: skip
 
 
@@ -108,7 +108,7 @@ def zone_name(given: str) -> str:
     return target.partition("/zoneinfo/")[2] or "UTC"
 
 
-def _nodes_below(directory: Path, name: str) -> tuple[NodeFiles, ...]:
+def _nodes_below(directory: Path, name: str) -> tuple[NodeLogs, ...]:
     """The nodes of a report, which may have a directory of its own in what was packed. Raises Failure."""
     for place in (directory, *_directories(directory)):
         found = tuple(_node_files(each) for each in _directories(place) if _is_node(each))
@@ -133,14 +133,14 @@ def _log_in(directory: Path) -> Path | None:
     return next((path for name in LOG_NAMES if (path := directory / name).is_file()), None)
 
 
-def _node_files(directory: Path) -> NodeFiles:
+def _node_files(directory: Path) -> NodeLogs:
     try:
         zone = local_zone((directory / ZONE_FILE).read_text(encoding="ascii", errors="replace").strip())
     except OSError:
         zone = zone_here()
     cib = directory / "cib.xml"
     inputs = directory / INPUTS
-    return NodeFiles(directory.name, _log_in(directory), inputs, zone, cib if cib.is_file() else None)
+    return NodeLogs(directory.name, _log_in(directory), inputs, zone, cib if cib.is_file() else None)
 
 
 def unpack(path: Path, into: Path) -> None:

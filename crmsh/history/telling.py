@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from crmsh.ground.packing import plain_name
 from crmsh.history.done import FAILURES, ORDER, Orders, listed
 from crmsh.history.happening import Happening, Kind, without_repetition
-from crmsh.history.log_entry import Entry
+from crmsh.history.log_entry import LogEntry
 
 TEXT_MAX = 300
 """Characters of a sentence that somebody else wrote; the log has all."""
@@ -28,7 +28,7 @@ _PART = re.compile(
 )
 _RESULT = re.compile(r"Result of \S+ operation for (?P<resource>\S+) on (?P<node>[^\s:]+): ")
 
-Told = Callable[[Entry], Happening | None]
+Told = Callable[[LogEntry], Happening | None]
 
 
 class _Run(Struct):
@@ -53,7 +53,7 @@ class Telling:
         self._others: list[Happening] = []
         self._members: frozenset[str] | None = None
 
-    def take(self, entry: Entry) -> None:
+    def take(self, entry: LogEntry) -> None:
         """One more."""
         number = entry.fields.get("transition", "")
         if entry.event == "transition.begins":
@@ -67,7 +67,7 @@ class Telling:
             self.end(entry)
             self._others.append(found)
 
-    def end(self, entry: Entry) -> None:
+    def end(self, entry: LogEntry) -> None:
         """What belongs to a transition that was taken before; all else counts for nothing."""
         if entry.event in FAILURES:
             any(each.orders.take_failure(entry.text) for each in reversed(self._all_runs[-OPEN_MAX:]) if not each.over)
@@ -109,7 +109,7 @@ class Telling:
             nodes=run.orders.nodes,
         )  # fmt: skip
 
-    def _view(self, entry: Entry) -> None:
+    def _view(self, entry: LogEntry) -> None:
         """Who has come. Who is lost has a line of its own."""
         now = frozenset(_names(entry, "members"))
         before, self._members = self._members, now
@@ -122,11 +122,11 @@ class Telling:
             self._others.append(Happening(entry.at, "node", f"{name} has left", "", (entry.node,), nodes=(name,)))
 
 
-def _names(entry: Entry, name: str) -> list[str]:
+def _names(entry: LogEntry, name: str) -> list[str]:
     return [each for each in entry.fields.get(name, "").split(",") if each]
 
 
-def _happening(entry: Entry) -> Happening | None:
+def _happening(entry: LogEntry) -> Happening | None:
     """What one line tells by itself; None: nothing that people would ask for."""
     rule = _RULES.get(entry.event)
     if rule is not None:
@@ -153,7 +153,7 @@ def _plain(kind: Kind, level: str = "") -> Told:
     return partial(_as_written, kind, level)
 
 
-def _as_written(kind: Kind, level: str, entry: Entry) -> Happening:
+def _as_written(kind: Kind, level: str, entry: LogEntry) -> Happening:
     text = _begun(entry, entry.text.partition("\n")[0]) or "(an empty line)"
     return Happening(
         entry.at, kind, _shortened(text), level, (entry.node,),
@@ -161,24 +161,24 @@ def _as_written(kind: Kind, level: str, entry: Entry) -> Happening:
     )  # fmt: skip
 
 
-def _begun(entry: Entry, text: str) -> str:
+def _begun(entry: LogEntry, text: str) -> str:
     """As a sentence begins; names keep their letters."""
     word = text.partition(" ")[0].rstrip(":")
     is_name = not word.isalpha() or word in (entry.node, *entry.fields.values())
     return text if is_name else text[:1].upper() + text[1:]
 
 
-def _lost(entry: Entry) -> Happening:
+def _lost(entry: LogEntry) -> Happening:
     name = entry.fields.get("peer", "a node")
     return Happening(entry.at, "node", f"{name} was lost", "wrong", (entry.node,), nodes=(name,))
 
 
-def _elected(entry: Entry) -> Happening:
+def _elected(entry: LogEntry) -> Happening:
     name = entry.fields.get("dc", "a node")
     return Happening(entry.at, "node", f"{name} is DC", "", (entry.node,), nodes=(name,))
 
 
-def _fenced(entry: Entry) -> Happening:
+def _fenced(entry: LogEntry) -> Happening:
     level = "wrong" if entry.level == "error" else "risk"
     device, by = (entry.fields.get(name, "") for name in ("device", "by"))
     how = f"{f' by {device}' if device else ''}{f' from {by}' if by else ''}"
@@ -186,7 +186,7 @@ def _fenced(entry: Entry) -> Happening:
     return replace(found, text=found.text + how)
 
 
-def _changed(entry: Entry) -> Happening | None:
+def _changed(entry: LogEntry) -> Happening | None:
     """Who did what with which program."""
     deed, fields = _DEED.match(entry.text), entry.fields
     text = deed["deed"] if deed is not None else entry.text
@@ -207,7 +207,7 @@ def _in_past(part: re.Match[str]) -> str:
     return f"{_DONE[part['did']]} {part['tag']}{name}"
 
 
-def _ordered(entry: Entry) -> Happening | None:
+def _ordered(entry: LogEntry) -> Happening | None:
     """An order of the web console that came to nothing; what came of others is told by what they changed."""
     fields = entry.fields
     if fields.get("outcome") in ("begun", "done"):
@@ -215,16 +215,16 @@ def _ordered(entry: Entry) -> Happening | None:
     return replace(_as_written("change", "risk", entry), user=fields.get("user", ""), program="console")
 
 
-def _refused(entry: Entry) -> Happening:
+def _refused(entry: LogEntry) -> Happening:
     user, address = (entry.fields.get(name, "?") for name in ("user", "address"))
     return Happening(entry.at, "trouble", f"A login as {user} from {address} was refused", "risk", (entry.node,))
 
 
-def _nothing(entry: Entry) -> None:
+def _nothing(entry: LogEntry) -> None:
     """It is told by another line, too."""
 
 
-def _field(entry: Entry, *names: str) -> list[str]:
+def _field(entry: LogEntry, *names: str) -> list[str]:
     return [entry.fields[name] for name in names if entry.fields.get(name)][:1]
 
 
@@ -256,7 +256,7 @@ _RULES: dict[str, Told] = {
 }
 
 
-def tell(node: str, entries: Iterable[Entry], following: Callable[[], Iterable[Entry]]) -> list[Happening]:
+def tell(node: str, entries: Iterable[LogEntry], following: Callable[[], Iterable[LogEntry]]) -> list[Happening]:
     """What a node's log tells. `following`: what comes behind these entries; it has the ends that are missing here."""
     telling = Telling(node)
     for entry in entries:

@@ -10,10 +10,10 @@ from crmsh.ground.durations import in_words
 from crmsh.ground.packing import plain_name
 from crmsh.history.done import FAILURES, NAMED_MAX, Orders
 from crmsh.history.kept_inputs import KeptInput
-from crmsh.history.log_entry import Entry
+from crmsh.history.log_entry import LogEntry
 
 
-class Run(Struct):
+class LoggedRun(Struct):
     """What the controller's log says of a transition. In logs of earlier versions `number` is not the file's."""
 
     number: int
@@ -26,11 +26,11 @@ class Run(Struct):
     orders: Orders = field(default_factory=Orders)
 
 
-class Transition(Struct, frozen=True):
+class PastTransition(Struct, frozen=True):
     """A kept input and, where the log has it, its run."""
 
     kept: KeptInput
-    run: Run | None
+    run: LoggedRun | None
 
     @property
     def label(self) -> str:
@@ -51,11 +51,11 @@ class Transition(Struct, frozen=True):
         return "; ".join((*(f"t{each[1:]}" for each in failures[:NAMED_MAX]), f"the plan was: {plans}"))
 
 
-def runs_in(entries: Iterable[Entry]) -> dict[tuple[str, str], Run]:
+def runs_in(entries: Iterable[LogEntry]) -> dict[tuple[str, str], LoggedRun]:
     """The runs that logs tell of, by node and name of the kept input."""
-    running: dict[tuple[str, str], Run] = {}
-    unfinished: dict[tuple[str, str], Run] = {}
-    found: dict[tuple[str, str], Run] = {}
+    running: dict[tuple[str, str], LoggedRun] = {}
+    unfinished: dict[tuple[str, str], LoggedRun] = {}
+    found: dict[tuple[str, str], LoggedRun] = {}
     for entry in entries:
         if entry.event in FAILURES:
             runs = (run for (node, _), run in reversed(unfinished.items()) if node == entry.node)
@@ -65,7 +65,7 @@ def runs_in(entries: Iterable[Entry]) -> dict[tuple[str, str], Run]:
             continue
         key = entry.node, number
         if entry.event == "transition.begins":
-            running[key] = unfinished[key] = Run(int(number), entry.at)
+            running[key] = unfinished[key] = LoggedRun(int(number), entry.at)
         elif (run := running.get(key)) is None:
             continue
         elif entry.event == "order":

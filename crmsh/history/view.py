@@ -13,11 +13,11 @@ from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import Failure
 from crmsh.ground.packing import PACKED, plain_name
 from crmsh.history.kept_inputs import KeptInput, kept_input, kept_inputs
-from crmsh.history.log_entry import Entry
+from crmsh.history.log_entry import LogEntry
 from crmsh.history.log_files import entries_between, merged
-from crmsh.history.source import NodeFiles, Source
+from crmsh.history.source import HistorySource, NodeLogs
 from crmsh.history.times import show_time
-from crmsh.history.transitions import Transition, runs_in
+from crmsh.history.transitions import PastTransition, runs_in
 from ipc import exit_codes
 from pengine.local_zone import zone_here
 
@@ -27,10 +27,10 @@ AFTER_S = 600
 """How long after the frame the end of a transition that began in it is looked for."""
 
 
-class History(Struct):
+class HistoryBrowser(Struct):
     """The choices of a session. `since` and `until` are seconds since the epoch; None: not limited."""
 
-    source: Source
+    source: HistorySource
     since: float | None = None
     until: float | None = None
     nodes: tuple[str, ...] = ()
@@ -64,7 +64,7 @@ class History(Struct):
         return text
 
     @property
-    def chosen(self) -> list[NodeFiles]:
+    def chosen(self) -> list[NodeLogs]:
         """The nodes that are looked at."""
         return [node for node in self.source.nodes if not self.nodes or node.name in self.nodes]
 
@@ -80,7 +80,7 @@ class History(Struct):
                 )
         self.nodes = tuple(names)
 
-    def entries(self, since: float | None = None, until: float | None = None) -> Iterator[Entry]:
+    def entries(self, since: float | None = None, until: float | None = None) -> Iterator[LogEntry]:
         """What the logs say in the time frame (or another one), by time, without what is excluded. Raises Failure."""
         from_, to = self.frame
         left_out = [re.compile(each) for each in self.excluded]
@@ -88,7 +88,7 @@ class History(Struct):
             if not any(each.search(entry.line) for each in left_out):
                 yield entry
 
-    def _logged(self, since: float, until: float) -> Iterator[Entry]:
+    def _logged(self, since: float, until: float) -> Iterator[LogEntry]:
         streams = [entries_between(node.log, node.name, since, until, node.zone) for node in self.chosen if node.log]
         try:
             yield from merged(streams)
@@ -104,13 +104,13 @@ class History(Struct):
             raise Failure(exit_codes.NO_INPUT, f"cannot read {error.filename}: {error.strerror}") from None
         return sorted(found, key=lambda kept: (kept.at, kept.node, kept.number))
 
-    def transitions(self, inputs: list[KeptInput]) -> list[Transition]:
+    def transitions(self, inputs: list[KeptInput]) -> list[PastTransition]:
         """The inputs with what the logs say of them. Raises Failure."""
         if not inputs:
             return []
         entries = self._logged(min(kept.at for kept in inputs) - 1, max(kept.at for kept in inputs) + AFTER_S)
         runs = runs_in(entries)
-        return [Transition(kept, runs.get((kept.node, kept.name))) for kept in inputs]
+        return [PastTransition(kept, runs.get((kept.node, kept.name))) for kept in inputs]
 
     def find_input(self, word: str = "") -> KeptInput:
         """What people name: a number, -1 for the one before the last, NODE:NUMBER, a file; nothing: the last one.

@@ -13,7 +13,7 @@ from crmsh.ground.failure import Failure
 from crmsh.joining import new_cluster, service
 from crmsh.joining.entering import leave_no_trace
 from crmsh.joining.messages import File, Interface
-from crmsh.joining.node_files import AUTHKEYS, HA_CF, Entrance
+from crmsh.joining.node_files import AUTHKEYS, HA_CF, JoinFiles
 from crmsh.language.parse import parse_line
 from ipc import exit_codes
 
@@ -22,7 +22,7 @@ RUNS_S_MAX = 120.0
 _LOOK_S = 0.1
 
 
-def begin(backend: Backend, entrance: Entrance, links: Sequence[Interface], name: str) -> None:
+def begin(backend: Backend, entrance: JoinFiles, links: Sequence[Interface], name: str) -> None:
     """Let a cluster run here, with this node alone. Where that fails, this machine is as before. Raises Failure."""
     ha_cf = new_cluster.ha_cf(os.uname().nodename, links)
     try:

@@ -29,11 +29,11 @@ from crmsh.joining.messages import (
     TryPaths,
     Welcome,
 )
-from crmsh.joining.node_files import HA_CF, Entrance
+from crmsh.joining.node_files import HA_CF, JoinFiles
 from crmsh.joining.paths import PathTest
 from crmsh.joining.probes import Probes
 from crmsh.joining.secured import Host
-from crmsh.joining.token import Token
+from crmsh.joining.token import JoinToken
 from crmsh.joining.visit import MEMBER_S, ends_of
 from crmsh.placing.machine import release_unit
 from ipc import exit_codes
@@ -41,7 +41,7 @@ from ipc import exit_codes
 _GRACE_S = 30.0
 
 
-class Examined(Struct, frozen=True):
+class JoinFindings(Struct, frozen=True):
     """What is known before anything is changed."""
 
     welcome: Welcome
@@ -50,14 +50,14 @@ class Examined(Struct, frozen=True):
     """This machine's, for each link of the cluster."""
 
 
-def examine(host: Host, token: Token) -> Examined:
+def examine(host: Host, token: JoinToken) -> JoinFindings:
     """Show the secret, and compare the two machines. Raises RefusedThere, Failure, OSError, ValueError."""
     here, begun = this_machine(), time.monotonic()
     welcome = host.ask(Knock(PROTOCOL, token.secret, here), Welcome)
     travelled_ms = round((time.monotonic() - begun) * 1000)
     interfaces = _interfaces(here, welcome)
     findings = (*welcome.findings, *_about(here, welcome, travelled_ms), *_try_paths(host, here, welcome, interfaces))
-    return Examined(welcome, findings, interfaces)
+    return JoinFindings(welcome, findings, interfaces)
 
 
 def _interfaces(here: Machine, welcome: Welcome) -> tuple[Interface, ...]:
@@ -92,7 +92,7 @@ def _try_paths(host: Host, here: Machine, welcome: Welcome, interfaces: tuple[In
 
 
 def join_as_member(
-    host: Host, examined: Examined, entrance: Entrance, tell: Callable[[str], None], *, replaces: bool
+    host: Host, examined: JoinFindings, entrance: JoinFiles, tell: Callable[[str], None], *, replaces: bool
 ) -> None:
     """Become a member. Where that fails, this machine is as before. Raises as `examine`."""
     interfaces = examined.interfaces
@@ -116,7 +116,7 @@ def has_joined(backend: Backend, name: str) -> bool:
         return False
 
 
-def leave_no_trace(entrance: Entrance) -> None:
+def leave_no_trace(entrance: JoinFiles) -> None:
     """Take back a join that failed, or that was killed earlier. Raises Failure."""
     service.stop()
     entrance.take_back()

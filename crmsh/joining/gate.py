@@ -17,8 +17,8 @@ from crmsh.ground.failure import Failure
 from crmsh.joining.cluster_side import ClusterSide
 from crmsh.joining.invitation import Invitation
 from crmsh.joining.messages import PROTOCOL, Knock, Refused
-from crmsh.joining.secured import PORT_DEFAULT, Visitor, server_side
-from crmsh.joining.token import SECRET_BYTES, Token
+from crmsh.joining.secured import PORT_DEFAULT, JoinConnection, server_side
+from crmsh.joining.token import SECRET_BYTES, JoinToken
 from crmsh.joining.visit import Visit
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
@@ -32,7 +32,7 @@ STRANGERS_MAX = 16
 NOTES = "invitations"
 
 
-class Gate:
+class JoinListener:
     """One invitation, and who comes with it."""
 
     def __init__(self, directories: NodeDirectories, invitation: Invitation, context: ssl.SSLContext) -> None:
@@ -64,7 +64,7 @@ class Gate:
         try:
             accepted.settimeout(KNOCK_S)
             with contextlib.suppress(OSError, ValueError), self._context.wrap_socket(accepted, server_side=True) as tls:
-                visitor = Visitor(tls)
+                visitor = JoinConnection(tls)
                 knock = visitor.hear(KNOCK_S)
                 if isinstance(knock, Knock):
                     self._let_in(visitor, knock)
@@ -72,7 +72,7 @@ class Gate:
             accepted.close()
             self._strangers.release()
 
-    def _let_in(self, visitor: Visitor, knock: Knock) -> None:
+    def _let_in(self, visitor: JoinConnection, knock: Knock) -> None:
         name = knock.machine.name
         with self._one:
             refusal = self._invitation.knock(knock.secret, name, time.monotonic())
@@ -118,8 +118,8 @@ def hold_open(directories: NodeDirectories, seconds: float, name: str, tell: Cal
         with _noted(directories, port):
             invitation = Invitation(secret, time.monotonic() + seconds, name)
             signal.signal(signal.SIGTERM, lambda *_: invitation.withdraw())
-            tell(port, Token(fingerprint, secret).text)
-            _log(f"the invitation has ended: {Gate(directories, invitation, context).run(listener)}")
+            tell(port, JoinToken(fingerprint, secret).text)
+            _log(f"the invitation has ended: {JoinListener(directories, invitation, context).run(listener)}")
 
 
 def _listen() -> socket.socket:

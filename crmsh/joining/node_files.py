@@ -50,7 +50,7 @@ class _Notes(msgspec.Struct):
 
 
 def belongs_to_one_cluster(place: Place, name: str) -> bool:
-    """Whether a file is of those that an `Entrance` puts away and takes back."""
+    """Whether a file is of those that an `JoinFiles` puts away and takes back."""
     return (place, name.partition("/")[0]) in _OWN
 
 
@@ -76,7 +76,7 @@ def shared_files(directories: NodeDirectories) -> Iterator[File]:
         raise Failure(exit_codes.IO_ERROR, f"cannot read {error.filename}: {error.strerror}") from None
 
 
-class Entrance:
+class JoinFiles:
     """What a join does to the files of this machine. The notes on disk say what has been begun."""
 
     def __init__(self, directories: NodeDirectories) -> None:

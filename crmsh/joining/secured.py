@@ -15,7 +15,7 @@ import msgspec
 
 from crmsh.certificates import issue, make_ca
 from crmsh.joining.messages import FILES_BYTES_MAX, KNOCK_BYTES_MAX, FromInviting, FromNew, Refused
-from crmsh.joining.token import Token, fingerprint_of
+from crmsh.joining.token import JoinToken, fingerprint_of
 from ipc.blocking import FramedSocket, Unreachable
 
 PORT_DEFAULT = 9899
@@ -34,7 +34,7 @@ class RefusedThere(Exception):
     """The inviting node ended it; the text says why."""
 
 
-class Visitor:
+class JoinConnection:
     """The inviting node's end of the connection."""
 
     def __init__(self, connected: ssl.SSLSocket) -> None:
@@ -103,7 +103,7 @@ def server_side(name: str) -> tuple[ssl.SSLContext, bytes]:
     return context, fingerprint_of(ssl.PEM_cert_to_DER_cert(pem[pem.index(b"-----BEGIN CERT") :].decode("ascii")))
 
 
-def connect(address: str, port: int, token: Token) -> Host:
+def connect(address: str, port: int, token: JoinToken) -> Host:
     """Reach the node that printed the token. Raises OSError, and NotTrusted before anything is sent to another one."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3

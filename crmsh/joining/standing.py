@@ -23,7 +23,7 @@ _INFO = re.compile(r": info: ")
 _ERROR = re.compile(r": error: ")
 
 
-class Subject(Struct, frozen=True):
+class Aspect(Struct, frozen=True):
     """What is looked at, as a sentence that holds where nothing was found."""
 
     well: str
@@ -32,25 +32,25 @@ class Subject(Struct, frozen=True):
     """Whether services or changes suffer by it now."""
 
 
-def compare(members: Sequence[NodeFiles], off: Sequence[str], took_ms: int) -> list[Subject]:
+def compare(members: Sequence[NodeFiles], off: Sequence[str], took_ms: int) -> list[Aspect]:
     """`members`: what each told on a trial; `off`: nodes that could not be asked; `took_ms`: how long all that took."""
     now = {member.node: member.taken.now for member in members if member.taken.now is not None}
     in_files = dict(
         differences({each.node: {one.name: one.in_file for one in each.taken.settings} for each in members})
     )
     return [
-        Subject("all nodes were looked at", tuple(_absent(members, off))),
-        Subject("ha.cf and authkeys have no fault, and are in force", tuple(_files(members, in_files))),
-        Subject(_alike(members), tuple(_unlike(members, in_files))),
-        Subject(
+        Aspect("all nodes were looked at", tuple(_absent(members, off))),
+        Aspect("ha.cf and authkeys have no fault, and are in force", tuple(_files(members, in_files))),
+        Aspect(_alike(members), tuple(_unlike(members, in_files))),
+        Aspect(
             "all nodes know the same nodes and keys",
             (*_nodes(now), *_addresses(now), *_left_over(now), *_keys(members)),
         ),
-        Subject("on every link each node hears all others", tuple(_links(now))),
-        Subject("all nodes can write to their disks", tuple(_disks(now)), urgent=True),
-        Subject("the clocks agree", tuple(_clocks(now, took_ms))),
-        Subject("the daemons have run since they were started", tuple(_deaths(now))),
-        Subject("all nodes have the same version", tuple(_versions(now))),
+        Aspect("on every link each node hears all others", tuple(_links(now))),
+        Aspect("all nodes can write to their disks", tuple(_disks(now)), urgent=True),
+        Aspect("the clocks agree", tuple(_clocks(now, took_ms))),
+        Aspect("the daemons have run since they were started", tuple(_deaths(now))),
+        Aspect("all nodes have the same version", tuple(_versions(now))),
     ]
 
 

@@ -20,10 +20,10 @@ _GROUP = 8
 
 
 class NoToken(ValueError):
-    """A text is none that `Token.text` made; the message says what is wrong with it."""
+    """A text is none that `JoinToken.text` made; the message says what is wrong with it."""
 
 
-class Token(Struct, frozen=True):
+class JoinToken(Struct, frozen=True):
     """The two halves: `fingerprint` for the new node, `secret` for the inviting one."""
 
     fingerprint: bytes
@@ -41,7 +41,7 @@ class Token(Struct, frozen=True):
         return "-".join(whole[start : start + _GROUP] for start in range(0, len(whole), _GROUP))
 
     @classmethod
-    def parse(cls, text: str) -> Token:
+    def parse(cls, text: str) -> JoinToken:
         """Read what somebody typed. Raises NoToken."""
         letters = "".join(text.split()).replace("-", "").upper().replace("0", "O").replace("1", "L")
         size = FINGERPRINT_BYTES + SECRET_BYTES

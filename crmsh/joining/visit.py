@@ -11,7 +11,7 @@ from crmsh.joining.cluster_side import ClusterSide
 from crmsh.joining.messages import Admitted, Joined, LetIn, LinkOffer, Machine, PathsTried, Running, TryPaths
 from crmsh.joining.paths import MARKER_BYTES, PathTest
 from crmsh.joining.probes import PathEnds, Probes
-from crmsh.joining.secured import Visitor
+from crmsh.joining.secured import JoinConnection
 from ipc import exit_codes
 
 NEXT_S = 600.0
@@ -24,7 +24,9 @@ _LOOK_S = 0.2
 class Visit:
     """What the cluster does for a machine that has shown the secret."""
 
-    def __init__(self, cluster: ClusterSide, visitor: Visitor, machine: Machine, admit: Callable[[], None]) -> None:
+    def __init__(
+        self, cluster: ClusterSide, visitor: JoinConnection, machine: Machine, admit: Callable[[], None]
+    ) -> None:
         """`admit` is told when the members are about to learn of the node."""
         self._cluster = cluster
         self._visitor = visitor

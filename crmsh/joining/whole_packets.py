@@ -21,7 +21,7 @@ _SMALL, _WHOLE = 1, 2
 _BOTH = _SMALL | _WHOLE
 
 
-class Way(Struct, frozen=True):
+class AddressPair(Struct, frozen=True):
     """From an address of this machine to one of another."""
 
     own: str
@@ -31,7 +31,7 @@ class Way(Struct, frozen=True):
     """Of the other machine."""
 
 
-def about_packets(ways: Sequence[Way]) -> Iterator[Finding]:
+def about_packets(ways: Sequence[AddressPair]) -> Iterator[Finding]:
     """Ways that carry small packets and no whole ones; nothing is said of those that carry none at all."""
     heard = _ask(ways) if ways else []
     for way, sizes in zip(ways, heard, strict=True):
@@ -42,7 +42,7 @@ def about_packets(ways: Sequence[Way]) -> Iterator[Finding]:
             )
 
 
-def _ask(ways: Sequence[Way]) -> list[int]:
+def _ask(ways: Sequence[AddressPair]) -> list[int]:
     """Which sizes were answered on each way."""
     heard = [0] * len(ways)
     with contextlib.closing(EchoSocket()) as asking:

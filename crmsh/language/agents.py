@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from crmsh.ground.errors import did_you_mean
-from crmsh.language.objects import Agent
+from crmsh.language.objects import AgentSpec
 from ipc.agent_classes import KNOWN
 
 DEFAULT_PROVIDER = "heartbeat"
@@ -13,7 +13,7 @@ _OF_PACEMAKER = frozenset(
 """Types that ocf:pacemaker has and ocf:heartbeat has not. A list, so that a line means the same on every node."""
 
 
-def find_agent(text: str) -> Agent:
+def find_agent(text: str) -> AgentSpec:
     """The agent that `[class:[provider:]]type` names. Raises ValueError with what was expected.
 
     A bare type is one of ocf:heartbeat, as it is shown again, or one that only ocf:pacemaker has.
@@ -22,16 +22,16 @@ def find_agent(text: str) -> Agent:
     if not all(parts):
         raise ValueError(f"'{text}' is not an agent: expected class:provider:type, class:type or type")
     if len(parts) == 1:
-        return Agent("ocf", _provider_of(parts[0]), parts[0])
+        return AgentSpec("ocf", _provider_of(parts[0]), parts[0])
     if parts[0] not in KNOWN:
         raise ValueError(f"'{parts[0]}' is not a class of agents ({', '.join(KNOWN)}){did_you_mean(parts[0], KNOWN)}")
     if parts[0] == "ocf":
         if len(parts) > 3:
             raise ValueError(f"'{text}' has too many parts: expected ocf:provider:type")
         provider, kind = (parts[1], parts[2]) if len(parts) == 3 else (_provider_of(parts[1]), parts[1])
-        return Agent("ocf", provider, kind)
+        return AgentSpec("ocf", provider, kind)
     # A systemd unit's name may itself have colons.
-    return Agent(parts[0], "", ":".join(parts[1:]))
+    return AgentSpec(parts[0], "", ":".join(parts[1:]))
 
 
 def full_name(text: str) -> str:

@@ -86,7 +86,7 @@ class Operations(Struct, frozen=True):
     reference: str = ""
 
 
-class Agent(Struct, frozen=True):
+class AgentSpec(Struct, frozen=True):
     """class[:provider]:type. All empty where a template stands for it."""
 
     standard: str
@@ -98,7 +98,7 @@ class Primitive(Struct, frozen=True):
     """A primitive, or with `is_template` a resource template."""
 
     id: str
-    agent: Agent | None
+    agent: AgentSpec | None
     template: str = ""
     description: str = ""
     parts: tuple[AttributeSet | Operations, ...] = ()
@@ -135,7 +135,7 @@ class Bundle(Struct, frozen=True):
     primitive: str = ""
 
 
-class Member(Struct, frozen=True):
+class ConstraintMember(Struct, frozen=True):
     """A resource in a constraint; `mark` is its role or its action."""
 
     resource: str
@@ -171,7 +171,7 @@ class Colocation(Struct, frozen=True):
 
     id: str
     score: str
-    members: tuple[Member, ...] = ()
+    members: tuple[ConstraintMember, ...] = ()
     sets: tuple[ResourceSet, ...] = ()
     node_attribute: str = ""
 
@@ -181,7 +181,7 @@ class Order(Struct, frozen=True):
 
     id: str
     kind: str = ""
-    members: tuple[Member, ...] = ()
+    members: tuple[ConstraintMember, ...] = ()
     sets: tuple[ResourceSet, ...] = ()
     symmetrical: str = ""
 
@@ -191,7 +191,7 @@ class Ticket(Struct, frozen=True):
 
     id: str
     ticket: str
-    members: tuple[Member, ...] = ()
+    members: tuple[ConstraintMember, ...] = ()
     sets: tuple[ResourceSet, ...] = ()
     loss_policy: str = ""
 

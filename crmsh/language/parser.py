@@ -5,7 +5,7 @@ It works with the tables that `grammar_tables` has made of a grammar.
 
 from __future__ import annotations
 
-from crmsh.language.syntax_tree import Token, Tree
+from crmsh.language.syntax_tree import SyntaxTree, Token
 
 END = "$END"
 """Stands for the end of a line."""
@@ -28,7 +28,7 @@ class Parser:
         self._follow, self._rules, first, last = tables
         self._states = [first[start]]
         self._last = last[start]
-        self._found: list[list[Token | Tree]] = []
+        self._found: list[list[Token | SyntaxTree]] = []
         """By state but the first what its symbol amounts to: one thing, or several that are parts of what is around."""
 
     def choices(self) -> list[str]:
@@ -47,13 +47,13 @@ class Parser:
         self._states.append(self._follow[self._states[-1]][token.type])
         self._found.append([token])
 
-    def end(self) -> Tree:
+    def end(self) -> SyntaxTree:
         """Return the tree of the whole line. Raises UnexpectedWord where it can't end here."""
         if not self._leads_on(END):
             raise UnexpectedWord
         self._reduce(END)
         (tree,) = self._found[-1]
-        assert isinstance(tree, Tree)
+        assert isinstance(tree, SyntaxTree)
         return tree
 
     def _leads_on(self, terminal: str) -> bool:
@@ -72,13 +72,13 @@ class Parser:
         """Put together what a terminal completes."""
         while (following := self._follow[self._states[-1]][terminal]) < 0:
             symbol, name, size, is_transparent = self._rules[-1 - following]
-            children: list[Token | Tree] = []
+            children: list[Token | SyntaxTree] = []
             if size:
                 children = [child for found in self._found[-size:] for child in found]
                 del self._states[-size:]
                 del self._found[-size:]
             self._states.append(self._follow[self._states[-1]][symbol])
             is_part = symbol.startswith("_") or (is_transparent and len(children) == 1)
-            self._found.append(children if is_part else [Tree(name, children)])
+            self._found.append(children if is_part else [SyntaxTree(name, children)])
             if terminal == END and self._states[-1] == self._last:
                 return

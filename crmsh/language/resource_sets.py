@@ -7,8 +7,8 @@ import re
 from msgspec import Struct
 
 from crmsh.ground.errors import did_you_mean
-from crmsh.language.objects import Colocation, Member, Order, ResourceSet, Ticket
-from crmsh.language.syntax_tree import Token, Tree
+from crmsh.language.objects import Colocation, ConstraintMember, Order, ResourceSet, Ticket
+from crmsh.language.syntax_tree import SyntaxTree, Token
 
 ROLES = ("Started", "Stopped", "Promoted", "Unpromoted", "Master", "Slave")
 ACTIONS = ("start", "promote", "demote", "stop")
@@ -60,14 +60,14 @@ class _Reading(Struct):
 
     sets: list[ResourceSet]
     options: dict[str, tuple[str, Token]]
-    members: list[Member]
+    members: list[ConstraintMember]
     simple: bool = True
 
 
-def _read(items: list[Token | Tree], known: tuple[str, ...], what: str) -> _Reading:
+def _read(items: list[Token | SyntaxTree], known: tuple[str, ...], what: str) -> _Reading:
     """Split items into sets: a change of role or action, or a bracket, begins a new one."""
     reading = _Reading([], {}, [])
-    run: list[Member] = []
+    run: list[ConstraintMember] = []
     run_options: dict[str, tuple[str, Token]] = {}
 
     def close_run() -> None:
@@ -77,7 +77,7 @@ def _read(items: list[Token | Tree], known: tuple[str, ...], what: str) -> _Read
         run_options.clear()
 
     for item in items:
-        if isinstance(item, Tree):
+        if isinstance(item, SyntaxTree):
             close_run()
             reading.simple = False
             reading.sets += _bracket(item, known, what)
@@ -98,13 +98,13 @@ def _read(items: list[Token | Tree], known: tuple[str, ...], what: str) -> _Read
     return reading
 
 
-def _member(token: Token, known: tuple[str, ...], what: str) -> Member:
+def _member(token: Token, known: tuple[str, ...], what: str) -> ConstraintMember:
     resource, colon, mark = token.partition(":")
-    return Member(resource, _mark(token, mark, known, what) if colon else "")
+    return ConstraintMember(resource, _mark(token, mark, known, what) if colon else "")
 
 
-def _bracket(tree: Tree, known: tuple[str, ...], what: str) -> list[ResourceSet]:
-    members: list[Member] = []
+def _bracket(tree: SyntaxTree, known: tuple[str, ...], what: str) -> list[ResourceSet]:
+    members: list[ConstraintMember] = []
     options: dict[str, tuple[str, Token]] = {}
     for token in tree.children:
         assert isinstance(token, Token)
@@ -124,7 +124,7 @@ def _bracket(tree: Tree, known: tuple[str, ...], what: str) -> list[ResourceSet]
 
 
 def _sets_of(
-    members: list[Member], options: dict[str, tuple[str, Token]], default: dict[str, str]
+    members: list[ConstraintMember], options: dict[str, tuple[str, Token]], default: dict[str, str]
 ) -> list[ResourceSet]:
     values = default | {name: value for name, (value, _) in options.items()}
     # True is the default of both and is not written.
@@ -142,11 +142,13 @@ def _sets_of(
     return sets
 
 
-def _items(tree: Tree, skipped: tuple[str, ...]) -> list[Token | Tree]:
-    return [child for child in tree.children if isinstance(child, Tree) or child.type not in skipped]
+def _items(tree: SyntaxTree, skipped: tuple[str, ...]) -> list[Token | SyntaxTree]:
+    return [child for child in tree.children if isinstance(child, SyntaxTree) or child.type not in skipped]
 
 
-def _finish(reading: _Reading, allowed: tuple[str, ...]) -> tuple[tuple[Member, ...], tuple[ResourceSet, ...]]:
+def _finish(
+    reading: _Reading, allowed: tuple[str, ...]
+) -> tuple[tuple[ConstraintMember, ...], tuple[ResourceSet, ...]]:
     for name, (_, token) in reading.options.items():
         if name not in allowed:
             raise TransformError(
@@ -157,7 +159,7 @@ def _finish(reading: _Reading, allowed: tuple[str, ...]) -> tuple[tuple[Member, 
     return (), tuple(reading.sets)
 
 
-def colocation_from(identifier: str, tree: Tree) -> Colocation:
+def colocation_from(identifier: str, tree: SyntaxTree) -> Colocation:
     """`ID SCORE members…`. Raises TransformError."""
     score = next(child for child in tree.children if isinstance(child, Token) and child.type == "SCORE")
     reading = _read(_items(tree, ("ID", "SCORE")), ROLES, "a role")
@@ -168,7 +170,7 @@ def colocation_from(identifier: str, tree: Tree) -> Colocation:
     return Colocation(identifier, score_text(score, or_attribute=False), members, sets, attribute)
 
 
-def order_from(identifier: str, tree: Tree) -> Order:
+def order_from(identifier: str, tree: SyntaxTree) -> Order:
     """`ID [KIND] members…`. Raises TransformError."""
     kinds = [child for child in tree.children if isinstance(child, Token) and child.type == "KIND"]
     reading = _read(_items(tree, ("ID", "KIND")), ACTIONS, "an action")
@@ -189,7 +191,7 @@ def _kind(token: Token) -> str:
     raise TransformError(f"'{text}' is not a kind of order ({', '.join(KINDS)}){did_you_mean(text, KINDS)}", token)
 
 
-def ticket_from(identifier: str, tree: Tree) -> Ticket:
+def ticket_from(identifier: str, tree: SyntaxTree) -> Ticket:
     """`ID TICKET: members…`. Raises TransformError."""
     ticket = next(child for child in tree.children if isinstance(child, Token) and child.type == "TICKET")
     reading = _read(_items(tree, ("ID", "TICKET")), ROLES, "a role")
@@ -205,7 +207,7 @@ def ticket_from(identifier: str, tree: Tree) -> Ticket:
     return Ticket(identifier, str(ticket).removesuffix(":"), members, () if single else sets, policy)
 
 
-def location_sets_from(tree: Tree) -> tuple[ResourceSet, ...]:
+def location_sets_from(tree: SyntaxTree) -> tuple[ResourceSet, ...]:
     """The sets within the braces of a location. Raises TransformError."""
     reading = _read(_items(tree, ("LBRACE", "RBRACE")), ROLES, "a role")
     for name, (_, token) in reading.options.items():

@@ -23,8 +23,8 @@ class Token(str):
     end_pos: int
 
 
-class Tree(msgspec.Struct, eq=False):
+class SyntaxTree(msgspec.Struct, eq=False):
     """What a rule of the grammar was found to be made of. `data`: the rule's name, or that of the alternative."""
 
     data: str
-    children: list[Token | Tree]
+    children: list[Token | SyntaxTree]

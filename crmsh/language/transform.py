@@ -8,33 +8,33 @@ from crmsh.language.resource_sets import (
     TransformError,
     canonical_role,
 )
-from crmsh.language.syntax_tree import Token, Tree
+from crmsh.language.syntax_tree import SyntaxTree, Token
 
 XML_NAME = re.compile(r"[A-Za-z_][\w.\-]*$")
 
 
-def tokens_of(tree: Tree, name: str = "") -> list[Token]:
+def tokens_of(tree: SyntaxTree, name: str = "") -> list[Token]:
     """Its own words; with `name` those of that terminal."""
     return [child for child in tree.children if isinstance(child, Token) and name in ("", child.type)]
 
 
-def branches_of(tree: Tree) -> list[Tree]:
+def branches_of(tree: SyntaxTree) -> list[SyntaxTree]:
     """Its parts that have words of their own."""
-    return [child for child in tree.children if isinstance(child, Tree)]
+    return [child for child in tree.children if isinstance(child, SyntaxTree)]
 
 
-def text_of(tree: Tree, name: str) -> str:
+def text_of(tree: SyntaxTree, name: str) -> str:
     """The first word of a terminal; empty where there is none."""
     found = tokens_of(tree, name)
     return str(found[0]) if found else ""
 
 
-def setting_of(tree: Tree, name: str) -> str:
+def setting_of(tree: SyntaxTree, name: str) -> str:
     """What stands behind the `=` of such a word."""
     return text_of(tree, name).partition("=")[2]
 
 
-def identifier_of(tree: Tree, name: str = "ID") -> str:
+def identifier_of(tree: SyntaxTree, name: str = "ID") -> str:
     """The id that it names. Raises TransformError."""
     token = tokens_of(tree, name)[0]
     return checked_id(token, str(token))
@@ -56,7 +56,7 @@ def option_of(token: Token) -> tuple[str, str]:
     return name, value
 
 
-def role_of(tree: Tree) -> str:
+def role_of(tree: SyntaxTree) -> str:
     """What `role=` says; empty where it is not there. Raises TransformError."""
     roles = tokens_of(tree, "ROLE_SETTING")
     return canonical_role(roles[0], roles[0].partition("=")[2]) if roles else ""

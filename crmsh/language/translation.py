@@ -7,20 +7,20 @@ from typing import Any
 from cib.tree.xml import Element, parse_xml
 from crmsh.language.build import Context, assign_ids
 from crmsh.language.kinds import access, alerts, cluster, constraints, resources
-from crmsh.language.kinds.kind import Kind
+from crmsh.language.kinds.kind import LineKind
 from crmsh.language.objects import ConfigurationObject, Monitor, RawXml
 from crmsh.language.read import NotExpressible, check_values
-from crmsh.language.syntax_tree import Tree
+from crmsh.language.syntax_tree import SyntaxTree
 from crmsh.language.write import Writer
 
-_KINDS: tuple[Kind[Any], ...] = (*resources.KINDS, *constraints.KINDS, *cluster.KINDS, *access.KINDS, *alerts.KINDS)
-_BY_SYMBOL: dict[str, Kind[ConfigurationObject]] = {symbol: kind for kind in _KINDS for symbol in kind.symbols}
-_BY_TAG: dict[str, Kind[ConfigurationObject]] = {tag: kind for kind in _KINDS for tag in kind.tags}
+_KINDS: tuple[LineKind[Any], ...] = (*resources.KINDS, *constraints.KINDS, *cluster.KINDS, *access.KINDS, *alerts.KINDS)
+_BY_SYMBOL: dict[str, LineKind[ConfigurationObject]] = {symbol: kind for kind in _KINDS for symbol in kind.symbols}
+_BY_TAG: dict[str, LineKind[ConfigurationObject]] = {tag: kind for kind in _KINDS for tag in kind.tags}
 _BY_TYPE = {kind.type: kind for kind in _KINDS}
 _AS_IT_IS = Writer()
 
 
-def to_object(head: str, tree: Tree) -> ConfigurationObject:
+def to_object(head: str, tree: SyntaxTree) -> ConfigurationObject:
     """The object of a tree; `head` is the word that began the line. Raises TransformError."""
     return resources.parse_monitor(tree) if tree.data == "monitor" else _BY_SYMBOL[tree.data].parse(head, tree)
 

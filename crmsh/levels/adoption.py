@@ -15,7 +15,7 @@ from crmsh.backend import BackendError
 from crmsh.configuration.units_check import check_units
 from crmsh.configuration.verify import verify_cib
 from crmsh.levels import classic_adoption
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person, refuse_file, with_answers
 from crmsh.levels.steps import refuse, told, wait_until_it_answers
 from crmsh.levels.waiting import wait_until_idle
@@ -32,7 +32,7 @@ what is different from then on:
 
 
 @with_answers
-def adopt(session: Session, arguments: list[str]) -> None:
+def adopt(session: ShellSession, arguments: list[str]) -> None:
     """Take this machine over from Pacemaker while its services run, or give it back."""
     refuse_file(session)
     unknown = [word for word in arguments if word != BACK]
@@ -68,7 +68,7 @@ def adopt(session: Session, arguments: list[str]) -> None:
         session.info("all nodes have come: look at 'crm status', then let the cluster work by 'crm maintenance off'")
 
 
-def _bring_tickets(session: Session, left: Document) -> None:
+def _bring_tickets(session: ShellSession, left: Document) -> None:
     """As soon as this node has the cluster's CIB. Raises CommandError, which says what to do by hand."""
     until, why = time.monotonic() + _JOINS_S_MAX, "this node has not joined the others"
     while handed_tickets.marks(left):
@@ -91,7 +91,7 @@ def _here() -> str:
     return os.uname().nodename
 
 
-def _tell_what_changes(session: Session, theirs: Theirs) -> None:
+def _tell_what_changes(session: ShellSession, theirs: Theirs) -> None:
     """What is taken over, and what is not. Raises CommandError where the configuration has an error."""
     document = our_cib(theirs.document)
     reports = verify_cib(document)
@@ -123,7 +123,7 @@ def _tell_what_changes(session: Session, theirs: Theirs) -> None:
     session.out(_DIFFERENT)
 
 
-def _give_back(session: Session) -> None:
+def _give_back(session: ShellSession) -> None:
     against = told(lambda: list(changing.against_going_back(NodeDirectories.from_environment())))
     if against:
         lines = tuple(f"  {each.text}: {each.remedy}" for each in against)

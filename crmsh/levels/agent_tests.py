@@ -10,8 +10,8 @@ from crmsh.agents.by_hand import UNNAMED, operation_of, primitive_of, tell_resul
 from crmsh.agents.trial import try_agent
 from crmsh.ground.options import named_values
 from crmsh.language.agents import find_agent
-from crmsh.language.objects import Agent
-from crmsh.levels.framework import CommandError, Session
+from crmsh.language.objects import AgentSpec
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.status.activity import active_nodes
 from lrmd.messages import AgentName, Operation
 
@@ -22,13 +22,13 @@ _TRIALS = (("--force-check", _NOT_RUNNING), ("--force-start", 0), ("--force-chec
 TRIAL_S = 600
 
 
-def _tell(session: Session, action: str, operation: Operation, ran: Answered) -> None:
+def _tell(session: ShellSession, action: str, operation: Operation, ran: Answered) -> None:
     session.out(f"{tell_result(action, operation, ran)}\n{ran.out}{ran.err}".rstrip())
     if ran.code:
         raise CommandError(f"{action} failed" + (f": {ran.reason}" if ran.reason else ""), rc=ran.code)
 
 
-def validate_agent(session: Session, arguments: list[str]) -> None:
+def validate_agent(session: ShellSession, arguments: list[str]) -> None:
     """Let an agent check parameters that no resource has yet."""
     try:
         agent = find_agent(arguments[0])
@@ -40,13 +40,13 @@ def validate_agent(session: Session, arguments: list[str]) -> None:
     _tell(session, "validate", operation, ask_agent(operation))
 
 
-def examine_agent(session: Session, arguments: list[str]) -> None:
+def examine_agent(session: ShellSession, arguments: list[str]) -> None:
     """Let an agent do everything that the cluster may ask of it, and tell where it answers as it must not."""
     file = arguments[0] if "/" in arguments[0] else ""
     if file and not os.path.isfile(file):
         raise CommandError(f"there is no file {file}")
     try:
-        agent = Agent("ocf", "test", os.path.basename(file)) if file else find_agent(arguments[0])
+        agent = AgentSpec("ocf", "test", os.path.basename(file)) if file else find_agent(arguments[0])
     except ValueError as error:
         raise CommandError(str(error)) from None
     if agent.standard != "ocf":
@@ -64,13 +64,13 @@ def examine_agent(session: Session, arguments: list[str]) -> None:
     session.out(f"{agent.type} passed all {steps} checks" + (f", with advice in {advice}" if advice else ""))
 
 
-def validate_resource(session: Session, arguments: list[str]) -> None:
+def validate_resource(session: ShellSession, arguments: list[str]) -> None:
     """Let the agent of a resource check its parameters, as the working copy has them."""
     operation = operation_of(session.copy.text.encode(), arguments[0], "validate-all", os.uname().nodename)
     _tell(session, "validate", operation, ask_agent(operation))
 
 
-def act(session: Session, arguments: list[str]) -> None:
+def act(session: ShellSession, arguments: list[str]) -> None:
     """Run an action of a resource's agent on this node while the cluster keeps its hands off."""
     name, action = arguments
     data = session.backend.read()
@@ -87,7 +87,7 @@ def _is_left_alone(data: bytes, name: str) -> bool:
     return resource.maintenance or not resource.managed or cluster.options.maintenance_mode
 
 
-def try_resources(session: Session, arguments: list[str]) -> None:
+def try_resources(session: ShellSession, arguments: list[str]) -> None:
     """Start, watch and stop resources on nodes, past the cluster, which must not have them running."""
     known = session.copy.names("primitive", "group", "clone", "master", "bundle")
     names = [word for word in arguments if word in known]

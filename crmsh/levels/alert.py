@@ -5,17 +5,17 @@ from __future__ import annotations
 import os
 from datetime import datetime
 
-from crmd.alerts.configuration import Alert, alerts
+from crmd.alerts.configuration import AlertTarget, alerts
 from crmd.alerts.events import KINDS, AlertEvent, Kind
-from crmd.alerts.running import Run, run, user
+from crmd.alerts.running import AlertRun, run, user
 from crmd.alerts.variables import variables
 from crmsh.ground.errors import did_you_mean
-from crmsh.levels.framework import Candidate, Command, CommandError, Level, Session, commands
+from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from ipc.directories import NodeDirectories
 from lrmd.agent_environment import base_environment
 
 
-def test(session: Session, arguments: list[str]) -> None:
+def test(session: ShellSession, arguments: list[str]) -> None:
     """Run an alert here with an event that did not happen, once for each recipient."""
     known = alerts(session.backend.parsed())
     chosen = [alert for alert in known if alert.id == arguments[0]]
@@ -34,11 +34,11 @@ def test(session: Session, arguments: list[str]) -> None:
         raise CommandError(f"{len(failed)} of {len(chosen)} runs of '{chosen[0].id}' failed")
 
 
-def _told(session: Session, alert: Alert, event: AlertEvent, number: int) -> bool:
+def _told(session: ShellSession, alert: AlertTarget, event: AlertEvent, number: int) -> bool:
     directories = NodeDirectories.from_environment()
     environment = base_environment(os.environ, directories, directories.run / "commands")
     told = variables(alert, event, number, datetime.now().astimezone())
-    ended = run(Run(number, alert.id, alert.path, alert.timeout_ms, environment | told))
+    ended = run(AlertRun(number, alert.id, alert.path, alert.timeout_ms, environment | told))
     whom = f" for {alert.recipient}" if alert.recipient else ""
     rights = f", run as {user()}" if user() else ""
     session.out(f"{alert.path}{whom}{rights}: {ended.problem or 'exit code 0'}, after {ended.took_ms} ms")
@@ -63,10 +63,10 @@ def _example(kind: Kind, node: str) -> AlertEvent:
     return AlertEvent(kind, {"node": node, **values[kind]})
 
 
-def _complete(session: Session, before: list[str], text: str) -> list[Candidate]:
+def _complete(session: ShellSession, before: list[str], text: str) -> list[Completion]:
     if before:
-        return [Candidate(kind) for kind in KINDS] if len(before) == 1 else []
-    return [Candidate(name) for name in session.copy.names("alert")]
+        return [Completion(kind) for kind in KINDS] if len(before) == 1 else []
+    return [Completion(name) for name in session.copy.names("alert")]
 
 
 LEVEL = Level(

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from crmsh.configuration.assisting import make_template, make_weak_bond
 from crmsh.levels import configure
-from crmsh.levels.framework import Command, CommandError, Level, Session, commands
+from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 
 
-def template(session: Session, arguments: list[str]) -> None:
+def template(session: ShellSession, arguments: list[str]) -> None:
     """Make a template out of primitives."""
     session.info(f"template created: {make_template(session.copy, arguments)}")
 
 
-def weak_bond(session: Session, arguments: list[str]) -> None:
+def weak_bond(session: ShellSession, arguments: list[str]) -> None:
     """Place resources together without making them depend on each other."""
     made = make_weak_bond(session.copy, arguments, lambda question: session.confirm(question, True))
     if made is None:
@@ -20,7 +20,7 @@ def weak_bond(session: Session, arguments: list[str]) -> None:
     session.info(f"colocation {made[0]} and dummy resource {made[1]} were made")
 
 
-def leave(session: Session) -> None:
+def leave(session: ShellSession) -> None:
     """Write the changes; below configure they are left to what follows there."""
     if all(level.name != "configure" for level in session.path):
         configure.leave(session)

@@ -19,8 +19,8 @@ from crmsh.configuration.letting_go import let_go, sentence
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.packing import read_file
 from crmsh.levels.editing import FORCE_WORDS
-from crmsh.levels.framework import Command, CommandError, Level, Session, commands
-from crmsh.shell.trial import Trial
+from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
+from crmsh.shell.trial import DryRunBackend
 from ipc.directories import NodeDirectories
 
 LIVE, UNNAMED = "live", "tmp"
@@ -28,14 +28,14 @@ ARCHIVES_SHOWN = 10
 """Earlier versions that are listed when no number is asked for."""
 
 
-def _existing(session: Session, name: str) -> Path:
+def _existing(session: ShellSession, name: str) -> Path:
     path = shadow_path(session.own_shadows.get(name, name))
     if not path.exists():
         raise CommandError(f"there is no shadow CIB '{name}'{did_you_mean(name, shadow_names())}")
     return path
 
 
-def _to_be_lost(session: Session, name: str) -> Path:
+def _to_be_lost(session: ShellSession, name: str) -> Path:
     """The file of a copy that is to be removed or written over."""
     if session.dry_run and name not in (*session.own_shadows, *session.own_shadows.values()):
         raise CommandError(f"--dry-run: the shadow CIB '{name}' stays as it is")
@@ -47,12 +47,12 @@ def _active() -> Backend:
     return open_backend(LIVE)
 
 
-def _switch(session: Session, name: str) -> None:
+def _switch(session: ShellSession, name: str) -> None:
     session.drop_copy()
     session.backend = open_backend(session.own_shadows.get(name, name))
 
 
-def _make(session: Session, name: str, data: bytes, *, is_own: bool = False) -> None:
+def _make(session: ShellSession, name: str, data: bytes, *, is_own: bool = False) -> None:
     """Let a copy hold a document, and use it. `is_own`: it is for this session alone."""
     if not name or name == LIVE or "/" in name:
         raise CommandError(f"'{name}' can't be the name of a shadow CIB: expected one without '/', and not '{LIVE}'")
@@ -66,7 +66,7 @@ def _make(session: Session, name: str, data: bytes, *, is_own: bool = False) -> 
     _switch(session, name)
 
 
-def new(session: Session, arguments: list[str]) -> None:
+def new(session: ShellSession, arguments: list[str]) -> None:
     """Make a shadow copy and use it. One without a name ends with the session, unless this is its only command."""
     words = [word for word in arguments if word not in ("withstatus", "empty", *FORCE_WORDS)]
     if len(words) > 1:
@@ -80,7 +80,7 @@ def new(session: Session, arguments: list[str]) -> None:
     session.info(f"{session.backend.name} shadow CIB created")
 
 
-def use(session: Session, arguments: list[str]) -> None:
+def use(session: ShellSession, arguments: list[str]) -> None:
     """Work on a shadow copy, or on the live CIB."""
     name = arguments[0] if arguments else LIVE
     if name != LIVE:
@@ -89,12 +89,12 @@ def use(session: Session, arguments: list[str]) -> None:
     _switch(session, name)
 
 
-def list_names(session: Session, arguments: list[str]) -> None:
+def list_names(session: ShellSession, arguments: list[str]) -> None:
     """The shadow copies."""
     session.out("\n".join(shadow_names()))
 
 
-def delete(session: Session, arguments: list[str]) -> None:
+def delete(session: ShellSession, arguments: list[str]) -> None:
     """Remove shadow copies."""
     for name in arguments:
         if session.backend.name == session.own_shadows.get(name, name):
@@ -102,21 +102,21 @@ def delete(session: Session, arguments: list[str]) -> None:
         _to_be_lost(session, name).unlink()
 
 
-def reset(session: Session, arguments: list[str]) -> None:
+def reset(session: ShellSession, arguments: list[str]) -> None:
     """Copy the live CIB into a shadow copy."""
     name = arguments[0] if arguments else session.backend.name
     file_backend(str(_to_be_lost(session, name))).write(_active().read())
     session.drop_copy()
 
 
-def commit(session: Session, arguments: list[str]) -> None:
+def commit(session: ShellSession, arguments: list[str]) -> None:
     """Write a shadow copy to the cluster."""
     name = arguments[0] if arguments else session.backend.name
     root = parse_xml(_existing(session, name).read_bytes())
     configuration = next((child for child in children(root) if child.tag == "configuration"), None)
     if configuration is None:
         raise CommandError(f"the shadow CIB '{name}' has no configuration")
-    live = Trial(_active()) if session.dry_run else _active()
+    live = DryRunBackend(_active()) if session.dry_run else _active()
     names = let_go(parse_xml(live.read()), configuration)
     # a script went through a shadow copy to have it so
     if names and not session.dry_run and not session.confirm(f"{sentence(names)}. Commit?", default=True):
@@ -126,19 +126,19 @@ def commit(session: Session, arguments: list[str]) -> None:
         live.apply([request], session.force)
     except BackendError as error:
         raise CommandError(f"'{name}' was not written: {error.text}", error.details, error.rc) from error
-    if isinstance(live, Trial):
+    if isinstance(live, DryRunBackend):
         session.out("\n".join(live.lines()))
         return
     session.info(f"committed '{name}' shadow CIB to the cluster")
 
 
-def diff(session: Session, arguments: list[str]) -> None:
+def diff(session: ShellSession, arguments: list[str]) -> None:
     """What differs between the shadow copy in use and the live CIB."""
     names = ("live", session.backend.name)
     session.out("\n".join(configuration_differences(_active().read(), session.backend.read(), names)))
 
 
-def divergences(session: Session, arguments: list[str]) -> None:
+def divergences(session: ShellSession, arguments: list[str]) -> None:
     """Configurations of this node that lost when histories met, or that were edited by hand and not taken."""
     try:
         kept = live_backend().client().divergences()
@@ -155,7 +155,7 @@ def divergences(session: Session, arguments: list[str]) -> None:
     session.info("compare one: 'cib import FILE NAME', then 'cib diff'; restore it: 'cib commit NAME'")
 
 
-def archives(session: Session, arguments: list[str]) -> None:
+def archives(session: ShellSession, arguments: list[str]) -> None:
     """The last versions of the configuration that this node had, newest first."""
     directory = NodeDirectories.from_environment().cib
     try:
@@ -175,7 +175,7 @@ def _count(arguments: list[str]) -> int:
     return int(arguments[0])
 
 
-def import_file(session: Session, arguments: list[str]) -> None:
+def import_file(session: ShellSession, arguments: list[str]) -> None:
     """Make a shadow copy of a document: a scheduler input, or what `archives` or `divergences` list."""
     source = Path(arguments[0])
     name = arguments[1] if len(arguments) > 1 else source.name.split(".")[0]

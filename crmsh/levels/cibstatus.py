@@ -13,7 +13,7 @@ from crmsh.caller.opening import file_backend
 from crmsh.caller.shadow_copies import shadow_path
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.options import UsageError
-from crmsh.levels.framework import Candidate, Command, CommandError, Level, Session, commands
+from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.shell.candidates import source
 from crmsh.simulation.modifications import (
     ACTIVATING,
@@ -42,14 +42,14 @@ NODE_STATES = ("online", "offline", "unclean")
 TICKET_STATES = ("grant", "revoke", "standby", "activate")
 
 
-def _copy(session: Session) -> StatusCopy:
+def _copy(session: ShellSession) -> StatusCopy:
     if session.status is None:
         load(session, ["live"])
     assert session.status is not None
     return session.status
 
 
-def load(session: Session, arguments: list[str]) -> None:
+def load(session: ShellSession, arguments: list[str]) -> None:
     """Take the status of a file, a shadow copy or the cluster; changes are dropped."""
     origin = arguments[0]
     session.status = StatusCopy(origin, _place(session, origin).read())
@@ -57,14 +57,14 @@ def load(session: Session, arguments: list[str]) -> None:
         session.warning(warning)
 
 
-def _place(session: Session, name: str) -> Backend:
+def _place(session: ShellSession, name: str) -> Backend:
     if name == "live":
         return session.backend
     kind, colon, shadow = name.partition(":")
     return file_backend(str(shadow_path(shadow)), shadow) if colon and kind == "shadow" else file_backend(name)
 
 
-def save(session: Session, arguments: list[str]) -> None:
+def save(session: ShellSession, arguments: list[str]) -> None:
     """Write the status into a file: beside the configuration that is there, or with that of the shell."""
     status = _copy(session)
     name = arguments[0] if arguments else status.origin
@@ -80,18 +80,18 @@ def save(session: Session, arguments: list[str]) -> None:
     target.write(status.under(base))
 
 
-def origin(session: Session, arguments: list[str]) -> None:
+def origin(session: ShellSession, arguments: list[str]) -> None:
     """Where the status was read."""
     session.out(_copy(session).origin)
 
 
-def show(session: Session, arguments: list[str]) -> None:
+def show(session: ShellSession, arguments: list[str]) -> None:
     """The status as XML, or what was changed in it."""
     status = _copy(session)
     session.out("\n".join(status.changes) if arguments else to_text(status.status))
 
 
-def quorum(session: Session, arguments: list[str]) -> None:
+def quorum(session: ShellSession, arguments: list[str]) -> None:
     """Say whether there is quorum."""
     value = arguments[0]
     if not is_true(value) and not is_false(value):
@@ -99,7 +99,7 @@ def quorum(session: Session, arguments: list[str]) -> None:
     _change(session, f"quorum {value}", lambda injections: setattr(injections, "quorum", value))
 
 
-def node(session: Session, arguments: list[str]) -> None:
+def node(session: ShellSession, arguments: list[str]) -> None:
     """Say that a node is there, is gone, or failed."""
     name, state = arguments
     action = dict(zip(NODE_STATES, (ONLINE, OFFLINE, FAILING), strict=True)).get(_one_of("node", state, NODE_STATES))
@@ -110,7 +110,7 @@ def node(session: Session, arguments: list[str]) -> None:
     _change(session, f"node {name} {state}", lambda asked: asked.nodes.append(NodeModified(action, name)))
 
 
-def ticket(session: Session, arguments: list[str]) -> None:
+def ticket(session: ShellSession, arguments: list[str]) -> None:
     """Say that a ticket is granted, revoked, standby or active."""
     name, state = arguments
     actions = dict(zip(TICKET_STATES, (GRANTING, REVOKING, STANDBY, ACTIVATING), strict=True))
@@ -118,7 +118,7 @@ def ticket(session: Session, arguments: list[str]) -> None:
     _change(session, f"ticket {name} {state}", lambda asked: asked.tickets.append(TicketModified(action, name)))
 
 
-def operation(session: Session, arguments: list[str]) -> None:
+def operation(session: ShellSession, arguments: list[str]) -> None:
     """Say that an operation had a result."""
     task, resource, *rest = arguments
     name, colon, seconds = task.partition(":")
@@ -165,7 +165,7 @@ def _milliseconds(text: str) -> int:
         raise CommandError(f"op: '{text}' is not {error.expected}") from None
 
 
-def _first_monitor_ms(session: Session, resource: str) -> int:
+def _first_monitor_ms(session: ShellSession, resource: str) -> int:
     """The interval of the first recurring monitor in the configuration; 0, a probe, where there is none."""
     element = session.copy.find(resource)
     if element is None:
@@ -174,7 +174,7 @@ def _first_monitor_ms(session: Session, resource: str) -> int:
     return next((interval for interval in intervals if interval), 0)
 
 
-def _active(session: Session, resource: str) -> str:
+def _active(session: ShellSession, resource: str) -> str:
     found = active_nodes(parse_xml(_copy(session).document), resource)
     if len(found) != 1:
         where = f"runs on {', '.join(found)}" if found else "runs nowhere"
@@ -188,7 +188,7 @@ def _one_of(command: str, word: str, known: tuple[str, ...]) -> str:
     return word
 
 
-def _change(session: Session, words: str, ask: Callable[[Injections], None]) -> None:
+def _change(session: ShellSession, words: str, ask: Callable[[Injections], None]) -> None:
     injections = Injections()
     ask(injections)
     problems = _copy(session).change(injections, words)
@@ -196,17 +196,17 @@ def _change(session: Session, words: str, ask: Callable[[Injections], None]) -> 
         raise CommandError("; ".join(problems))
 
 
-def run(session: Session, arguments: list[str]) -> None:
+def run(session: ShellSession, arguments: list[str]) -> None:
     """Show what the cluster would do."""
     _simulate(session, "--run", arguments)
 
 
-def simulate(session: Session, arguments: list[str]) -> None:
+def simulate(session: ShellSession, arguments: list[str]) -> None:
     """Show what the cluster would do, each step, and the status after it."""
     _simulate(session, "--simulate", arguments)
 
 
-def _simulate(session: Session, how: str, arguments: list[str]) -> None:
+def _simulate(session: ShellSession, how: str, arguments: list[str]) -> None:
     options = [how]
     for word in arguments:
         if word in ("scores", "utilization"):
@@ -223,10 +223,10 @@ def _simulate(session: Session, how: str, arguments: list[str]) -> None:
         raise CommandError("the simulation did not come to its end", rc=code)
 
 
-def _complete_operation(session: Session, before: list[str], text: str) -> list[Candidate]:
+def _complete_operation(session: ShellSession, before: list[str], text: str) -> list[Completion]:
     if len(before) < 2:
-        return source(session, "primitive") if before else [Candidate(name) for name in OPERATIONS]
-    return [*map(Candidate, (*EXIT_CODES, *STATUSES)), *source(session, "node")]
+        return source(session, "primitive") if before else [Completion(name) for name in OPERATIONS]
+    return [*map(Completion, (*EXIT_CODES, *STATUSES)), *source(session, "node")]
 
 
 _SHOWN = "scores|utilization|nograph"

@@ -10,7 +10,7 @@ from crmd.classic.importing import describe
 from crmsh.actions.editing import set_property
 from crmsh.adopting import from_heartbeat
 from crmsh.configuration.units_check import check_units
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person
 from crmsh.levels.steps import refuse, told, wait_until_it_answers
 from crmsh.levels.waiting import wait_until_idle
@@ -23,7 +23,7 @@ what is different from then on:
   'crm configure' changes the configuration, and haresources is not read any more"""
 
 
-def adopt(session: Session) -> None:
+def adopt(session: ShellSession) -> None:
     """Take this machine over while its services run."""
     directories = NodeDirectories.from_environment()
     classic = told(lambda: from_heartbeat.look(directories))
@@ -51,7 +51,7 @@ def adopt(session: Session) -> None:
         session.info("look at 'crm status', then let the cluster work by 'crm maintenance off'")
 
 
-def _refuse_alone(session: Session, classic: from_heartbeat.Classic) -> None:
+def _refuse_alone(session: ShellSession, classic: from_heartbeat.Classic) -> None:
     """Raise CommandError for a node with services that sees no other, unless the others are surely off: one that runs
     Pacekeeper already would have another configuration."""
     if not classic.runs(here=True) or classic.is_begun or not classic.others or session.force:
@@ -61,7 +61,7 @@ def _refuse_alone(session: Session, classic: from_heartbeat.Classic) -> None:
     raise CommandError(text, (f"  if {names} came over already, see why with 'heartbeat status' there; if off: -F",))
 
 
-def give_back(session: Session) -> None:
+def give_back(session: ShellSession) -> None:
     """Return this machine to Heartbeat while its services run."""
     here = os.uname().nodename
     cib = session.read_cib()

@@ -14,7 +14,7 @@ from crmsh.actions.editing import set_property
 from crmsh.actions.other_nodes import is_here, known_nodes, put_file, run_on
 from crmsh.backend import BackendError
 from crmsh.comparison import differences
-from crmsh.levels.framework import Command, CommandError, Level, Run, Session, commands
+from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
 from crmsh.levels.waiting import wait_until_idle
 from ipc.on_demand import on_demand
 
@@ -52,7 +52,7 @@ _ABSENT = 66
 _SHOW = f'[ -e "$1" ] || [ -e "${{1%/*}}/" -a ! -x "${{1%/*}}/" ] || exit {_ABSENT}; exec cat "$1"'
 
 
-def _heartbeat(session: Session, *arguments: str) -> None:
+def _heartbeat(session: ShellSession, *arguments: str) -> None:
     """Run the messaging layer's own command: the one beside this program, else the one of the path."""
     beside = Path(sys.argv[0]).absolute().with_name("heartbeat")
     program = str(beside) if beside.is_file() else shutil.which("heartbeat")
@@ -67,7 +67,7 @@ def _heartbeat(session: Session, *arguments: str) -> None:
 
 
 def _service(action: str) -> Run:
-    def run(session: Session, arguments: list[str]) -> None:
+    def run(session: ShellSession, arguments: list[str]) -> None:
         if arguments:
             _everywhere(session, _nodes(session, arguments), ["heartbeat", action], by_ssh=True)
         else:
@@ -79,20 +79,20 @@ def _service(action: str) -> Run:
 def _boot(action: str) -> Run:
     """Let the service start with the machine, or not."""
 
-    def run(session: Session, arguments: list[str]) -> None:
+    def run(session: ShellSession, arguments: list[str]) -> None:
         _everywhere(session, _nodes(session, arguments or [os.uname().nodename]), ["systemctl", action, "heartbeat"])
 
     return run
 
 
-def _nodes(session: Session, arguments: list[str]) -> list[str]:
+def _nodes(session: ShellSession, arguments: list[str]) -> list[str]:
     """The nodes that are named, or all of the cluster's for `--all`."""
     if arguments != ["--all"]:
         return arguments
     return known_nodes(session.backend)
 
 
-def _everywhere(session: Session, nodes: list[str], command: list[str], *, by_ssh: bool = False) -> None:
+def _everywhere(session: ShellSession, nodes: list[str], command: list[str], *, by_ssh: bool = False) -> None:
     """Run a command on nodes and tell what each said. Raises CommandError where it failed on any."""
     failed = []
     for ran in run_on(nodes, command, COMMAND_TIMEOUT_S, by_ssh=by_ssh):
@@ -108,14 +108,14 @@ def _everywhere(session: Session, nodes: list[str], command: list[str], *, by_ss
         raise CommandError(f"'{' '.join(command)}' failed on {', '.join(failed)}")
 
 
-def run_command(session: Session, arguments: list[str]) -> None:
+def run_command(session: ShellSession, arguments: list[str]) -> None:
     """Run a command line on nodes."""
     by_ssh = arguments[0] == "--ssh" and len(arguments) > 1
     line, *nodes = arguments[by_ssh:]
     _everywhere(session, _nodes(session, nodes or ["--all"]), ["sh", "-c", line], by_ssh=by_ssh)
 
 
-def copy_file(session: Session, arguments: list[str]) -> None:
+def copy_file(session: ShellSession, arguments: list[str]) -> None:
     """Give other nodes this node's copy of a file."""
     name = str(Path(arguments[0]).absolute())
     nodes = [node for node in _nodes(session, arguments[1:] or ["--all"]) if not is_here(node)]
@@ -134,7 +134,7 @@ def copy_file(session: Session, arguments: list[str]) -> None:
         raise CommandError(f"{name} was not copied to {', '.join(refused)}")
 
 
-def compare_file(session: Session, arguments: list[str]) -> None:
+def compare_file(session: ShellSession, arguments: list[str]) -> None:
     """Say on which nodes a file differs from this node's copy, and in what."""
     brief = "--checksum" in arguments
     name, *named = [word for word in arguments if word != "--checksum"]
@@ -163,7 +163,7 @@ def compare_file(session: Session, arguments: list[str]) -> None:
         raise CommandError(f"{name} {', and '.join(said)}")
 
 
-def status(session: Session, arguments: list[str]) -> None:
+def status(session: ShellSession, arguments: list[str]) -> None:
     """The service, the view, the quorum and the DC."""
     try:
         state = session.backend.client().state()
@@ -178,13 +178,13 @@ def status(session: Session, arguments: list[str]) -> None:
         session.out(f"note: {sentence}")
 
 
-def rename(session: Session, arguments: list[str]) -> None:
+def rename(session: ShellSession, arguments: list[str]) -> None:
     """Give the cluster another name, which rules can ask for."""
     set_property(session.backend, "cluster-name", arguments[0], session.force)
     session.info(f"the cluster is called {arguments[0]}")
 
 
-def wait(session: Session, arguments: list[str]) -> None:
+def wait(session: ShellSession, arguments: list[str]) -> None:
     """Return when the cluster is idle."""
     if arguments and not arguments[0].isdigit():
         raise CommandError(f"wait_for_startup: '{arguments[0]}' is not a number of seconds")

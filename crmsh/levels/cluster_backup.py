@@ -11,16 +11,16 @@ from cib.configuration import cluster_options
 from cib.document import Document
 from crmsh.backend import BackendError
 from crmsh.backups import restoring, survivors, taking
-from crmsh.backups.archive import Origin
+from crmsh.backups.archive import BackupOrigin
 from crmsh.backups.fitting import Fitted, fitted, is_address
 from crmsh.ground.failure import Failure
 from crmsh.joining.beginning import RUNS_S_MAX
 from crmsh.joining.machine import other_software, this_machine
 from crmsh.joining.messages import Finding
-from crmsh.joining.node_files import Entrance
+from crmsh.joining.node_files import JoinFiles
 from crmsh.levels import console_service
 from crmsh.levels.cluster_join import clear_up, ending_in_order, finish, has_cluster, refuse_findings, refuse_running
-from crmsh.levels.framework import TRY_OUT, CommandError, Session
+from crmsh.levels.framework import TRY_OUT, CommandError, ShellSession
 from crmsh.levels.person import has_person, refuse_file, with_answers
 from heartbeat.packets import Heartbeat
 from ipc import exit_codes
@@ -30,7 +30,7 @@ _LOOK_S = 0.2
 
 
 @with_answers
-def backup(session: Session, arguments: list[str]) -> None:
+def backup(session: ShellSession, arguments: list[str]) -> None:
     """Write all that the cluster needs to come back into one file."""
     path, more, is_trial = _read(session, arguments, "backup FILE")
     if more:
@@ -50,7 +50,7 @@ def backup(session: Session, arguments: list[str]) -> None:
     session.info("keep it on another machine, for root alone; the services' own settings and data are not in it")
 
 
-def _newest_document(session: Session, directories: NodeDirectories) -> Document:
+def _newest_document(session: ShellSession, directories: NodeDirectories) -> Document:
     try:
         state = session.backend.client().state()
     except BackendError:
@@ -63,7 +63,7 @@ def _newest_document(session: Session, directories: NodeDirectories) -> Document
 
 
 @with_answers
-def restore(session: Session, arguments: list[str]) -> None:
+def restore(session: ShellSession, arguments: list[str]) -> None:
     """Make this machine the node of its name in the cluster of a backup."""
     path, more, is_trial = _read(session, arguments, "restore [-y] FILE [OLD=NEW…]")
     moved, saved, here = _moved(more), taking.read(path), this_machine()
@@ -71,7 +71,7 @@ def restore(session: Session, arguments: list[str]) -> None:
     made = time.strftime("%Y-%m-%d %H:%M", time.localtime(saved.origin.made_at))
     session.info(f"{path} was made on {saved.origin.node} at {made}; its nodes are {', '.join(node.nodes)}")
     directories = NodeDirectories.from_environment()
-    entrance = Entrance(directories)
+    entrance = JoinFiles(directories)
     if not is_trial:
         clear_up(session, entrance)
     refuse_running(session)
@@ -97,7 +97,7 @@ def restore(session: Session, arguments: list[str]) -> None:
     _tell_what_follows(session, [name for name in node.nodes if name != here.name], heard, saved.origin)
 
 
-def _read(session: Session, arguments: list[str], usage: str) -> tuple[Path, list[str], bool]:
+def _read(session: ShellSession, arguments: list[str], usage: str) -> tuple[Path, list[str], bool]:
     """The file, what follows it, and whether nothing is to be changed."""
     refuse_file(session)
     words = [word for word in arguments if word not in TRY_OUT]
@@ -126,7 +126,7 @@ def _at_old_addresses(node: Fitted, moved: Mapping[str, str]) -> Iterator[Findin
         yield Finding(f"a node still runs at the old address {address}", "switch it off first")
 
 
-def _start_console(session: Session, origin: Origin) -> None:
+def _start_console(session: ShellSession, origin: BackupOrigin) -> None:
     try:
         if origin.has_console:
             console_service.enable(session, [])
@@ -134,7 +134,9 @@ def _start_console(session: Session, origin: Origin) -> None:
         session.warning(f"{origin.node} had a web console, which does not start here: {error.text}")
 
 
-def _tell_what_follows(session: Session, others: list[str], heard: Mapping[str, Heartbeat], origin: Origin) -> None:
+def _tell_what_follows(
+    session: ShellSession, others: list[str], heard: Mapping[str, Heartbeat], origin: BackupOrigin
+) -> None:
     missing = [name for name in others if name not in heard]
     running = [name for name, beat in heard.items() if beat.quorate]
     if running or not missing:
@@ -151,7 +153,7 @@ def _tell_what_follows(session: Session, others: list[str], heard: Mapping[str, 
     session.info("when all nodes and the services' data are back, and the old machines are off: crm maintenance off")
 
 
-def _wait_for_dc(session: Session) -> None:
+def _wait_for_dc(session: ShellSession) -> None:
     """So that the next command of a script finds a cluster."""
     until = time.monotonic() + RUNS_S_MAX
     while time.monotonic() < until:

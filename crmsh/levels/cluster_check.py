@@ -13,15 +13,15 @@ from crmsh.ground.remedy import Remedy
 from crmsh.joining.comparison import about_resolving
 from crmsh.joining.machine import addresses_of, interfaces, other_software
 from crmsh.joining.messages import Finding
-from crmsh.joining.standing import Subject, compare, refused_nodes
-from crmsh.joining.whole_packets import Way, about_packets
-from crmsh.levels.framework import CommandError, Session
+from crmsh.joining.standing import Aspect, compare, refused_nodes
+from crmsh.joining.whole_packets import AddressPair, about_packets
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.status.finding import RISK, WELL, WRONG
 from crmsh.status.finding import Finding as Line
 from heartbeat.file_changes import NodeNow
 
 
-def check(session: Session, arguments: list[str]) -> None:
+def check(session: ShellSession, arguments: list[str]) -> None:
     """One line for each thing that is not as it should be, with what puts it right."""
     begun = time.monotonic()
     try:
@@ -37,10 +37,10 @@ def check(session: Session, arguments: list[str]) -> None:
     off = [node for node in told.off if node not in refused]
     subjects = [
         *compare(told.members, off, took_ms),
-        Subject("no node is refused", tuple(refused.values())),
-        Subject("whole packets get through from here", tuple(about_packets(_ways(others)))),
-        Subject("the nodes' names lead to them from here", tuple(_names(here, others))),
-        Subject("no other cluster software is on this machine", tuple(other_software())),
+        Aspect("no node is refused", tuple(refused.values())),
+        Aspect("whole packets get through from here", tuple(about_packets(_ways(others)))),
+        Aspect("the nodes' names lead to them from here", tuple(_names(here, others))),
+        Aspect("no other cluster software is on this machine", tuple(other_software())),
     ]
     lines = [line for subject in subjects for line in _lines(subject)]
     session.out("\n".join(finding.line(0) for finding in lines))
@@ -51,7 +51,7 @@ def check(session: Session, arguments: list[str]) -> None:
         )
 
 
-def _lines(subject: Subject) -> Iterator[Line]:
+def _lines(subject: Aspect) -> Iterator[Line]:
     if not subject.findings:
         yield Line(WELL, subject.well)
     for finding in subject.findings:
@@ -59,10 +59,10 @@ def _lines(subject: Subject) -> Iterator[Line]:
         yield Line(WRONG if finding.refuses else RISK, finding.text, remedy)
 
 
-def _ways(others: dict[str, NodeNow]) -> list[Way]:
+def _ways(others: dict[str, NodeNow]) -> list[AddressPair]:
     """From each interface of this machine to the address that a member has in the same network."""
     return [
-        Way(interface.address, link.address, interface.mtu, name)
+        AddressPair(interface.address, link.address, interface.mtu, name)
         for name, now in others.items()
         for link in now.links
         for interface in interfaces()

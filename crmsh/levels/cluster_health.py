@@ -7,13 +7,13 @@ import time
 import msgspec
 
 from crmsh.actions.examining import examine
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.status.finding import WELL, WRONG
 
 _QUIET = ("--quiet", "-q")
 
 
-def health(session: Session, arguments: list[str]) -> None:
+def health(session: ShellSession, arguments: list[str]) -> None:
     """What is wrong now, what would go wrong at the next failure, and what to do about it."""
     if unknown := [word for word in arguments if word not in (*_QUIET, "--json")]:
         raise CommandError(f"health: unknown word '{unknown[0]}': expected --quiet or --json")

@@ -15,7 +15,7 @@ from crmsh.joining.comparison import about_name
 from crmsh.joining.inviting import VALID_MIN
 from crmsh.joining.machine import interfaces, other_software
 from crmsh.joining.messages import Interface
-from crmsh.joining.node_files import Entrance
+from crmsh.joining.node_files import JoinFiles
 from crmsh.levels.cluster_join import (
     VALID,
     clear_up,
@@ -27,7 +27,7 @@ from crmsh.levels.cluster_join import (
     refuse_findings,
     refuse_running,
 )
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person, refuse_file, with_answers
 from ipc.directories import NodeDirectories
 
@@ -45,11 +45,11 @@ class _Wishes(Struct):
 
 
 @with_answers
-def init(session: Session, arguments: list[str]) -> None:
+def init(session: ShellSession, arguments: list[str]) -> None:
     """Begin a cluster on this machine, and invite the next one."""
     refuse_file(session)
     wishes = _read(arguments)
-    entrance = Entrance(NodeDirectories.from_environment())
+    entrance = JoinFiles(NodeDirectories.from_environment())
     clear_up(session, entrance)
     refuse_running(session)
     if has_cluster() and not session.force:
@@ -94,7 +94,7 @@ def _read(arguments: list[str]) -> _Wishes:
     return wishes
 
 
-def _ask(session: Session, question: str, default: str) -> str:
+def _ask(session: ShellSession, question: str, default: str) -> str:
     """What a person says; the default where he presses Enter, or nobody is to be asked."""
     if session.agree or session.force or not has_person(session):
         return default
@@ -102,7 +102,7 @@ def _ask(session: Session, question: str, default: str) -> str:
     return session.ask(f"{question} (Enter: {default or 'none'}): ").strip() or default
 
 
-def _links(session: Session, named: Sequence[str]) -> list[Interface]:
+def _links(session: ShellSession, named: Sequence[str]) -> list[Interface]:
     """The networks over which the nodes are to hear each other."""
     found = list(interfaces())
     if not found:
@@ -137,7 +137,7 @@ def _named(word: str, found: Sequence[Interface]) -> Interface:
     )
 
 
-def _tell_fencing(session: Session) -> None:
+def _tell_fencing(session: ShellSession) -> None:
     """What this machine could be fenced with, or what it means that nothing is known."""
     found = choices()
     text = "no service starts before something can switch a lost node off (fencing)"

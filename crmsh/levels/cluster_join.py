@@ -11,14 +11,14 @@ from crmsh.backend import BackendError
 from crmsh.joining import service
 from crmsh.joining.cluster_side import ClusterSide
 from crmsh.joining.comparison import about_name
-from crmsh.joining.entering import Examined, examine, has_joined, join_as_member, leave_no_trace
+from crmsh.joining.entering import JoinFindings, examine, has_joined, join_as_member, leave_no_trace
 from crmsh.joining.inviting import VALID_MIN, VALID_MIN_MAX, invite, withdraw
 from crmsh.joining.machine import other_software
 from crmsh.joining.messages import Finding
-from crmsh.joining.node_files import HA_CF, Entrance
+from crmsh.joining.node_files import HA_CF, JoinFiles
 from crmsh.joining.secured import PORT_DEFAULT, Host, NotTrusted, RefusedThere, connect
-from crmsh.joining.token import NoToken, Token
-from crmsh.levels.framework import CommandError, Session
+from crmsh.joining.token import JoinToken, NoToken
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person, refuse_file, with_answers
 from crmsh.placing.errors import PlacingError
 from crmsh.placing.machine import claim
@@ -29,7 +29,7 @@ VALID = "--valid"
 _WITHDRAW = "--withdraw"
 
 
-def add(session: Session, arguments: list[str]) -> None:
+def add(session: ShellSession, arguments: list[str]) -> None:
     """Invite a machine to become a node, or take back what was not used yet."""
     names: list[str] = []
     minutes, words = VALID_MIN, iter(arguments)
@@ -67,7 +67,7 @@ def minutes_of(word: str) -> int:
         raise CommandError(f"{VALID}: '{word}': expected {error.expected} minutes") from None
 
 
-def print_invitation(session: Session, address: str, minutes: int, name: str = "") -> None:
+def print_invitation(session: ShellSession, address: str, minutes: int, name: str = "") -> None:
     """Print the line for the other machine: the only answer, so that a script can take it."""
     line = invite(address, minutes, name)
     where = name or "the next machine"
@@ -75,7 +75,7 @@ def print_invitation(session: Session, address: str, minutes: int, name: str = "
     session.out(line)
 
 
-def refuse_findings(session: Session, found: Sequence[Finding], consequence: str) -> None:
+def refuse_findings(session: ShellSession, found: Sequence[Finding], consequence: str) -> None:
     """Tell what is wrong. Raises CommandError where it must not be so, unless that is forced."""
     refusing = []
     for finding in found:
@@ -88,14 +88,14 @@ def refuse_findings(session: Session, found: Sequence[Finding], consequence: str
         raise CommandError(f"{consequence} (-F does it all the same)", tuple(refusing))
 
 
-def clear_up(session: Session, entrance: Entrance) -> None:
+def clear_up(session: ShellSession, entrance: JoinFiles) -> None:
     """Take back what an earlier command did that was killed."""
     if entrance.is_open:
         session.info("an earlier join was interrupted: taking back what it had done")
         leave_no_trace(entrance)
 
 
-def refuse_running(session: Session) -> None:
+def refuse_running(session: ShellSession) -> None:
     """Raise CommandError where a cluster runs on this machine."""
     try:
         state = session.backend.client().state()
@@ -110,7 +110,7 @@ def has_cluster() -> bool:
     return (NodeDirectories.from_environment().config / HA_CF).exists()
 
 
-def finish(session: Session, entrance: Entrance) -> None:
+def finish(session: ShellSession, entrance: JoinFiles) -> None:
     """What remains to be done once a machine is a node."""
     for kept in entrance.keep():
         session.info(f"what another cluster had left here is in {kept} now")
@@ -127,13 +127,13 @@ def finish(session: Session, entrance: Entrance) -> None:
 
 
 @with_answers
-def join(session: Session, arguments: list[str]) -> None:
+def join(session: ShellSession, arguments: list[str]) -> None:
     """Become a node of the cluster that printed the token."""
     refuse_file(session)
     if len(arguments) != 2:
         raise CommandError("join: expected ADDRESS TOKEN, as 'crm cluster add' prints them on a node of the cluster")
     where, token = _place(arguments[0]), _token(arguments[1])
-    entrance = Entrance(NodeDirectories.from_environment())
+    entrance = JoinFiles(NodeDirectories.from_environment())
     here = os.uname().nodename
     if entrance.is_open and session.dry_run:
         raise CommandError("--dry-run: an earlier join was interrupted, and would be completed or taken back first")
@@ -166,7 +166,7 @@ def join(session: Session, arguments: list[str]) -> None:
     finish(session, entrance)
 
 
-def _join(session: Session, inviting: Host, examined: Examined, entrance: Entrance) -> None:
+def _join(session: ShellSession, inviting: Host, examined: JoinFindings, entrance: JoinFiles) -> None:
     welcome, here = examined.welcome, os.uname().nodename
     has_person(session)
     if welcome.replaceable:
@@ -208,8 +208,8 @@ def _place(word: str) -> tuple[str, int]:
         raise CommandError(f"join: '{word}': expected {error.expected}") from None
 
 
-def _token(word: str) -> Token:
+def _token(word: str) -> JoinToken:
     try:
-        return Token.parse(word)
+        return JoinToken.parse(word)
     except NoToken as error:
         raise CommandError(f"this is no token: {error}") from None

@@ -10,7 +10,7 @@ from crmsh.actions.nodes import change_attribute, remove_node
 from crmsh.backend import BackendError, own_name
 from crmsh.joining import service
 from crmsh.joining.farewell import put_away
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person, with_answers
 from crmsh.levels.waiting import wait_until_idle
 from crmsh.status.activity import running_on
@@ -19,7 +19,7 @@ from heartbeat.ha_cf_values import BadValue, host
 from ipc.directories import NodeDirectories
 
 
-def change_files(session: Session, change: FileChange) -> None:
+def change_files(session: ShellSession, change: FileChange) -> None:
     """Have all members change their files, and go on with them. Raises BackendError."""
     try:
         session.backend.client().change_files(change)
@@ -28,7 +28,7 @@ def change_files(session: Session, change: FileChange) -> None:
 
 
 @with_answers
-def leave(session: Session, arguments: list[str]) -> None:
+def leave(session: ShellSession, arguments: list[str]) -> None:
     """Move away what runs here, and take this machine out of the cluster for good."""
     if arguments:
         raise CommandError(f"leave: '{arguments[0]}' is not understood: expected -y or -F; it is about this node alone")
@@ -48,7 +48,7 @@ def leave(session: Session, arguments: list[str]) -> None:
     session.info(f"{name} belongs to no cluster any more")
 
 
-def empty(session: Session, name: str, force: bool) -> None:
+def empty(session: ShellSession, name: str, force: bool) -> None:
     """Move resources away. Raises CommandError where one stays, but for `force`; then the node stays, too."""
     change_attribute(session.backend, name, "standby", "on", "reboot")
     try:
@@ -61,7 +61,7 @@ def empty(session: Session, name: str, force: bool) -> None:
         raise
 
 
-def address(session: Session, arguments: list[str]) -> None:
+def address(session: ShellSession, arguments: list[str]) -> None:
     """A node has another address than before: have all members know it."""
     try:
         old, new = map(host, arguments)

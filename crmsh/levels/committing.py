@@ -11,7 +11,7 @@ from crmsh.configuration.commit import commit as write
 from crmsh.configuration.letting_go import sentence
 from crmsh.configuration.review import agents_reports, consequences, problems, stopped_by
 from crmsh.language.words import split_words
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.trying import try_out
 from crmsh.levels.waiting import followed
 from ipc.on_demand import on_demand
@@ -22,7 +22,7 @@ else:
     texts = on_demand("crmsh.levels.texts")
 
 
-def tell_agents_doubts(session: Session, line: str) -> None:
+def tell_agents_doubts(session: ShellSession, line: str) -> None:
     """At the prompt: say at once what an agent will not like, while it is easily put right."""
     # About this one alone: hundreds of lines may be pasted.
     element = session.copy.find(next((word.text for word in split_words(line)[1:2]), ""))
@@ -31,13 +31,13 @@ def tell_agents_doubts(session: Session, line: str) -> None:
             session.warning(report.sentence())
 
 
-def verify(session: Session, arguments: list[str]) -> None:
+def verify(session: ShellSession, arguments: list[str]) -> None:
     """Check the working copy."""
     if report_problems(session):
         raise CommandError("the configuration has errors")
 
 
-def report_problems(session: Session, since_base: bool = False) -> bool:
+def report_problems(session: ShellSession, since_base: bool = False) -> bool:
     """Tell what is wrong with the working copy. Returns whether anything is an error. `since_base`: see `problems`."""
     asks = (session.backend.live or session.interactive) and session.preference("check-frequency") != "never"
     relaxed = session.preference("check-mode") == "relaxed"
@@ -54,7 +54,7 @@ def report_problems(session: Session, since_base: bool = False) -> bool:
 _PENDING = ": the changes are still pending ('refresh' drops them)"
 
 
-def commit(session: Session, arguments: list[str]) -> None:
+def commit(session: ShellSession, arguments: list[str]) -> None:
     """Write the working copy as one change."""
     force = session.force or "force" in arguments
     if not session.copy.changed:
@@ -75,7 +75,7 @@ def commit(session: Session, arguments: list[str]) -> None:
     write_copy(session, force)
 
 
-def write_copy(session: Session, force: bool) -> None:
+def write_copy(session: ShellSession, force: bool) -> None:
     """Write the working copy, which was checked, as one change. Raises CommandError; then nothing was written."""
     try:
         write(session.copy, session.backend, force)
@@ -90,7 +90,7 @@ def write_copy(session: Session, force: bool) -> None:
     session.drop_copy()
 
 
-def _lets_go(session: Session, force: bool) -> bool:
+def _lets_go(session: ShellSession, force: bool) -> bool:
     """Name what runs and would be left out, and ask. Returns whether somebody agreed; raises CommandError."""
     copy = session.copy
     names = stopped_by(copy, session.backend)
@@ -101,7 +101,7 @@ def _lets_go(session: Session, force: bool) -> bool:
     return bool(names)
 
 
-def _accepts_plan(session: Session, agreed: bool) -> bool:
+def _accepts_plan(session: ShellSession, agreed: bool) -> bool:
     """Say what the cluster will do, and ask where the change interrupts what runs, unless somebody agreed already."""
     found = consequences(session.copy)
     for line in found.plan:
@@ -109,7 +109,7 @@ def _accepts_plan(session: Session, agreed: bool) -> bool:
     return agreed or not found.interruptions or session.confirm("This interrupts what runs. Commit?")
 
 
-def on_leaving(session: Session) -> None:
+def on_leaving(session: ShellSession) -> None:
     """Write pending changes when nobody is there to be asked, else ask."""
     asked = session.interactive and not session.by_line
     if asked and not session.confirm("There are changes pending. Do you want to commit them?"):

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from crmsh.configuration.order import as_loaded
 from crmsh.configuration.show import in_document_order, select, text_of, xml_of
 from crmsh.language.keywords import is_object_word
-from crmsh.levels.framework import Command, CommandError, Level, Session, commands
+from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.resource import LEVEL as RESOURCE
 from ipc.on_demand import on_demand
 
@@ -31,7 +31,7 @@ def is_object(word: str) -> bool:
     return is_object_word(word)
 
 
-def enter_line(session: Session, line: str) -> None:
+def enter_line(session: ShellSession, line: str) -> None:
     """Take in a configuration line or a comment."""
     _heed_old_word(session, line)
     session.copy.enter(line)
@@ -40,7 +40,7 @@ def enter_line(session: Session, line: str) -> None:
         committing.tell_agents_doubts(session, line)
 
 
-def _heed_old_word(session: Session, line: str) -> None:
+def _heed_old_word(session: ShellSession, line: str) -> None:
     """`resource` is an old word for primitive, and the name of a level: `resource start vip` is meant for that."""
     words = line.split(maxsplit=2)
     if words[0] != "resource":
@@ -53,7 +53,7 @@ def _heed_old_word(session: Session, line: str) -> None:
     session.info('"resource" is accepted as "primitive"')
 
 
-def show(session: Session, arguments: list[str]) -> None:
+def show(session: ShellSession, arguments: list[str]) -> None:
     """Print objects as lines or as XML."""
     first = arguments[0].removeprefix("--output-as=") if arguments else ""
     form = first if first in ("xml", "json") else ""
@@ -71,7 +71,7 @@ def show(session: Session, arguments: list[str]) -> None:
     session.out(text_of(session.copy, chosen, session.style, obscure))
 
 
-def delete(session: Session, arguments: list[str]) -> None:
+def delete(session: ShellSession, arguments: list[str]) -> None:
     """Remove objects and what depends on them."""
     force = session.force or any(word in ("-f", "--force", "force") for word in arguments)
     names = [word for word in arguments if word not in ("-f", "--force", "force")]
@@ -81,13 +81,13 @@ def delete(session: Session, arguments: list[str]) -> None:
     session.tell_notices()
 
 
-def rename(session: Session, arguments: list[str]) -> None:
+def rename(session: ShellSession, arguments: list[str]) -> None:
     """Change the id of an object."""
     session.copy.rename(arguments[0], arguments[1], session.force)
     session.tell_notices()
 
 
-def modgroup(session: Session, arguments: list[str]) -> None:
+def modgroup(session: ShellSession, arguments: list[str]) -> None:
     """Add to or remove from a group."""
     usage = "modgroup GROUP add RSC [after|before RSC] | modgroup GROUP remove RSC"
     if len(arguments) < 3 or arguments[1] not in ("add", "remove"):
@@ -101,26 +101,26 @@ def modgroup(session: Session, arguments: list[str]) -> None:
     session.tell_notices()
 
 
-def set_value(session: Session, arguments: list[str]) -> None:
+def set_value(session: ShellSession, arguments: list[str]) -> None:
     """Change one value."""
     session.copy.set_value(arguments[0], arguments[1])
 
 
-def erase(session: Session, arguments: list[str]) -> None:
+def erase(session: ShellSession, arguments: list[str]) -> None:
     """Remove everything."""
     if arguments and arguments[0] != "nodes":
         raise CommandError("erase: expected nothing or 'nodes'")
     session.copy.erase(nodes=bool(arguments))
 
 
-def refresh(session: Session, arguments: list[str]) -> None:
+def refresh(session: ShellSession, arguments: list[str]) -> None:
     """Drop the changes and read again."""
     if session.has_copy and session.copy.changed and not session.confirm("All changes will be dropped. Go on?", True):
         return
     session.drop_copy()
 
 
-def leave(session: Session) -> None:
+def leave(session: ShellSession) -> None:
     """Leave nothing pending; what was refused is not tried again unless somebody is there."""
     refused = session.has_copy and session.copy.was_refused and not session.interactive
     if not session.has_copy or not session.copy.changed or refused:

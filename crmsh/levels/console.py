@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from crmsh.caller.shadow_copies import shadow_path
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from ipc.on_demand import on_demand
 
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ _DOOR = "console.loopback"
 """It is above the shell, and what it needs is not installed everywhere."""
 
 
-def console(session: Session, arguments: list[str]) -> None:
+def console(session: ShellSession, arguments: list[str]) -> None:
     """Serve pages on this machine's loopback address until Ctrl-C, or see to the console of this node."""
     name, *rest = arguments
     if rest and name not in _TAKES_MORE:

@@ -8,7 +8,7 @@ from pathlib import Path
 from crmsh.certificates import NotSigned, check_own
 from crmsh.ground.whole_files import write_whole
 from crmsh.levels.console_words import names_and_options
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from ipc.directories import NodeDirectories
 
 OWN = "console.pem"
@@ -18,7 +18,7 @@ _EXPECTED = "expected: the private key without a password, the certificate, and 
 _SOON = "the console shows it within a minute"
 
 
-def certificate(session: Session, arguments: list[str]) -> None:
+def certificate(session: ShellSession, arguments: list[str]) -> None:
     """Put one in place that can be used, or go back to that of the cluster."""
     names, options = names_and_options(arguments, ("--remove",), (), _USAGE)
     place = NodeDirectories.from_environment().config / OWN

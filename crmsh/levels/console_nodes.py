@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from crmsh.actions.other_nodes import is_here, known_nodes, run_on, why
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.remote import copy_to
 
 ENABLE_S = 120.0
 
 
-def enable_others(session: Session, arguments: Sequence[str]) -> None:
+def enable_others(session: ShellSession, arguments: Sequence[str]) -> None:
     """Have the console run on them as here, with the same users and logins. Raises CommandError for who is left out."""
     others = [node for node in known_nodes(session.backend) if not is_here(node)]
     if not others:

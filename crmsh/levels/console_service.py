@@ -18,7 +18,7 @@ from crmsh.levels.console_certificate import certificate
 from crmsh.levels.console_nodes import enable_others
 from crmsh.levels.console_tokens import token
 from crmsh.levels.console_words import names_and_options
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.placing.machine import prepare_console
 from crmsh.placing.system_files import CONSOLE, CONSOLE_OPTIONS
 from ipc import exit_codes
@@ -31,7 +31,7 @@ _USAGE = "console enable [PORT] [--all] [--behind ADDRESS [--at /PATH]]"
 _PATH = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+")
 
 
-class Running(msgspec.Struct, frozen=True):
+class RunningConsole(msgspec.Struct, frozen=True):
     """What a console that runs says of itself."""
 
     addresses: list[str]
@@ -39,7 +39,7 @@ class Running(msgspec.Struct, frozen=True):
     word: str = ""
 
 
-def enable(session: Session, arguments: list[str]) -> None:
+def enable(session: ShellSession, arguments: list[str]) -> None:
     """Have it run now and after each boot; with --all on the other nodes too."""
     ports, options = names_and_options(arguments, ("--all",), ("--behind", "--at"), _USAGE)
     on_all = options.pop("--all", None) is not None
@@ -66,12 +66,12 @@ def enable(session: Session, arguments: list[str]) -> None:
         enable_others(session, [word for word in arguments if word != "--all"])
 
 
-def disable(session: Session, arguments: list[str]) -> None:
+def disable(session: ShellSession, arguments: list[str]) -> None:
     """End it, and start it no more."""
     run_program(["systemctl", "disable", "--now", CONSOLE])
 
 
-def open_(session: Session, arguments: list[str]) -> None:
+def open_(session: ShellSession, arguments: list[str]) -> None:
     """An address that lets in one browser, once."""
     console = _ask("open")
     first, *others = (f"{address}/enter/{console.word}" for address in console.addresses)
@@ -80,7 +80,7 @@ def open_(session: Session, arguments: list[str]) -> None:
         session.info(f"where that name is not known: {others[0]}")
 
 
-def status(session: Session, arguments: list[str]) -> None:
+def status(session: ShellSession, arguments: list[str]) -> None:
     """Where it answers."""
     _tell(session, _ask("status"))
 
@@ -98,7 +98,7 @@ def _service_options(ports: Sequence[str], options: Mapping[str, str]) -> str:
     return " ".join(words)
 
 
-COMMANDS: dict[str, Callable[[Session, list[str]], None]] = {
+COMMANDS: dict[str, Callable[[ShellSession, list[str]], None]] = {
     "enable": enable, "disable": disable, "open": open_, "status": status, "token": token, "certificate": certificate,
 }  # fmt: skip
 
@@ -111,12 +111,12 @@ def check_installed() -> None:
         raise CommandError(f"the console needs {missing}, which is not installed", details)
 
 
-def _tell(session: Session, console: Running) -> None:
+def _tell(session: ShellSession, console: RunningConsole) -> None:
     session.out("\n".join(console.addresses))
     session.out(f"SHA-256 of its certificate: {console.fingerprint}")
 
 
-def _when_ready() -> Running:
+def _when_ready() -> RunningConsole:
     deadline = time.monotonic() + START_S
     while True:
         try:
@@ -128,7 +128,7 @@ def _when_ready() -> Running:
         time.sleep(_POLL_S)
 
 
-def _ask(word: str) -> Running:
+def _ask(word: str) -> RunningConsole:
     path = NodeDirectories.from_environment().console_socket
     with socket.socket(socket.AF_UNIX) as asking:
         asking.settimeout(ANSWER_S)
@@ -136,7 +136,7 @@ def _ask(word: str) -> Running:
             asking.connect(str(path))
             asking.sendall(f"{word}\n".encode())
             with asking.makefile("rb") as answer:
-                return msgspec.json.decode(answer.readline(), type=Running)
+                return msgspec.json.decode(answer.readline(), type=RunningConsole)
         except PermissionError:
             raise CommandError("only root can ask the console of this node", rc=exit_codes.NO_PERMISSION) from None
         except (OSError, msgspec.DecodeError):
@@ -144,6 +144,6 @@ def _ask(word: str) -> Running:
             raise CommandError(text, rc=exit_codes.NOT_RUNNING) from None
 
 
-def carry_out(session: Session, name: str, arguments: list[str]) -> None:
+def carry_out(session: ShellSession, name: str, arguments: list[str]) -> None:
     """One of `COMMANDS`."""
     COMMANDS[name](session, arguments)

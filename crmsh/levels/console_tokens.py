@@ -7,10 +7,10 @@ import secrets
 import time
 from datetime import datetime
 
-from crmd.remote_access.users import RemoteUsers, Token, read_users, with_token, without_token
+from crmd.remote_access.users import RemoteUsers, StoredToken, read_users, with_token, without_token
 from crmsh.ground.errors import did_you_mean
 from crmsh.levels.console_words import names_and_options
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.remote import keep_users, tell_rights, users_text
 from pengine.local_zone import zone_here
 
@@ -24,7 +24,7 @@ _ID = 8
 _USAGE = "console token [USER [--days N] [--look]] | --revoke ID"
 
 
-def token(session: Session, arguments: list[str]) -> None:
+def token(session: ShellSession, arguments: list[str]) -> None:
     """List them, make one, or end one."""
     names, options = names_and_options(arguments, ("--look",), ("--days", "--revoke"), _USAGE)
     text = users_text()
@@ -40,12 +40,12 @@ def token(session: Session, arguments: list[str]) -> None:
         raise CommandError(f"usage: {_USAGE}")
 
 
-def _make(session: Session, text: str, users: RemoteUsers, user: str, days: int, *, looks_only: bool) -> None:
+def _make(session: ShellSession, text: str, users: RemoteUsers, user: str, days: int, *, looks_only: bool) -> None:
     if user not in users.names():
         text = f"there is no remote user '{user}'{did_you_mean(user, users.names())}"
         raise CommandError(text, (f"'crm cluster remote password {user}' makes one",))
     secret, now = PREFIX + secrets.token_urlsafe(32), int(time.time())
-    made = Token(user, now, now + days * _DAY_S, looks_only)
+    made = StoredToken(user, now, now + days * _DAY_S, looks_only)
     keep_users(session, with_token(text, hashlib.sha256(secret.encode()).hexdigest(), made))
     session.out(secret)
     session.info(f"it is shown this once, ends on {_day(made.ends)}, and is sent as 'Authorization: Bearer {PREFIX}…'")
@@ -53,7 +53,7 @@ def _make(session: Session, text: str, users: RemoteUsers, user: str, days: int,
         tell_rights(session, user)
 
 
-def _show(session: Session, users: RemoteUsers) -> None:
+def _show(session: ShellSession, users: RemoteUsers) -> None:
     now = time.time()
     for digest, known in sorted(users.tokens.items(), key=lambda each: (each[1].user, each[1].ends)):
         rights = "looks only" if known.looks_only else "may do what its user may"

@@ -10,17 +10,17 @@ from crmsh.configuration.dot import dot_of
 from crmsh.configuration.plan import actions_of, capacities_of, explanation_of, plan_of, scores_of
 from crmsh.configuration.properties import PROPERTY_DEFAULTS, property_value
 from crmsh.ground.errors import did_you_mean
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.programs import draw
 
 
-def show_changes(session: Session, arguments: list[str]) -> None:
+def show_changes(session: ShellSession, arguments: list[str]) -> None:
     """The changes that are pending, line by line."""
     before, after = to_line(session.copy.base).encode(), session.copy.text.encode()
     session.out("\n".join(configuration_differences(before, after, ("in force", "working copy"), context=1)))
 
 
-def explain(session: Session, arguments: list[str]) -> None:
+def explain(session: ShellSession, arguments: list[str]) -> None:
     """Why a resource would be where the working copy puts it."""
     session.out("\n".join(explanation_of(session.copy.document, *arguments)))
 
@@ -29,7 +29,7 @@ _PTEST_WORDS = ("scores", "utilization", "actions", "nograph")
 """Words of `ptest`; nograph is for those who are used to it: nothing is drawn here."""
 
 
-def simulate(session: Session, arguments: list[str]) -> None:
+def simulate(session: ShellSession, arguments: list[str]) -> None:
     """Say what the cluster would do with the working copy."""
     unknown = next((word for word in arguments if word not in _PTEST_WORDS and word.strip("v")), "")
     if unknown:
@@ -43,7 +43,7 @@ def simulate(session: Session, arguments: list[str]) -> None:
             session.out("\n".join(more(data)))
 
 
-def get_property(session: Session, arguments: list[str]) -> None:
+def get_property(session: ShellSession, arguments: list[str]) -> None:
     """Values of cluster properties."""
     as_boolean = arguments[:1] in (["-t"], ["--true"])
     names = arguments[1:] if as_boolean else arguments
@@ -58,19 +58,19 @@ def get_property(session: Session, arguments: list[str]) -> None:
         session.out(("true" if truth else "false") if as_boolean else value)
 
 
-def default_timeouts(session: Session, arguments: list[str]) -> None:
+def default_timeouts(session: ShellSession, arguments: list[str]) -> None:
     """Set timeouts to what the agents advise."""
     for name in arguments:
         apply_advised_timeouts(session.copy, name)
 
 
-def operations(session: Session, arguments: list[str]) -> None:
+def operations(session: ShellSession, arguments: list[str]) -> None:
     """What holds for each operation, and where it is from."""
     for name in arguments or session.copy.names("primitive"):
         session.out("\n".join(operation_lines(session.copy, name)))
 
 
-def graph(session: Session, arguments: list[str]) -> None:
+def graph(session: ShellSession, arguments: list[str]) -> None:
     """Draw the dependencies, or print them for Graphviz."""
     if not arguments:
         raise CommandError("usage: graph dot [FILE [svg|png|…]]")

@@ -12,7 +12,7 @@ from crmsh.ground.failure import NO_TEXT, Failure, in_words, is_about_characters
 from crmsh.language.keywords import OBJECT_WORDS
 from crmsh.language.words import UnbalancedQuote, Word, split_words
 from crmsh.levels.finding import EVERYWHERE, begun_keyword, meant_name
-from crmsh.levels.framework import ANSWERS, TRY_OUT, Command, CommandError, Leave, Level, Session, level_below
+from crmsh.levels.framework import ANSWERS, TRY_OUT, Command, CommandError, Level, Quit, ShellSession, level_below
 from crmsh.levels.other_ways import other_way
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.levels.skills import refuse_unskilled
@@ -31,16 +31,16 @@ _ACTING = ("resource", "node", "maintenance")
 """Levels whose commands change what runs; `configure` tells it before it commits."""
 
 
-def run_line(session: Session, line: str) -> bool:
+def run_line(session: ShellSession, line: str) -> bool:
     """Run one line at the session's level; errors are reported. Returns whether it succeeded."""
     return _guarded(session, line, lambda: _run(session, line))
 
 
-def _guarded(session: Session, line: str, run: Callable[[], None]) -> bool:
+def _guarded(session: ShellSession, line: str, run: Callable[[], None]) -> bool:
     """Run something and report what goes wrong; the session is as usable afterwards as before."""
     try:
         run()
-    except (Leave, BrokenPipeError):
+    except (Quit, BrokenPipeError):
         raise
     except UnbalancedQuote as error:
         session.error(str(error), [f"  {line}", "  " + " " * error.column + "^"])
@@ -62,7 +62,7 @@ def _guarded(session: Session, line: str, run: Callable[[], None]) -> bool:
     return False
 
 
-def _run(session: Session, line: str) -> None:
+def _run(session: ShellSession, line: str) -> None:
     text = line.strip()
     if not text:
         return
@@ -80,13 +80,13 @@ def _run(session: Session, line: str) -> None:
         session.copy.note_step(line)
 
 
-def _walk(session: Session, line: str, words: list[Word]) -> None:
+def _walk(session: ShellSession, line: str, words: list[Word]) -> None:
     """Follow level names; the last word of a line that is one enters the level, what follows runs inside it."""
     entered: list[Level] = []
     path_before = list(session.path)
     try:
         stays = _follow(session, line, words, entered)
-    except Leave:
+    except Quit:
         raise
     except (Exception, KeyboardInterrupt):
         # A line that failed leaves the session where it was, not in the levels that it named on its way.
@@ -99,7 +99,7 @@ def _walk(session: Session, line: str, words: list[Word]) -> None:
         _return_to(session, path_before, entered)
 
 
-def _follow(session: Session, line: str, words: list[Word], entered: list[Level]) -> bool:
+def _follow(session: ShellSession, line: str, words: list[Word], entered: list[Level]) -> bool:
     """Enter the levels that the words name and run what follows; returns whether the session stays inside."""
     for place, word in enumerate(words):
         level, name = session.path[-1], word.text
@@ -129,7 +129,7 @@ def _follow(session: Session, line: str, words: list[Word], entered: list[Level]
     return True
 
 
-def _return_to(session: Session, path: list[Level], entered: list[Level]) -> None:
+def _return_to(session: ShellSession, path: list[Level], entered: list[Level]) -> None:
     """After a command inside levels that its own line entered: leave them again, innermost first."""
     if entered and session.path[: len(path)] == path:
         try:
@@ -140,7 +140,7 @@ def _return_to(session: Session, path: list[Level], entered: list[Level]) -> Non
             session.path[:] = path
 
 
-def _command(session: Session, command: Command, level: Level, arguments: list[str]) -> None:
+def _command(session: ShellSession, command: Command, level: Level, arguments: list[str]) -> None:
     if arguments and arguments[-1] in ("-h", "--help"):
         session.out_page(help_pages.command_help(level, command))
         return
@@ -167,7 +167,7 @@ def _command(session: Session, command: Command, level: Level, arguments: list[s
             session.agree, session.silent, session.dry_run, session.wait = before
 
 
-def _full_name(session: Session, level: Level, name: str) -> str:
+def _full_name(session: ShellSession, level: Level, name: str) -> str:
     """The command or level that a name means; a shortened one is confirmed. Raises CommandError for an unknown one."""
     aliases = [alias for command in level.commands.values() for alias in command.aliases]
     names = [*level.below, *level.commands]
@@ -200,10 +200,10 @@ def _has(level: Level | None, name: str) -> bool:
     return level is not None and any(name in (c.name, *c.aliases) for c in level.commands.values())
 
 
-def _everywhere(session: Session, name: str, arguments: list[str]) -> None:
+def _everywhere(session: ShellSession, name: str, arguments: list[str]) -> None:
     match name:
         case "quit" | "exit" | "bye":
-            raise Leave
+            raise Quit
         case "up" | "back" | "end":
             change_level(session, "..")
         case "cd":
@@ -215,7 +215,7 @@ def _everywhere(session: Session, name: str, arguments: list[str]) -> None:
             session.out_page(help_pages.help_for(session.path[-1], arguments))
 
 
-def change_level(session: Session, path: str) -> None:
+def change_level(session: ShellSession, path: str) -> None:
     """`cd`: `..`, `/`, names of levels, or a path of them. `-` goes where the session was before."""
     before = list(session.path)
     if path == "-":
@@ -235,7 +235,7 @@ def change_level(session: Session, path: str) -> None:
     session.previous_path = before
 
 
-def _move(session: Session, target: list[Level]) -> None:
+def _move(session: ShellSession, target: list[Level]) -> None:
     common = 0
     while common < min(len(target), len(session.path)) and target[common] is session.path[common]:
         common += 1
@@ -245,6 +245,6 @@ def _move(session: Session, target: list[Level]) -> None:
     session.path[:] = target
 
 
-def leave_all(session: Session) -> None:
+def leave_all(session: ShellSession) -> None:
     """At the end of the session: leave every level, so that changes are written or asked about."""
     _guarded(session, "quit", lambda: _move(session, session.path[:1]))

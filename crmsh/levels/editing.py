@@ -6,18 +6,18 @@ from collections.abc import Callable
 
 from crmsh.actions.editing import ActionError, edit
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 
 FORCE_WORDS = ("force", "-f", "--force")
 
 
-def tell_edit(session: Session, change: Callable[[WorkingCopy], list[str]]) -> None:
+def tell_edit(session: ShellSession, change: Callable[[WorkingCopy], list[str]]) -> None:
     """Change the configuration; the sentences that the change returns are told."""
     for sentence in edited(session, change):
         session.info(sentence)
 
 
-def edited(session: Session, change: Callable[[WorkingCopy], list[str]]) -> list[str]:
+def edited(session: ShellSession, change: Callable[[WorkingCopy], list[str]]) -> list[str]:
     """Change the configuration and return what the change says."""
     try:
         return edit(session.backend, change, session.force)

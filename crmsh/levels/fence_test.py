@@ -8,7 +8,7 @@ from crmsh.actions.editing import ActionError
 from crmsh.actions.fencing_now import fence_now
 from crmsh.actions.fencing_test import FencingTest, ask_all_devices, known_node
 from crmsh.backend import own_name
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person
 from crmsh.levels.waiting import wait_until_idle
 from crmsh.simulation.loss import loss_of
@@ -18,7 +18,7 @@ _HEAD = ("device", "asked on", "about", "answer", "took")
 _RESET = "--reset"
 
 
-def fence_test(session: Session, arguments: list[str]) -> None:
+def fence_test(session: ShellSession, arguments: list[str]) -> None:
     """Ask all devices from all members; with `--reset NODE` reset that node if all is well."""
     if arguments and (len(arguments) != 2 or arguments[0] != _RESET):
         raise CommandError(f"expected nothing, or {_RESET} NODE with the whole name of the node")
@@ -53,7 +53,7 @@ def _left_open(found: FencingTest) -> list[str]:
     return told + [f"{device} is stopped, and so not used for fencing" for device in found.stopped]
 
 
-def _reset(session: Session, target: str, found: FencingTest) -> None:
+def _reset(session: ShellSession, target: str, found: FencingTest) -> None:
     """The real thing, unless it would do more than move services."""
     loss = loss_of(session.backend.read(), target)
     against = list(loss.unwanted)
@@ -78,7 +78,7 @@ def _reset(session: Session, target: str, found: FencingTest) -> None:
     session.out("the cluster has recovered what ran there")
 
 
-def _fence(session: Session, target: str) -> str:
+def _fence(session: ShellSession, target: str) -> str:
     """Have a node reset; what is told of it. Raises CommandError."""
     try:
         return fence_now(session.backend, target, lambda: wait_until_idle(session))
@@ -90,7 +90,7 @@ def _is_reached(found: FencingTest, target: str) -> bool:
     return any(each.ok and is_same_node(each.target, target) for told in found.answers.values() for each in told)
 
 
-def _is_meant(session: Session, target: str) -> bool:
+def _is_meant(session: ShellSession, target: str) -> bool:
     """Whether somebody who saw what follows wants it."""
     if session.force or session.agree:
         return True

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from getpass import getpass
 
-from crmsh.actions.fencing_choice import Choice, choices
+from crmsh.actions.fencing_choice import SuitableAgent, choices
 from crmsh.actions.fencing_devices import (
     Given,
-    Question,
+    OpenParameter,
     WrongValue,
     devices,
     lines,
@@ -22,12 +22,12 @@ from crmsh.ground.errors import did_you_mean
 from crmsh.language.parse import parse_line
 from crmsh.language.secret_values import is_secret
 from crmsh.levels.committing import report_problems, write_copy
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person
 from stonith.messages import DeviceAnswer
 
 
-def set_up(session: Session, arguments: list[str]) -> None:
+def set_up(session: ShellSession, arguments: list[str]) -> None:
     """Find an agent, ask for what it needs, try it out, and configure it."""
     session.drop_copy()
     nodes = session.copy.node_names()
@@ -60,7 +60,7 @@ def set_up(session: Session, arguments: list[str]) -> None:
         session.drop_copy()
 
 
-def _tell_choices(session: Session, found: list[Choice]) -> None:
+def _tell_choices(session: ShellSession, found: list[SuitableAgent]) -> None:
     installed = agent_types("stonith")
     for choice in found:
         missing = "" if choice.agent in installed else " (not installed: package fence-agents)"
@@ -69,7 +69,7 @@ def _tell_choices(session: Session, found: list[Choice]) -> None:
         session.out("nothing here tells how this machine could be fenced: 'crm ra list stonith' lists all agents")
 
 
-def _choose(session: Session, found: list[Choice]) -> str:
+def _choose(session: ShellSession, found: list[SuitableAgent]) -> str:
     assert session.ask is not None
     first = found[0].agent if found else ""
     agent = session.ask(f"Which agent{f' (nothing: {first})' if first else ''}? ").strip() or first
@@ -86,7 +86,7 @@ def _metadata(agent: str) -> AgentMetadata:
     return metadata
 
 
-def _complete(session: Session, metadata: AgentMetadata, nodes: list[str], given: Given) -> None:
+def _complete(session: ShellSession, metadata: AgentMetadata, nodes: list[str], given: Given) -> None:
     """Ask for what is missing, or say what it is. Raises CommandError."""
     wanted = questions(metadata, nodes, given)
     if not has_person(session):
@@ -104,11 +104,11 @@ def _complete(session: Session, metadata: AgentMetadata, nodes: list[str], given
             raise CommandError(f"nothing was configured: {question.name} is missing")
 
 
-def _missing(question: Question) -> str:
+def _missing(question: OpenParameter) -> str:
     return f"  {f'{question.node}:' if question.node else ''}{question.name}=…  {question.text}"
 
 
-def _judge(session: Session, answers: list[DeviceAnswer], nodes: list[str]) -> None:
+def _judge(session: ShellSession, answers: list[DeviceAnswer], nodes: list[str]) -> None:
     """Tell what came of it. Raises CommandError where a node could not be fenced, unless that is forced."""
     for answer in answers:
         about = f" about {answer.target}" if answer.target else ""
@@ -119,7 +119,7 @@ def _judge(session: Session, answers: list[DeviceAnswer], nodes: list[str]) -> N
         raise CommandError(text)
 
 
-def _configure(session: Session) -> None:
+def _configure(session: ShellSession) -> None:
     """Show it, ask, and write it as one change."""
     session.out(text_of(session.copy, changed_objects(session.copy), session.style))
     if report_problems(session, since_base=True) and not session.force:

@@ -14,7 +14,7 @@ EVERYWHERE = ("help", "cd", "up", "back", "ls", "quit", "exit", "bye", "end", "?
 """Commands of every level."""
 
 
-class Found(Struct, frozen=True):
+class FoundCommand(Struct, frozen=True):
     """What the first words of a line lead to."""
 
     level: Level
@@ -34,23 +34,23 @@ class Found(Struct, frozen=True):
         return [Word(self.keyword, first.start, first.end), *others]
 
 
-def find(level: Level, words: Sequence[str]) -> Found:
+def find(level: Level, words: Sequence[str]) -> FoundCommand:
     """Follow the words from a level on."""
     for place, word in enumerate(words):
         if word in EVERYWHERE and not (level.is_object and level.is_object(word)):
-            return Found(level, place=place, everywhere=word)
+            return FoundCommand(level, place=place, everywhere=word)
         if level.is_object is not None and level.is_object(word) and word not in level.commands:
-            return Found(level, place=place, keyword=word)
+            return FoundCommand(level, place=place, keyword=word)
         name = meant_name(level, word)
         if name in level.commands:
-            return Found(level, level.commands[name], place)
+            return FoundCommand(level, level.commands[name], place)
         below = level_below(level, name) if name else None
         if below is None and (keyword := begun_keyword(level, word)):
-            return Found(level, place=place, keyword=keyword)
+            return FoundCommand(level, place=place, keyword=keyword)
         if below is None:
-            return Found(level, place=place, unknown=True)
+            return FoundCommand(level, place=place, unknown=True)
         level = below
-    return Found(level, place=len(words))
+    return FoundCommand(level, place=len(words))
 
 
 def meant_name(level: Level, word: str) -> str:

@@ -25,7 +25,7 @@ from ipc.on_demand import on_demand
 if TYPE_CHECKING:
     from crmsh.configuration import working_copy
     from crmsh.configuration.working_copy import WorkingCopy
-    from crmsh.history.view import History
+    from crmsh.history.view import HistoryBrowser
     from crmsh.language import write
     from crmsh.shell import programs
     from crmsh.simulation.status_copy import StatusCopy
@@ -52,11 +52,11 @@ class CommandError(Failure):
         super().__init__(rc, text, details)
 
 
-class Leave(Exception):
+class Quit(Exception):
     """`quit`: the shell ends."""
 
 
-class Candidate(Struct, frozen=True):
+class Completion(Struct, frozen=True):
     """A word that can stand at the end of the line, and what it is."""
 
     text: str
@@ -65,7 +65,7 @@ class Candidate(Struct, frozen=True):
     """Whether more of the word has to follow, as behind `ocf:`."""
 
 
-Run = Callable[["Session", list[str]], None]
+Run = Callable[["ShellSession", list[str]], None]
 
 
 class Command(Struct, frozen=True):
@@ -88,7 +88,7 @@ class Command(Struct, frozen=True):
     example: str = ""
     more: Callable[[], str] | None = None
     """Makes what its page of help says besides."""
-    complete: Callable[[Session, list[str], str], list[Candidate]] | None = None
+    complete: Callable[[ShellSession, list[str], str], list[Completion]] | None = None
     """Completes an argument from those before it and its beginning; for what `arguments` cannot say."""
 
 
@@ -99,10 +99,10 @@ class Level(Struct, frozen=True):
     summary: str
     commands: dict[str, Command]
     below: dict[str, str] = field(default_factory=dict)
-    on_leave: Callable[[Session], None] | None = None
+    on_leave: Callable[[ShellSession], None] | None = None
     is_object: Callable[[str], bool] | None = None
     """True for a word that begins a line which the level takes in whole (configure's objects)."""
-    enter_line: Callable[[Session, str], None] | None = None
+    enter_line: Callable[[ShellSession, str], None] | None = None
 
 
 def level_below(level: Level, name: str) -> Level | None:
@@ -120,7 +120,7 @@ def commands(*items: Command) -> dict[str, Command]:
     return {item.name: item for item in items}
 
 
-class Session(Struct, eq=False):
+class ShellSession(Struct, eq=False):
     """One run of the shell: the CIB it works on, its options, its output, the working copy of the configuration."""
 
     backend: Backend
@@ -159,7 +159,7 @@ class Session(Struct, eq=False):
     """Asks a person one question; None where nobody can answer."""
     history_source: str = ""
     """What the history level reads at first (-H); empty: this node's own files."""
-    history: History | None = None
+    history: HistoryBrowser | None = None
     """What the history level looks at, once it was asked."""
     template: str = ""
     """The kept configuration that the `template` level is about."""

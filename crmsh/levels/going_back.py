@@ -5,14 +5,14 @@ from __future__ import annotations
 from cib.disk.archives import ArchivedCib
 from crmsh.configuration.versions import checkpoints as checkpoints_of
 from crmsh.configuration.versions import kept_versions, take_version
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from ipc.directories import NodeDirectories
 
 CHECKPOINTS_SHOWN = 21
 """So many versions are compared for `checkpoints`."""
 
 
-def undo(session: Session, arguments: list[str]) -> None:
+def undo(session: ShellSession, arguments: list[str]) -> None:
     """Take the last change of the working copy back; where nothing is pending, the last commit."""
     line = session.copy.undo()
     if line:
@@ -23,7 +23,7 @@ def undo(session: Session, arguments: list[str]) -> None:
         raise CommandError("nothing was changed that could be undone")
 
 
-def redo(session: Session, arguments: list[str]) -> None:
+def redo(session: ShellSession, arguments: list[str]) -> None:
     """Make a change again that was taken back."""
     line = session.copy.redo()
     if not line:
@@ -31,7 +31,7 @@ def redo(session: Session, arguments: list[str]) -> None:
     session.info(f"done again: {line}")
 
 
-def checkpoints(session: Session, arguments: list[str]) -> None:
+def checkpoints(session: ShellSession, arguments: list[str]) -> None:
     """The versions that were committed, or one of them as the working copy."""
     versions = _versions()
     if arguments:
@@ -52,7 +52,7 @@ def _versions() -> tuple[ArchivedCib, ...]:
     return kept_versions(NodeDirectories.from_environment().cib)
 
 
-def _take(session: Session, version: ArchivedCib) -> None:
+def _take(session: ShellSession, version: ArchivedCib) -> None:
     take_version(session.copy, version)
     session.info(
         f"the working copy is that of version {version.version}: 'diff' shows what it changes, 'commit' restores it"

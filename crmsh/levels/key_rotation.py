@@ -6,12 +6,12 @@ import os
 
 from crmd.client_errors import ClientError
 from crmsh.actions.key_rotation import rotate_key
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.ha_cf import read_ha_cf
 from ipc.directories import NodeDirectories
 
 
-def rotate(session: Session, arguments: list[str]) -> None:
+def rotate(session: ShellSession, arguments: list[str]) -> None:
     """Make a new key and let all members use it instead of the old ones."""
     if session.dry_run:
         session.info("a new key would be made, and the old ones dropped, on all members")

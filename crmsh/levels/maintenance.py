@@ -5,22 +5,22 @@ from __future__ import annotations
 from crmsh.actions.editing import set_property
 from crmsh.levels import resource_roles
 from crmsh.levels.agent_tests import act
-from crmsh.levels.framework import Command, Level, Session, commands
+from crmsh.levels.framework import Command, Level, ShellSession, commands
 
 
-def _set(session: Session, arguments: list[str], value: str) -> None:
+def _set(session: ShellSession, arguments: list[str], value: str) -> None:
     if arguments:
         resource_roles.maintenance(session, [arguments[0], value])
         return
     set_property(session.backend, "maintenance-mode", value, session.force)
 
 
-def on(session: Session, arguments: list[str]) -> None:
+def on(session: ShellSession, arguments: list[str]) -> None:
     """Keep the cluster from acting."""
     _set(session, arguments, "true")
 
 
-def off(session: Session, arguments: list[str]) -> None:
+def off(session: ShellSession, arguments: list[str]) -> None:
     """Let the cluster act again."""
     _set(session, arguments, "false")
 

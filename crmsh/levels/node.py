@@ -20,7 +20,7 @@ from crmsh.actions.nodes import (
 )
 from crmsh.backend import own_name
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.levels.framework import Command, CommandError, Level, Run, Session, commands
+from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
 from crmsh.levels.person import has_person
 from crmsh.status.activity import node_is_online
 from ipc.on_demand import on_demand
@@ -34,7 +34,7 @@ else:
 def _acting(run: Run) -> Run:
     """Turn what an action refuses into a command's error."""
 
-    def guarded(session: Session, arguments: list[str]) -> None:
+    def guarded(session: ShellSession, arguments: list[str]) -> None:
         try:
             run(session, arguments)
         except ActionError as error:
@@ -43,7 +43,7 @@ def _acting(run: Run) -> Run:
     return guarded
 
 
-def show(session: Session, arguments: list[str]) -> None:
+def show(session: ShellSession, arguments: list[str]) -> None:
     """Nodes and their attributes."""
     copy = read_copy(session.backend)
     nodes = [node_element(copy, name) for name in arguments] or [e for e in copy.objects() if e.tag == "node"]
@@ -56,7 +56,7 @@ def show(session: Session, arguments: list[str]) -> None:
             session.out("".join(f"\t{pair.get('name')}={pair.get('value')}\n" for pair in pairs))
 
 
-def status(session: Session, arguments: list[str]) -> None:
+def status(session: ShellSession, arguments: list[str]) -> None:
     """The nodes as XML."""
     copy = read_copy(session.backend)
     for section in children(copy.root):
@@ -64,7 +64,7 @@ def status(session: Session, arguments: list[str]) -> None:
             session.out(to_text(section))
 
 
-def _names(session: Session, words: list[str]) -> tuple[list[str], Lifetime]:
+def _names(session: ShellSession, words: list[str]) -> tuple[list[str], Lifetime]:
     """Nodes (all with --all, this one when none is named) and the lifetime."""
     lifetime: Lifetime = "forever"
     names = []
@@ -78,7 +78,7 @@ def _names(session: Session, words: list[str]) -> tuple[list[str], Lifetime]:
     return names or [own_name(session.backend)], lifetime
 
 
-def standby(session: Session, arguments: list[str]) -> None:
+def standby(session: ShellSession, arguments: list[str]) -> None:
     """Let nodes run nothing."""
     names, lifetime = _names(session, arguments)
     copy = read_copy(session.backend)
@@ -100,7 +100,7 @@ def _has_status(copy: WorkingCopy, node: Element) -> bool:
     )  # fmt: skip
 
 
-def online(session: Session, arguments: list[str]) -> None:
+def online(session: ShellSession, arguments: list[str]) -> None:
     """Let nodes run resources again."""
     names, _ = _names(session, arguments)
     for name in names:
@@ -108,7 +108,7 @@ def online(session: Session, arguments: list[str]) -> None:
             session.info(f"'{name}' is not in standby")
 
 
-def _maintenance(session: Session, arguments: list[str], value: str) -> None:
+def _maintenance(session: ShellSession, arguments: list[str], value: str) -> None:
     for name in arguments or [own_name(session.backend)]:
         if session.backend.live:
             node_element(read_copy(session.backend), name)
@@ -121,18 +121,18 @@ def _maintenance(session: Session, arguments: list[str], value: str) -> None:
         edit(session.backend, change)
 
 
-def maintenance(session: Session, arguments: list[str]) -> None:
+def maintenance(session: ShellSession, arguments: list[str]) -> None:
     """Keep the cluster from acting on a node."""
     _maintenance(session, arguments, "on")
 
 
-def ready(session: Session, arguments: list[str]) -> None:
+def ready(session: ShellSession, arguments: list[str]) -> None:
     """Let the cluster act on a node again."""
     _maintenance(session, arguments, "off")
 
 
 def _attribute_command(tag: str, lifetime: Lifetime) -> Run:
-    def run(session: Session, arguments: list[str]) -> None:
+    def run(session: ShellSession, arguments: list[str]) -> None:
         node, verb, name = arguments[:3]
         scope = "status" if lifetime == "reboot" else "nodes"
         if verb == "show":
@@ -154,7 +154,7 @@ def _attribute_command(tag: str, lifetime: Lifetime) -> Run:
     return run
 
 
-def _change_kept(session: Session, node: str, name: str, value: str | None, tag: str) -> None:
+def _change_kept(session: ShellSession, node: str, name: str, value: str | None, tag: str) -> None:
     done: list[str] = []
 
     def change(copy: WorkingCopy) -> None:
@@ -168,7 +168,7 @@ def _change_kept(session: Session, node: str, name: str, value: str | None, tag:
     session.out("\n".join(done))
 
 
-def fence(session: Session, arguments: list[str]) -> None:
+def fence(session: ShellSession, arguments: list[str]) -> None:
     """Fence a node now."""
     name = arguments[0]
     node_element(read_copy(session.backend), name)
@@ -182,7 +182,7 @@ def fence(session: Session, arguments: list[str]) -> None:
     session.info(f"'{name}' was fenced")
 
 
-def clearstate(session: Session, arguments: list[str]) -> None:
+def clearstate(session: ShellSession, arguments: list[str]) -> None:
     """Say that a node is down."""
     name = arguments[0] if arguments else own_name(session.backend)
     has_person(session)
@@ -194,7 +194,7 @@ def clearstate(session: Session, arguments: list[str]) -> None:
         raise CommandError(error.text, error.details, error.rc) from error
 
 
-def add(session: Session, arguments: list[str]) -> None:
+def add(session: ShellSession, arguments: list[str]) -> None:
     """Give a new node a vote."""
     _check_new(session, arguments)
 
@@ -206,7 +206,7 @@ def add(session: Session, arguments: list[str]) -> None:
     session.info(f"{', '.join(arguments)}: in the list of nodes, with a vote")
 
 
-def _check_new(session: Session, names: list[str]) -> None:
+def _check_new(session: ShellSession, names: list[str]) -> None:
     """A node that has a vote and is not there makes majorities harder to reach, and counts as lost: fencing hits it."""
     if not session.backend.live:
         return
@@ -224,7 +224,7 @@ def _check_new(session: Session, names: list[str]) -> None:
     session.warning(f"{text}. {risk}")
 
 
-def delete(session: Session, arguments: list[str]) -> None:
+def delete(session: ShellSession, arguments: list[str]) -> None:
     """Take a node that is down out of the cluster."""
     words = [word for word in arguments if word not in ("-f", "--force", "force")]
     for name in words:
@@ -233,7 +233,7 @@ def delete(session: Session, arguments: list[str]) -> None:
         remove_node_everywhere(session.backend, name, session.force)
 
 
-def server(session: Session, arguments: list[str]) -> None:
+def server(session: ShellSession, arguments: list[str]) -> None:
     """Host names of nodes."""
     session.out("\n".join(arguments or read_copy(session.backend).node_names()))
 

@@ -17,12 +17,12 @@ from crmd.client import ClientError
 from crmsh.actions.changing_files import change_file
 from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.nodes import forget_node_status, node_element, remove_node
-from crmsh.actions.other_nodes import Ran, is_here, run_on, why
+from crmsh.actions.other_nodes import NodeResult, is_here, run_on, why
 from crmsh.joining.farewell import REMOVED
 from crmsh.joining.machine import addresses_of
 from crmsh.joining.standing import unclaimed
 from crmsh.levels.cluster_leave import change_files, empty
-from crmsh.levels.framework import YES, CommandError, Session
+from crmsh.levels.framework import YES, CommandError, ShellSession
 from crmsh.levels.person import has_person
 from crmsh.status.activity import node_is_online, running_on
 from heartbeat.file_changes import RemoveNode
@@ -40,7 +40,7 @@ GOODBYE_S_MAX = 60.0
 """A node that has stopped is seen to be gone long before."""
 
 
-def remove(session: Session, arguments: list[str]) -> None:
+def remove(session: ShellSession, arguments: list[str]) -> None:
     """Take nodes out of the cluster for good."""
     options = [word for word in arguments if word.startswith("-")]
     for option in options:
@@ -59,7 +59,7 @@ def remove(session: Session, arguments: list[str]) -> None:
         _remove(session, name, force)
 
 
-def _check(session: Session, names: list[str], force: bool) -> None:
+def _check(session: ShellSession, names: list[str], force: bool) -> None:
     """Refuse what can't be done, before anything is: unknown nodes, this one, the last one, nodes that are in use."""
     copy = read_copy(session.backend)
     for name in names:
@@ -80,7 +80,7 @@ def _check(session: Session, names: list[str], force: bool) -> None:
         raise CommandError(f"{text}, --force stops them there and removes the node all the same")
 
 
-def _remove(session: Session, name: str, force: bool) -> None:
+def _remove(session: ShellSession, name: str, force: bool) -> None:
     ha_cf = str(NodeDirectories.from_environment().config / "ha.cf")
     is_member = not session.dry_run and _can_be_told(session, name)
     if is_member:
@@ -101,7 +101,7 @@ def _remove(session: Session, name: str, force: bool) -> None:
         raise CommandError(f"{text}: take it out of the 'node' lines there, and its 'ucast' lines")
 
 
-def _can_be_told(session: Session, name: str) -> bool:
+def _can_be_told(session: ShellSession, name: str) -> bool:
     """Whether the node is a member, and all members know how one is dismissed."""
     if not session.backend.live or name not in session.backend.client().state().members:
         return False
@@ -114,7 +114,7 @@ def _can_be_told(session: Session, name: str) -> bool:
     return True
 
 
-def _dismiss(session: Session, name: str, force: bool) -> None:
+def _dismiss(session: ShellSession, name: str, force: bool) -> None:
     """Have a member leave for good. Raises CommandError where it does not."""
     empty(session, name, force)
     edit(session.backend, partial(remove_node, name=name), force)
@@ -122,7 +122,7 @@ def _dismiss(session: Session, name: str, force: bool) -> None:
     _wait_until_gone(session, name, STOP_S_MAX)
 
 
-def _forget(session: Session, name: str, ha_cf: str) -> dict[str, str]:
+def _forget(session: ShellSession, name: str, ha_cf: str) -> dict[str, str]:
     """Have all others forget the node; what went wrong, by node."""
     addresses = _addresses(session, name)
     if session.backend.live:
@@ -136,7 +136,7 @@ def _forget(session: Session, name: str, ha_cf: str) -> dict[str, str]:
     return change_file(nodes, ha_cf, partial(without_node, node=name, addresses=addresses))
 
 
-def _addresses(session: Session, name: str) -> tuple[str, ...]:
+def _addresses(session: ShellSession, name: str) -> tuple[str, ...]:
     """Of a node that is gone, which the members may never have heard: what its name leads to, and what nobody has."""
     found = [address for address in addresses_of(name) if not IPv4Address(address).is_loopback]
     if session.backend.live:
@@ -147,7 +147,7 @@ def _addresses(session: Session, name: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(found))
 
 
-def _stop(session: Session, name: str, ha_cf: str, force: bool) -> None:
+def _stop(session: ShellSession, name: str, ha_cf: str, force: bool) -> None:
     """Stop a node and keep it from starting again. Raises CommandError where it may still be running."""
     stopped = run_on([name], ["heartbeat", "stop"], STOP_S_MAX, by_ssh=True)[0]
     if stopped.code:
@@ -160,7 +160,7 @@ def _stop(session: Session, name: str, ha_cf: str, force: bool) -> None:
         session.warning(f"{name}: {why(aside)}; with {ha_cf} it comes back into the cluster at its next start")
 
 
-def _accept_unstopped(session: Session, stopped: Ran, ha_cf: str, force: bool) -> None:
+def _accept_unstopped(session: ShellSession, stopped: NodeResult, ha_cf: str, force: bool) -> None:
     """Go on without a node that could not be stopped, if that is wanted and it is not a member. Raises CommandError."""
     name = stopped.node
     text = f"{name} {'did not stop' if stopped.reached else 'was not reached over ssh'} ({why(stopped)})"
@@ -175,7 +175,7 @@ def _accept_unstopped(session: Session, stopped: Ran, ha_cf: str, force: bool) -
     )
 
 
-def _wait_until_gone(session: Session, name: str, seconds: float) -> None:
+def _wait_until_gone(session: ShellSession, name: str, seconds: float) -> None:
     deadline = time.monotonic() + seconds
     while session.backend.live and name in session.backend.client().state().members:
         if time.monotonic() > deadline:

@@ -6,10 +6,10 @@ from collections.abc import Callable
 
 from crmsh.caller.preferences import PREFERENCES, checked, keep, name_of
 from crmsh.ground.errors import did_you_mean
-from crmsh.levels.framework import Command, CommandError, Level, Session, commands
+from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 
 
-def show(session: Session, arguments: list[str]) -> None:
+def show(session: ShellSession, arguments: list[str]) -> None:
     """Options that differ from the defaults, all, or one."""
     values = {name: session.preference(name) for name in PREFERENCES}
     if not arguments:
@@ -29,7 +29,7 @@ def _named(text: str) -> str:
     return name
 
 
-def take(session: Session, name: str, value: str) -> None:
+def take(session: ShellSession, name: str, value: str) -> None:
     """Let an option have a value in this session. Raises CommandError."""
     try:
         session.prefer(name, checked(name, value))
@@ -44,19 +44,19 @@ def _keep(changes: dict[str, str | None]) -> None:
         raise CommandError(f"the options cannot be kept in {error.filename}: {error.strerror}") from None
 
 
-def set_option(session: Session, arguments: list[str]) -> None:
+def set_option(session: ShellSession, arguments: list[str]) -> None:
     """Change an option, in the file too."""
     name = _named(arguments[0])
     take(session, name, arguments[1])
     _keep({name: session.preference(name)})
 
 
-def save(session: Session, arguments: list[str]) -> None:
+def save(session: ShellSession, arguments: list[str]) -> None:
     """Keep the options of this session."""
     _keep({name: session.preferences.get(name) for name in PREFERENCES})
 
 
-def reset(session: Session, arguments: list[str]) -> None:
+def reset(session: ShellSession, arguments: list[str]) -> None:
     """Back to the defaults; for good where it is the only command."""
     for name, preference in PREFERENCES.items():
         if name in session.preferences:
@@ -66,8 +66,8 @@ def reset(session: Session, arguments: list[str]) -> None:
         _keep(dict.fromkeys(PREFERENCES))
 
 
-def _setter(name: str) -> Callable[[Session, list[str]], None]:
-    def run(session: Session, arguments: list[str]) -> None:
+def _setter(name: str) -> Callable[[ShellSession, list[str]], None]:
+    def run(session: ShellSession, arguments: list[str]) -> None:
         take(session, name, arguments[0])
         if session.is_single:
             # It would have no effect at all otherwise.

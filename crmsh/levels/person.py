@@ -5,13 +5,13 @@ from __future__ import annotations
 import sys
 from functools import wraps
 
-from crmsh.levels.framework import YES, CommandError, Run, Session
-from crmsh.shell.trial import Trial
+from crmsh.levels.framework import YES, CommandError, Run, ShellSession
+from crmsh.shell.trial import DryRunBackend
 
 FORCE = ("-F", "--force")
 
 
-def has_person(session: Session) -> bool:
+def has_person(session: ShellSession) -> bool:
     """Whether somebody can answer; a single command on a terminal becomes a dialog then."""
     if session.ask is None and sys.stdin.isatty() and sys.stdout.isatty() and not session.line_number:
         session.ask, session.interactive = input, True
@@ -22,7 +22,7 @@ def with_answers(run: Run) -> Run:
     """Let -y and -F, wherever they stand, hold for this one command, which does not see them."""
 
     @wraps(run)
-    def answered(session: Session, arguments: list[str]) -> None:
+    def answered(session: ShellSession, arguments: list[str]) -> None:
         before = session.agree, session.force
         session.agree = session.agree or any(word in YES for word in arguments)
         session.force = session.force or any(word in FORCE for word in arguments)
@@ -34,8 +34,8 @@ def with_answers(run: Run) -> Run:
     return answered
 
 
-def refuse_file(session: Session) -> None:
+def refuse_file(session: ShellSession) -> None:
     """What changes this machine has no meaning for who works on a file. Raises CommandError."""
     backend = session.backend
-    if not (backend.is_of_cluster if isinstance(backend, Trial) else backend.live):
+    if not (backend.is_of_cluster if isinstance(backend, DryRunBackend) else backend.live):
         raise CommandError(f"this is about the machine, but the commands work on the file {backend.name}")

@@ -6,24 +6,24 @@ from crmsh.agents.metadata import agent_types, describe, providers_of, read_meta
 from crmsh.ground.errors import did_you_mean
 from crmsh.language.agents import find_agent
 from crmsh.levels.agent_tests import examine_agent, validate_agent
-from crmsh.levels.framework import Command, CommandError, Level, Session, commands
+from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 
 
-def classes(session: Session, arguments: list[str]) -> None:
+def classes(session: ShellSession, arguments: list[str]) -> None:
     """Classes of agents, and providers of ocf."""
     for name in standards():
         providers = providers_of("ocf") if name == "ocf" else []
         session.out(name + (f" / {' '.join(providers)}" if providers else ""))
 
 
-def list_agents(session: Session, arguments: list[str]) -> None:
+def list_agents(session: ShellSession, arguments: list[str]) -> None:
     """Agents of a class."""
     if arguments[0] not in standards():
         raise CommandError(f"there is no class '{arguments[0]}'{did_you_mean(arguments[0], standards())}")
     session.out("\n".join(agent_types(arguments[0], arguments[1] if len(arguments) > 1 else "")))
 
 
-def info(session: Session, arguments: list[str]) -> None:
+def info(session: ShellSession, arguments: list[str]) -> None:
     """Parameters and operations of an agent."""
     try:
         agent = find_agent(arguments[0])
@@ -36,7 +36,7 @@ def info(session: Session, arguments: list[str]) -> None:
     session.out(describe(metadata))
 
 
-def providers(session: Session, arguments: list[str]) -> None:
+def providers(session: ShellSession, arguments: list[str]) -> None:
     """Providers that have an agent of a type."""
     session.out(" ".join(name for name in providers_of("ocf") if arguments[0] in agent_types("ocf", name)))
 

@@ -20,7 +20,7 @@ from crmsh.backend import BackendError
 from crmsh.certificates import NotSigned, fingerprint, issue, make_ca
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.whole_files import write_whole
-from crmsh.levels.framework import Command, CommandError, Level, Session, commands
+from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 from ipc.directories import NodeDirectories
 from ipc.modes import confine, make_directory
 
@@ -52,12 +52,12 @@ def _write(path: Path, data: bytes, mode: int = 0o600) -> None:
     write_whole(path, data, mode)
 
 
-def _set_port(session: Session, port: int) -> None:
+def _set_port(session: ShellSession, port: int) -> None:
     change = Request("modify", xml=f'<cib remote-tls-port="{port}"/>'.encode())
     session.backend.apply([change], session.force)
 
 
-def enable(session: Session, arguments: list[str]) -> None:
+def enable(session: ShellSession, arguments: list[str]) -> None:
     """Open the port, with certificates that are made now where there are none."""
     port = arguments[0] if arguments else str(DEFAULT_PORT)
     if not port.isascii() or not port.isdigit() or not 0 < int(port[:6]) < 65536:
@@ -79,7 +79,7 @@ def enable(session: Session, arguments: list[str]) -> None:
         session.info(f"the certificates in {directory} are on this node only; {_COPY}")
 
 
-def disable(session: Session, arguments: list[str]) -> None:
+def disable(session: ShellSession, arguments: list[str]) -> None:
     """Close the port and end the connections over it; users and certificates stay."""
     _set_port(session, 0)
 
@@ -90,13 +90,13 @@ def _user(name: str) -> str:
     return name
 
 
-def keep_users(session: Session, text: str) -> None:
+def keep_users(session: ShellSession, text: str) -> None:
     """Put another file of users in place."""
     _write(_directory() / USERS, text.encode())
     session.info(f"this holds on this node; {_COPY}")
 
 
-def copy(session: Session, arguments: list[str]) -> None:
+def copy(session: ShellSession, arguments: list[str]) -> None:
     """Give the other nodes the certificates and the users of this one."""
     others = [node for node in arguments or known_nodes(session.backend) if not is_here(node)]
     refused = copy_to(session, others)
@@ -104,7 +104,7 @@ def copy(session: Session, arguments: list[str]) -> None:
         raise CommandError(f"remote clients may find other users on {', '.join(refused)}")
 
 
-def copy_to(session: Session, others: Sequence[str]) -> list[str]:
+def copy_to(session: ShellSession, others: Sequence[str]) -> list[str]:
     """As `copy`; returns the nodes that have not taken all of it.
 
     Not over the cluster's own links: with classic authkeys those are signed, but anybody can read along.
@@ -132,7 +132,7 @@ def users_text() -> str:
     return _read(_directory() / USERS).decode(errors="replace")
 
 
-def tell_rights(session: Session, user: str) -> None:
+def tell_rights(session: ShellSession, user: str) -> None:
     """Who can log in can do everything, unless access lists say otherwise."""
     try:
         document = session.backend.parsed()
@@ -152,7 +152,7 @@ def ask_secret(what: str) -> str:
     return secret
 
 
-def password(session: Session, arguments: list[str]) -> None:
+def password(session: ShellSession, arguments: list[str]) -> None:
     """Let a user log in with a password, which is asked for, or read as one line from standard input."""
     user = _user(arguments[0])
     if session.line_number:
@@ -164,7 +164,7 @@ def password(session: Session, arguments: list[str]) -> None:
     tell_rights(session, user)
 
 
-def certificate(session: Session, arguments: list[str]) -> None:
+def certificate(session: ShellSession, arguments: list[str]) -> None:
     """Make a certificate with which a user can log in, as USER.pem in the current directory."""
     user, directory = _user(arguments[0]), _directory()
     target = Path(f"{user}.pem")
@@ -181,7 +181,7 @@ def certificate(session: Session, arguments: list[str]) -> None:
     tell_rights(session, user)
 
 
-def trust(session: Session, arguments: list[str]) -> None:
+def trust(session: ShellSession, arguments: list[str]) -> None:
     """Let a user log in with a certificate that somebody else has signed, whose CA stands in ca.pem."""
     user, path = _user(arguments[0]), Path(arguments[1])
     try:
@@ -192,7 +192,7 @@ def trust(session: Session, arguments: list[str]) -> None:
     tell_rights(session, user)
 
 
-def delete(session: Session, arguments: list[str]) -> None:
+def delete(session: ShellSession, arguments: list[str]) -> None:
     """Let users in no more; their connections end within seconds."""
     text = users_text()
     known = read_users(text).names()
@@ -203,7 +203,7 @@ def delete(session: Session, arguments: list[str]) -> None:
     keep_users(session, text)
 
 
-def role(session: Session, arguments: list[str]) -> None:
+def role(session: ShellSession, arguments: list[str]) -> None:
     """Give a user a ready access list, in place of those that he has."""
     user, wanted = _user(arguments[0]), arguments[1]
     if wanted not in (*ROLES, _NO_ROLE):
@@ -218,7 +218,7 @@ def role(session: Session, arguments: list[str]) -> None:
         session.info("access lists are off, and everybody may do everything: crm configure property enable-acl=true")
 
 
-def show(session: Session, arguments: list[str]) -> None:
+def show(session: ShellSession, arguments: list[str]) -> None:
     """The port, and who may log in how."""
     port = session.read_cib().get("remote-tls-port") or "0"
     session.out(f"port: {'closed' if port == '0' else port}")

@@ -11,7 +11,7 @@ from crmsh.actions.moving import clear, lifetime_end
 from crmsh.actions.parameters import find_resource
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.editing import FORCE_WORDS, tell_edit
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import tell, wait_until_idle
 from crmsh.status.activity import active_nodes
 
@@ -38,7 +38,7 @@ def _is_lifetime(copy: WorkingCopy, word: str) -> bool:
     return (word.startswith("P") or (word[:1].isdigit() and not word.isdigit())) and copy.find_node(word) is None
 
 
-def move(session: Session, arguments: list[str]) -> None:
+def move(session: ShellSession, arguments: list[str]) -> None:
     """Let a resource run elsewhere: on the node named, or away from where it is.
 
     On a live cluster the constraint that does it goes again once the resource has settled and would stay.
@@ -63,7 +63,7 @@ def move(session: Session, arguments: list[str]) -> None:
         _clear_when_settled(session, arguments[0], node, left)
 
 
-def _wait_for_its_start(session: Session, name: str, words: list[str]) -> None:
+def _wait_for_its_start(session: ShellSession, name: str, words: list[str]) -> None:
     """Who has just configured a resource may want it elsewhere than where it is about to be started."""
     if not session.backend.live:
         return
@@ -72,7 +72,7 @@ def _wait_for_its_start(session: Session, name: str, words: list[str]) -> None:
         wait_until_idle(session)
 
 
-def _clear_when_settled(session: Session, name: str, node: str, left: str) -> None:
+def _clear_when_settled(session: ShellSession, name: str, node: str, left: str) -> None:
     """Take back what move made, unless something would run elsewhere without it.
 
     Raises CommandError where the resource is not on the node that it was to move to, or still on the one to leave.
@@ -94,7 +94,7 @@ def _clear_when_settled(session: Session, name: str, node: str, left: str) -> No
         session.info(f"{where} and stays there: the constraint was removed ({KEEP} would have kept it)")
 
 
-def ban_resource(session: Session, arguments: list[str]) -> None:
+def ban_resource(session: ShellSession, arguments: list[str]) -> None:
     """Keep a resource from a node."""
 
     def change(copy: WorkingCopy) -> list[str]:
@@ -105,7 +105,7 @@ def ban_resource(session: Session, arguments: list[str]) -> None:
     tell_edit(session, change)
 
 
-def clear_resource(session: Session, arguments: list[str]) -> None:
+def clear_resource(session: ShellSession, arguments: list[str]) -> None:
     """Remove what move and ban left."""
 
     def change(copy: WorkingCopy) -> list[str]:

@@ -15,12 +15,12 @@ from crmsh.actions.parameters import (
 from crmsh.configuration.verify import verify
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.editing import tell_edit
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from ipc import exit_codes
 
 
-def _value_command(tag: str) -> Callable[[Session, list[str]], None]:
-    def run(session: Session, arguments: list[str]) -> None:
+def _value_command(tag: str) -> Callable[[ShellSession, list[str]], None]:
+    def run(session: ShellSession, arguments: list[str]) -> None:
         resource, verb, name = arguments[:3]
         if verb == "show":
             value = get_parameter(find_resource(read_copy(session.backend), resource), tag, name)
@@ -51,7 +51,7 @@ def _value_command(tag: str) -> Callable[[Session, list[str]], None]:
     return run
 
 
-def _refuse_nonsense(session: Session, copy: WorkingCopy, written: Written) -> None:
+def _refuse_nonsense(session: ShellSession, copy: WorkingCopy, written: Written) -> None:
     """A value that the cluster would ignore is refused, or told where it is forced. Raises ActionError."""
     for report in verify(copy.document):
         if report.id == written.pair_id and report.severity == "error" and not session.force:

@@ -9,7 +9,7 @@ from crmsh.actions.parameters import set_meta_of
 from crmsh.actions.roles import left_alone, set_promotion
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.editing import tell_edit
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import tell
 from crmsh.status.activity import active_nodes
 from ipc.on_demand import on_demand
@@ -24,13 +24,13 @@ else:
     resource_showing = on_demand("crmsh.levels.resource_showing")
 
 
-def _may_remove(session: Session, what: str) -> bool:
+def _may_remove(session: ShellSession, what: str) -> bool:
     """Whether a meta attribute of a member that contradicts its group's is to go."""
     manages = session.preference("manage-children")
     return manages == "always" or (manages == "ask" and session.confirm(f"{what} contradicts. Remove it?", True))
 
 
-def _set_meta(session: Session, names: list[str], attribute: str, value: str) -> None:
+def _set_meta(session: ShellSession, names: list[str], attribute: str, value: str) -> None:
     def change(copy: WorkingCopy) -> list[str]:
         may_remove = partial(_may_remove, session)
         return [sentence for name in names for sentence in set_meta_of(copy, name, attribute, value, may_remove)]
@@ -38,24 +38,24 @@ def _set_meta(session: Session, names: list[str], attribute: str, value: str) ->
     tell_edit(session, change)
 
 
-def start(session: Session, arguments: list[str]) -> None:
+def start(session: ShellSession, arguments: list[str]) -> None:
     """Let resources run."""
     _set_meta(session, arguments, "target-role", "Started")
     _tell_why_not(session, arguments, "start")
 
 
-def _tell_why_not(session: Session, names: list[str], verb: str) -> None:
+def _tell_why_not(session: ShellSession, names: list[str], verb: str) -> None:
     for found in left_alone(session.backend, names):
         session.warning(f"'{found.resource}' will not {verb} now: {found.text}")
 
 
-def stop(session: Session, arguments: list[str]) -> None:
+def stop(session: ShellSession, arguments: list[str]) -> None:
     """Let resources be stopped."""
     _set_meta(session, arguments, "target-role", "Stopped")
     _tell_why_not(session, arguments, "stop")
 
 
-def restart(session: Session, arguments: list[str]) -> None:
+def restart(session: ShellSession, arguments: list[str]) -> None:
     """Stop resources, wait, start them again as they were."""
     restarting.restart(
         session.backend,
@@ -73,7 +73,7 @@ def restart(session: Session, arguments: list[str]) -> None:
             raise CommandError(f"'{name}' does not run after its restart: {reason}")
 
 
-def _promotion(session: Session, name: str, *, promoted: bool) -> None:
+def _promotion(session: ShellSession, name: str, *, promoted: bool) -> None:
     def change(copy: WorkingCopy) -> list[str]:
         return set_promotion(copy, name, promoted=promoted, may_remove=partial(_may_remove, session))
 
@@ -84,29 +84,29 @@ def _promotion(session: Session, name: str, *, promoted: bool) -> None:
     )
 
 
-def promote(session: Session, arguments: list[str]) -> None:
+def promote(session: ShellSession, arguments: list[str]) -> None:
     """Let a promotable clone have promoted instances."""
     _promotion(session, arguments[0], promoted=True)
 
 
-def demote(session: Session, arguments: list[str]) -> None:
+def demote(session: ShellSession, arguments: list[str]) -> None:
     """Let a promotable clone have no promoted instance."""
     _promotion(session, arguments[0], promoted=False)
 
 
-def manage(session: Session, arguments: list[str]) -> None:
+def manage(session: ShellSession, arguments: list[str]) -> None:
     """Let the cluster act on resources again."""
     _set_meta(session, arguments, "is-managed", "true")
     for found in left_alone(session.backend, arguments):
         session.warning(f"'{found.resource}' is managed again, but still left alone: {found.text}")
 
 
-def unmanage(session: Session, arguments: list[str]) -> None:
+def unmanage(session: ShellSession, arguments: list[str]) -> None:
     """Keep the cluster from acting on resources."""
     _set_meta(session, arguments, "is-managed", "false")
 
 
-def maintenance(session: Session, arguments: list[str]) -> None:
+def maintenance(session: ShellSession, arguments: list[str]) -> None:
     """Maintenance of one resource."""
     word = arguments[1] if len(arguments) > 1 else "on"
     if word not in ("on", "off", "true", "false"):

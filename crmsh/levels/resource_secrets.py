@@ -12,7 +12,7 @@ from crmsh.actions.parameters import delete_parameter, find_resource, get_parame
 from crmsh.actions.secrets import Secret
 from crmsh.caller.opening import refuse_beside_the_node
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.remote import ask_secret
 from crmsh.levels.resource import SECRET_USAGE
 from ipc.directories import NodeDirectories
@@ -21,7 +21,7 @@ from ipc.secret_files import MARK
 _TAG = "instance_attributes"
 
 
-def secret(session: Session, arguments: list[str]) -> None:
+def secret(session: ShellSession, arguments: list[str]) -> None:
     """Move a parameter's value out of the CIB or back, set it, show it, compare the nodes' files."""
     resource, verb, name = arguments[:3]
     run = _VERBS.get(verb)
@@ -35,16 +35,16 @@ def secret(session: Session, arguments: list[str]) -> None:
     run(session, Secret(resource, name), arguments[3:])
 
 
-def _nodes(session: Session) -> list[str]:
+def _nodes(session: ShellSession) -> list[str]:
     """Where the value has to be: a file's nodes are those of another cluster."""
     return known_nodes(session.backend) if session.backend.live else [os.uname().nodename]
 
 
-def _in_cib(session: Session, of: Secret) -> str | None:
+def _in_cib(session: ShellSession, of: Secret) -> str | None:
     return get_parameter(find_resource(read_copy(session.backend), of.resource), _TAG, of.name)
 
 
-def _write(session: Session, of: Secret, value: str | None) -> None:
+def _write(session: ShellSession, of: Secret, value: str | None) -> None:
     """Let the CIB have a value; None: the parameter goes."""
 
     def change(copy: WorkingCopy) -> None:
@@ -57,7 +57,7 @@ def _write(session: Session, of: Secret, value: str | None) -> None:
     edit(session.backend, change, session.force)
 
 
-def _reaches_files(session: Session, instead: str) -> bool:
+def _reaches_files(session: ShellSession, instead: str) -> bool:
     """The files are the running cluster's, whatever CIB is worked on. Raises Failure; a dry run says `instead`."""
     if session.dry_run:
         session.info(instead)
@@ -66,7 +66,7 @@ def _reaches_files(session: Session, instead: str) -> bool:
     return True
 
 
-def _spread(session: Session, of: Secret, value: str) -> None:
+def _spread(session: ShellSession, of: Secret, value: str) -> None:
     """Put the value on all nodes before the CIB says that it is there. One that lacks it makes the command fail."""
     if not _reaches_files(session, f"the value of '{of.name}' would be written to a file on each node"):
         return
@@ -74,7 +74,7 @@ def _spread(session: Session, of: Secret, value: str) -> None:
         session.error(f"{failure}: it can't start there before 'secret {of.resource} set {of.name}' reaches that node")
 
 
-def _set(session: Session, of: Secret, words: list[str]) -> None:
+def _set(session: ShellSession, of: Secret, words: list[str]) -> None:
     known = _in_cib(session, of) == MARK
     value = words[0] if words else ask_secret(f"{of.name} of {of.resource}")
     if not value and not words:
@@ -91,7 +91,7 @@ def _set(session: Session, of: Secret, words: list[str]) -> None:
         _write(session, of, MARK)
 
 
-def _stash(session: Session, of: Secret, _: list[str]) -> None:
+def _stash(session: ShellSession, of: Secret, _: list[str]) -> None:
     value = _in_cib(session, of)
     if value is None:
         raise CommandError(f"'{of.resource}' has no parameter '{of.name}'")
@@ -108,19 +108,19 @@ def _stash(session: Session, of: Secret, _: list[str]) -> None:
         )
 
 
-def _unstash(session: Session, of: Secret, _: list[str]) -> None:
+def _unstash(session: ShellSession, of: Secret, _: list[str]) -> None:
     if _in_cib(session, of) != MARK:
         raise CommandError(f"the value of '{of.name}' is not kept in files")
     _end_files(session, of, of.read())
 
 
-def _delete(session: Session, of: Secret, _: list[str]) -> None:
+def _delete(session: ShellSession, of: Secret, _: list[str]) -> None:
     if _in_cib(session, of) != MARK:
         raise CommandError(f"the value of '{of.name}' is not kept in files: 'resource param' deletes it")
     _end_files(session, of, None)
 
 
-def _end_files(session: Session, of: Secret, value: str | None) -> None:
+def _end_files(session: ShellSession, of: Secret, value: str | None) -> None:
     """Let the CIB have a value, or none, in the place of the files. Raises Failure where one of them stays."""
     removes = _reaches_files(session, f"the file of '{of.name}' would be removed on each node")
     if removes:
@@ -146,11 +146,11 @@ def _refuse_unpermitted(of: Secret) -> None:
         raise CommandError(f"{of.path} is for root to remove: nothing was changed")
 
 
-def _show(session: Session, of: Secret, _: list[str]) -> None:
+def _show(session: ShellSession, of: Secret, _: list[str]) -> None:
     session.out(of.read())
 
 
-def _check(session: Session, of: Secret, _: list[str]) -> None:
+def _check(session: ShellSession, of: Secret, _: list[str]) -> None:
     found = of.compare(_nodes(session))
     for node, wrong in found.items():
         session.out(f"{node}: {wrong or 'the same'}")
@@ -158,7 +158,7 @@ def _check(session: Session, of: Secret, _: list[str]) -> None:
         raise CommandError(f"'secret {of.resource} set {of.name}' gives all nodes the same value")
 
 
-_VERBS: dict[str, Callable[[Session, Secret, list[str]], None]] = {
+_VERBS: dict[str, Callable[[ShellSession, Secret, list[str]], None]] = {
     "set": _set,
     "stash": _stash,
     "unstash": _unstash,

@@ -9,7 +9,7 @@ from crmsh.actions.leftovers import check_resource
 from crmsh.configuration.references import constraints_of, refers_to
 from crmsh.configuration.show import text_of
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root_commands import tell_leftovers
 from crmsh.status.locating import location_lines
 from crmsh.tools import crm_mon
@@ -22,7 +22,7 @@ else:
     plan = on_demand("crmsh.configuration.plan")
 
 
-def operations(session: Session, arguments: list[str]) -> None:
+def operations(session: ShellSession, arguments: list[str]) -> None:
     """What ran on behalf of a resource and still counts."""
     data = session.backend.parsed()
     if arguments:
@@ -30,7 +30,7 @@ def operations(session: Session, arguments: list[str]) -> None:
     session.out("\n".join(operation_lines(data, *arguments)))
 
 
-def status(session: Session, arguments: list[str]) -> None:
+def status(session: ShellSession, arguments: list[str]) -> None:
     """Where resources are."""
     if arguments:
         locate(session, arguments)
@@ -40,7 +40,7 @@ def status(session: Session, arguments: list[str]) -> None:
     tell_leftovers(session)
 
 
-def locate(session: Session, arguments: list[str]) -> None:
+def locate(session: ShellSession, arguments: list[str]) -> None:
     """Where each resource runs."""
     data = session.backend.parsed()
     copy = WorkingCopy(data.root)
@@ -52,13 +52,13 @@ def locate(session: Session, arguments: list[str]) -> None:
             session.err_stream.write(f"{line}\n")
 
 
-def constraints(session: Session, arguments: list[str]) -> None:
+def constraints(session: ShellSession, arguments: list[str]) -> None:
     """Constraints that concern a resource."""
     copy = read_copy(session.backend)
     found = [element for element in constraints_of(copy.root) if refers_to(element, arguments[0])]
     session.out(text_of(copy, found, session.style))
 
 
-def scores(session: Session, arguments: list[str]) -> None:
+def scores(session: ShellSession, arguments: list[str]) -> None:
     """Where each resource may run, in points."""
     session.out("\n".join(plan.scores_of(session.backend.parsed())))

@@ -15,13 +15,13 @@ from crmsh.actions.tracing import trace as let_trace
 from crmsh.actions.tracing import untrace as end_trace
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.editing import FORCE_WORDS, edited
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.status.current_work import sentences
 from crmsh.status.failures import failure_lines
 from crmsh.status.reader import read_status
 
 
-def _cleanup(session: Session, arguments: list[str], refresh: bool) -> None:
+def _cleanup(session: ShellSession, arguments: list[str], refresh: bool) -> None:
     words = [word for word in arguments if word not in FORCE_WORDS]
     resource = words[0] if words else ""
     node = words[1] if len(words) > 1 else ""
@@ -41,7 +41,7 @@ def _cleanup(session: Session, arguments: list[str], refresh: bool) -> None:
     )
 
 
-def _tell_under_way(session: Session, resource: str, node: str) -> int:
+def _tell_under_way(session: ShellSession, resource: str, node: str) -> int:
     """Say which operations end before anything is forgotten. Returns how long that may take, in milliseconds."""
     data = session.backend.parsed()
     status = read_status(data)
@@ -64,17 +64,17 @@ def _primitives(copy: WorkingCopy, name: str) -> frozenset[str]:
     return frozenset(each.get("id", "") for each in inside if each.tag == "primitive") or frozenset({name})
 
 
-def cleanup(session: Session, arguments: list[str]) -> None:
+def cleanup(session: ShellSession, arguments: list[str]) -> None:
     """Forget failures."""
     _cleanup(session, arguments, refresh=False)
 
 
-def refresh(session: Session, arguments: list[str]) -> None:
+def refresh(session: ShellSession, arguments: list[str]) -> None:
     """Forget the whole history."""
     _cleanup(session, arguments, refresh=True)
 
 
-def failures(session: Session, arguments: list[str]) -> None:
+def failures(session: ShellSession, arguments: list[str]) -> None:
     """What has failed, how much that counts, and when it is forgotten."""
     data = session.backend.parsed()
     wanted = None
@@ -90,7 +90,7 @@ def _is_time(word: str) -> bool:
     return word[:1].isdigit()
 
 
-def trace(session: Session, arguments: list[str]) -> None:
+def trace(session: ShellSession, arguments: list[str]) -> None:
     """Let agents write down every step of their operations."""
     name, *words = arguments
     directory = next((word for word in words if word.startswith("/")), "")
@@ -105,7 +105,7 @@ def trace(session: Session, arguments: list[str]) -> None:
     session.info(f"traced from their next run on: {', '.join(traced)}; written on the node that runs them, to {where}")
 
 
-def untrace(session: Session, arguments: list[str]) -> None:
+def untrace(session: ShellSession, arguments: list[str]) -> None:
     """End what trace began."""
     name, *words = arguments
     interval = next((word for word in words if _is_time(word)), "")
@@ -114,7 +114,7 @@ def untrace(session: Session, arguments: list[str]) -> None:
     session.info(f"no longer traced: {', '.join(ended)}" if ended else f"nothing of '{name}' was traced")
 
 
-def failcount(session: Session, arguments: list[str]) -> None:
+def failcount(session: ShellSession, arguments: list[str]) -> None:
     """Show, set or delete fail counts."""
     resource, verb = arguments[:2]
     node = arguments[2] if len(arguments) > 2 else ""

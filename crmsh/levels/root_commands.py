@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from crmsh.ground.errors import did_you_mean
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.root import STATUS_OPTIONS
 from crmsh.tools import crm_mon
 from ipc.on_demand import on_demand
@@ -23,7 +23,7 @@ else:
     report_command = on_demand("crmsh.shell.report_command")
 
 
-def status(session: Session, arguments: list[str]) -> None:
+def status(session: ShellSession, arguments: list[str]) -> None:
     """What the cluster is doing, as crm_mon shows it once."""
     # What should run and does not is what somebody who asks for no more must see.
     options = ["-1"] if arguments else ["-1", "-r"]
@@ -45,7 +45,7 @@ def status(session: Session, arguments: list[str]) -> None:
         tell_leftovers(session)
 
 
-def tell_leftovers(session: Session) -> None:
+def tell_leftovers(session: ShellSession) -> None:
     """Say which constraints of earlier moves and bans still keep resources from running where they could."""
     if b'"cli-' not in session.backend.read():
         return
@@ -53,7 +53,7 @@ def tell_leftovers(session: Session) -> None:
         session.info(f"{left.text}: {left.remedy}")
 
 
-def verify(session: Session, arguments: list[str]) -> None:
+def verify(session: ShellSession, arguments: list[str]) -> None:
     """Check the configuration that is in force."""
     problems = verifying.verify_cib(session.backend.read())
     for report in problems:
@@ -62,11 +62,11 @@ def verify(session: Session, arguments: list[str]) -> None:
         raise CommandError("the configuration has errors")
 
 
-def report(session: Session, arguments: list[str]) -> None:
+def report(session: ShellSession, arguments: list[str]) -> None:
     """Collect what tells others what happened."""
     report_command.report(session, arguments)
 
 
-def explain(session: Session, arguments: list[str]) -> None:
+def explain(session: ShellSession, arguments: list[str]) -> None:
     """Why a resource is where it is, or why not on a node."""
     session.out("\n".join(plan.explanation_of(session.backend.parsed(), *arguments)))

@@ -18,7 +18,7 @@ from crmsh.actions.parameters import find_resource, get_parameter, set_parameter
 from crmsh.actions.sbd import (
     DEFAULTS,
     POWER_TIMEOUT_S,
-    Watcher,
+    SbdDaemon,
     longest_wait,
     look,
     patience_for,
@@ -30,7 +30,7 @@ from crmsh.configuration.properties import property_value
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.durations import seconds
 from crmsh.ground.errors import did_you_mean
-from crmsh.levels.framework import Candidate, Command, CommandError, Level, Session, commands
+from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.person import has_person
 from crmsh.shell.candidates import source
 from stonith.sbd import SETTINGS, with_settings
@@ -61,7 +61,7 @@ _HELP = {
 }
 
 
-def _nodes(session: Session) -> list[str]:
+def _nodes(session: ShellSession) -> list[str]:
     nodes = known_nodes(session.backend)
     if not nodes:
         raise CommandError("the configuration has no nodes yet")
@@ -86,7 +86,7 @@ def _fencing(copy: WorkingCopy) -> dict[str, list[str]]:
 # --- looking
 
 
-def status(session: Session, arguments: list[str]) -> None:
+def status(session: ShellSession, arguments: list[str]) -> None:
     """Who watches which disk, what stands on it, and whether fencing through it can be relied on."""
     nodes = _nodes(session)
     watchers = look(nodes)
@@ -108,7 +108,7 @@ def _in_words(timeouts: Mapping[str, int]) -> str:
     return ", ".join(f"{name} {value} s" for name, value in timeouts.items()) or "sbd has not written to it yet"
 
 
-def _tell_doubts(session: Session, watchers: list[Watcher], timeouts: Mapping[str, Mapping[str, int]]) -> bool:
+def _tell_doubts(session: ShellSession, watchers: list[SbdDaemon], timeouts: Mapping[str, Mapping[str, int]]) -> bool:
     """Say what is not as it has to be. Returns whether fencing works, and none is reported that did not happen."""
     copy = read_copy(session.backend)
     fencing, safe = _fencing(copy), True
@@ -165,7 +165,7 @@ def _power_timeout(copy: WorkingCopy, name: str) -> float:
     return seconds(given, f"power_timeout of {name}") if given else POWER_TIMEOUT_S
 
 
-def _show(session: Session, parts: list[str]) -> None:
+def _show(session: ShellSession, parts: list[str]) -> None:
     for part in parts:
         if part not in _PARTS:
             raise CommandError(f"configure show: unknown part '{part}'{did_you_mean(part, list(_PARTS))}")
@@ -187,7 +187,7 @@ def _show(session: Session, parts: list[str]) -> None:
 # --- changing
 
 
-def device(session: Session, arguments: list[str]) -> None:
+def device(session: ShellSession, arguments: list[str]) -> None:
     """Use further disks, or some no longer."""
     verb, *named = arguments
     if verb not in ("add", "remove"):
@@ -206,7 +206,7 @@ def device(session: Session, arguments: list[str]) -> None:
     _arrange(session, watchers, [disk for disk in disks if disk not in named], {})
 
 
-def configure(session: Session, arguments: list[str]) -> None:
+def configure(session: ShellSession, arguments: list[str]) -> None:
     """Show or change the disks, their timeouts and the watchdog."""
     if arguments[0] == "show":
         _show(session, arguments[1:])
@@ -237,7 +237,7 @@ def _path(text: str) -> str:
     return text
 
 
-def _all_known(session: Session) -> list[Watcher]:
+def _all_known(session: ShellSession) -> list[SbdDaemon]:
     """sbd on all nodes. Raises CommandError where one can't be asked: it would be left with other disks."""
     watchers = look(_nodes(session))
     for watcher in watchers:
@@ -248,12 +248,12 @@ def _all_known(session: Session) -> list[Watcher]:
     return watchers
 
 
-def _configured(watchers: list[Watcher]) -> list[str]:
+def _configured(watchers: list[SbdDaemon]) -> list[str]:
     return list(dict.fromkeys(disk for watcher in watchers for disk in watcher.disks))
 
 
 def _arrange(
-    session: Session, watchers: list[Watcher], disks: list[str], timeouts: dict[str, int], watchdog: str = ""
+    session: ShellSession, watchers: list[SbdDaemon], disks: list[str], timeouts: dict[str, int], watchdog: str = ""
 ) -> None:
     """Let all nodes use these disks with these timeouts from their next start on; what is not given stays."""
     nodes, before = [watcher.node for watcher in watchers], _configured(watchers)
@@ -303,7 +303,7 @@ def _check_disks(nodes: list[str], before: list[str], disks: list[str]) -> None:
             raise CommandError(f"{disk} is not a disk on {', '.join(missing)}: it needs the same name on every node")
 
 
-def _check_watchdogs(watchers: list[Watcher], wanted: str) -> None:
+def _check_watchdogs(watchers: list[SbdDaemon], wanted: str) -> None:
     """Raises CommandError where sbd would not start for want of a watchdog, and heartbeat not without it."""
     for watcher in watchers:
         path = wanted or watcher.settings.get("SBD_WATCHDOG_DEV") or "/dev/watchdog"
@@ -312,7 +312,7 @@ def _check_watchdogs(watchers: list[Watcher], wanted: str) -> None:
             raise CommandError(f"there is no watchdog {path} on {watcher.node}: {text}")
 
 
-def _ask(session: Session, watchers: list[Watcher], fresh: list[str]) -> None:
+def _ask(session: ShellSession, watchers: list[SbdDaemon], fresh: list[str]) -> None:
     """Raises CommandError where disks must not be written anew."""
     if used := [watcher.node for watcher in watchers if set(watcher.watched) & set(fresh)]:
         text = f"sbd watches {', '.join(fresh)} on {', '.join(used)} and may reset the node when it is written anew"
@@ -323,7 +323,7 @@ def _ask(session: Session, watchers: list[Watcher], fresh: list[str]) -> None:
         raise CommandError(f"nothing was changed: all that is on {', '.join(fresh)} would be lost; say yes, or use -y")
 
 
-def _let_fencing_wait(session: Session, wait: int) -> None:
+def _let_fencing_wait(session: ShellSession, wait: int) -> None:
     """Have the agents wait for their messages as long as these are on their way."""
     copy = read_copy(session.backend)
     hasty = [name for name in _fencing(copy) if 0 < _power_timeout(copy, name) < patience_for(wait)]
@@ -338,7 +338,7 @@ def _let_fencing_wait(session: Session, wait: int) -> None:
         session.info(f"{', '.join(hasty)} waits {patience_for(wait)} s for a message now (power_timeout)")
 
 
-def _fence_through_fewer(session: Session, disks: list[str]) -> None:
+def _fence_through_fewer(session: ShellSession, disks: list[str]) -> None:
     """Write no more to disks that nodes will not watch. Raises CommandError where none would be left to write to."""
 
     def change(copy: WorkingCopy) -> None:
@@ -353,21 +353,21 @@ def _fence_through_fewer(session: Session, disks: list[str]) -> None:
     edit(session.backend, change, session.force)
 
 
-def _let_start(session: Session, nodes: list[str], words: list[str]) -> None:
+def _let_start(session: ShellSession, nodes: list[str], words: list[str]) -> None:
     """Tell systemd on nodes whether sbd starts with the cluster."""
     for ran in run_on(nodes, ["systemctl", *words], _SERVICE_S_MAX):
         if ran.code:
             session.warning(f"{ran.node}: 'systemctl {' '.join(words)}' failed there: {why(ran)}")
 
 
-def _tell_failures(session: Session, problems: dict[str, str], text: str) -> None:
+def _tell_failures(session: ShellSession, problems: dict[str, str], text: str) -> None:
     for node, problem in problems.items():
         session.error(f"{node}: {problem}")
     if problems:
         raise CommandError(f"{text} on {', '.join(problems)}: enter the same command again once that is put right")
 
 
-def purge(session: Session, arguments: list[str]) -> None:
+def purge(session: ShellSession, arguments: list[str]) -> None:
     """End fencing through disks."""
     nodes, fencing = _nodes(session), list(_fencing(read_copy(session.backend)))
     if session.dry_run:
@@ -389,20 +389,20 @@ def purge(session: Session, arguments: list[str]) -> None:
 # --- completion and help
 
 
-def _complete_device(session: Session, before: list[str], text: str) -> list[Candidate]:
+def _complete_device(session: ShellSession, before: list[str], text: str) -> list[Completion]:
     if not before:
-        return [Candidate("add", "use a further disk"), Candidate("remove", "use a disk no longer")]
+        return [Completion("add", "use a further disk"), Completion("remove", "use a disk no longer")]
     if before[0] == "remove":
-        return [Candidate(disk) for disk in _configured(look(_nodes(session))) if disk not in before]
+        return [Completion(disk) for disk in _configured(look(_nodes(session))) if disk not in before]
     return source(session, "file")
 
 
-def _complete_configure(session: Session, before: list[str], text: str) -> list[Candidate]:
+def _complete_configure(session: ShellSession, before: list[str], text: str) -> list[Completion]:
     if before[:1] == ["show"]:
-        return [Candidate(part, about) for part, about in _PARTS.items() if part not in before]
+        return [Completion(part, about) for part, about in _PARTS.items() if part not in before]
     given = {word.partition("=")[0] for word in before} - {_DISK}
-    found = [Candidate(f"{name}=", about, is_begun=True) for name, about in _HELP.items() if name not in given]
-    return found if before else [Candidate("show", "show it"), *found]
+    found = [Completion(f"{name}=", about, is_begun=True) for name, about in _HELP.items() if name not in given]
+    return found if before else [Completion("show", "show it"), *found]
 
 
 def _about() -> str:

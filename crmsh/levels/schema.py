@@ -7,10 +7,10 @@ from cib.tree.schema_versions import schema_names
 from cib.tree.xml import parse_cib
 from cib.upgrade.steps import Upgrade
 from cib.upgrade.steps import upgrade as upgraded
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 
 
-def schema(session: Session, arguments: list[str]) -> None:
+def schema(session: ShellSession, arguments: list[str]) -> None:
     """Show or set the schema."""
     if not arguments:
         session.out(session.copy.schema)
@@ -21,7 +21,7 @@ def schema(session: Session, arguments: list[str]) -> None:
     session.copy.document.set_attribute(session.copy.cib, "validate-with", arguments[0])
 
 
-def upgrade(session: Session, arguments: list[str]) -> None:
+def upgrade(session: ShellSession, arguments: list[str]) -> None:
     """Bring the configuration to the newest schema, after telling what is lost."""
     if arguments not in ([], ["force"]):
         raise CommandError("usage: upgrade [force]")
@@ -42,7 +42,7 @@ def upgrade(session: Session, arguments: list[str]) -> None:
     session.info(f"the configuration was upgraded from {claim} to {result.version}")
 
 
-def _preview(session: Session) -> tuple[Upgrade, str]:
+def _preview(session: ShellSession) -> tuple[Upgrade, str]:
     """Return what an upgrade would make of the configuration, and the schema that it claims now."""
     root = parse_cib(session.backend.read(), "the configuration")
     return upgraded(root), root.get("validate-with", "")

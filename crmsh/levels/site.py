@@ -8,8 +8,8 @@ from cib.tree.xml import Element
 from crmsh.actions.tickets import change_ticket, forget_ticket
 from crmsh.ground.errors import did_you_mean
 from crmsh.levels.editing import FORCE_WORDS
-from crmsh.levels.framework import Candidate, Command, CommandError, Level, Session, commands
-from crmsh.tickets import SWITCHES, Ticket, tickets
+from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
+from crmsh.tickets import SWITCHES, TicketAttributes, tickets
 
 _VERBS = (*SWITCHES, "show", "time", "delete")
 _QUESTIONS = {
@@ -20,7 +20,7 @@ _QUESTIONS = {
 """What a person must answer with yes where nobody says --force."""
 
 
-def ticket(session: Session, arguments: list[str]) -> None:
+def ticket(session: ShellSession, arguments: list[str]) -> None:
     """Grant, revoke, change, show or forget a ticket."""
     words = [word for word in arguments if word not in FORCE_WORDS]
     if len(words) != 2:
@@ -55,17 +55,17 @@ def ticket(session: Session, arguments: list[str]) -> None:
             )
 
 
-def _known(root: Element, name: str) -> Ticket:
+def _known(root: Element, name: str) -> TicketAttributes:
     found = tickets(root)
     if name not in found:
         raise CommandError(f"this site knows no ticket '{name}'{did_you_mean(name, list(found))}")
     return found[name]
 
 
-def _complete(session: Session, before: list[str], text: str) -> list[Candidate]:
+def _complete(session: ShellSession, before: list[str], text: str) -> list[Completion]:
     if not before:
-        return [Candidate(verb) for verb in _VERBS]
-    return [Candidate(name) for name in tickets(session.read_cib())] if len(before) == 1 else []
+        return [Completion(verb) for verb in _VERBS]
+    return [Completion(name) for name in tickets(session.read_cib())] if len(before) == 1 else []
 
 
 LEVEL = Level(

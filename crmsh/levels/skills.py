@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 
 _ADMINISTRATORS_LEVELS = frozenset({"configure", "cib", "cibstatus", "template", "site", "maintenance"})
 _ADMINISTRATORS_COMMANDS = {
@@ -13,7 +13,7 @@ _ADMINISTRATORS_COMMANDS = {
 """What an operator leaves to others: all that changes the configuration for good."""
 
 
-def refuse_unskilled(session: Session, level: str, command: str) -> None:
+def refuse_unskilled(session: ShellSession, level: str, command: str) -> None:
     """Raises CommandError where the session's skill level does not cover a command."""
     if session.preferences.get("skill-level") != "operator":
         return

@@ -9,7 +9,7 @@ from typing import TypeVar
 from crmsh.backend import BackendError
 from crmsh.ground.failure import Failure
 from crmsh.joining.messages import Finding
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 
 _ANSWERS_S_MAX = 60.0
 Result = TypeVar("Result")
@@ -30,7 +30,7 @@ def refuse(findings: Iterable[Finding]) -> None:
         raise CommandError("this cluster can't be taken over while its services run; nothing was changed", lines)
 
 
-def wait_until_it_answers(session: Session) -> None:
+def wait_until_it_answers(session: ShellSession) -> None:
     """The node was started: let who types the next command find it. Raises BackendError where it does not come up."""
     until = time.monotonic() + _ANSWERS_S_MAX
     while True:

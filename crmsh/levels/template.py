@@ -12,7 +12,7 @@ from crmsh.language.objects import ConfigurationObject
 from crmsh.language.translation import write
 from crmsh.language.write import Writer
 from crmsh.levels import configure
-from crmsh.levels.framework import Candidate, Command, CommandError, Level, Session, commands
+from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.wizards import complete_parameters, find_wizard, refused
 from crmsh.shell.candidates import source
 from crmsh.shell.programs import edit_file
@@ -21,7 +21,7 @@ from crmsh.wizards.definition import names
 from ipc.modes import make_directory
 
 
-def _file(session: Session, arguments: list[str]) -> Path:
+def _file(session: ShellSession, arguments: list[str]) -> Path:
     """The file that is named, else the one in use. Raises CommandError."""
     name = arguments[0] if arguments else session.template
     if not name:
@@ -33,7 +33,7 @@ def _file(session: Session, arguments: list[str]) -> Path:
     return path
 
 
-def new(session: Session, arguments: list[str]) -> None:
+def new(session: ShellSession, arguments: list[str]) -> None:
     """Keep the parameters of wizards under a name, and take it."""
     name, *words = arguments
     at = words.index("params") if "params" in words else len(words)
@@ -52,37 +52,37 @@ def new(session: Session, arguments: list[str]) -> None:
     session.template = name
 
 
-def load(session: Session, arguments: list[str]) -> None:
+def load(session: ShellSession, arguments: list[str]) -> None:
     """Take a configuration: the other commands are about it then."""
     session.template = _file(session, arguments).name
 
 
-def edit(session: Session, arguments: list[str]) -> None:
+def edit(session: ShellSession, arguments: list[str]) -> None:
     """Fill in the parameters."""
     path = _file(session, arguments)
     edit_file(str(path), session.preference("editor"))
     _objects(session, path)
 
 
-def _objects(session: Session, path: Path) -> list[ConfigurationObject]:
+def _objects(session: ShellSession, path: Path) -> list[ConfigurationObject]:
     with refused(path.name):
         return read_objects(path.read_text(encoding="utf-8", errors="replace"), session.copy.node_names())
 
 
-def show(session: Session, arguments: list[str]) -> None:
+def show(session: ShellSession, arguments: list[str]) -> None:
     """The configuration that comes of it."""
     writer = Writer(session.style, frozenset(), session.obscured, tuple(session.copy.node_names()))
     session.out("\n".join(write(thing, writer) for thing in _objects(session, _file(session, arguments))))
 
 
-def apply(session: Session, arguments: list[str]) -> None:
+def apply(session: ShellSession, arguments: list[str]) -> None:
     """Take it into the working copy: beside what is there, or in its place."""
     method = arguments[0] if arguments and arguments[0] in ("replace", "update") else ""
     names = arguments[1:] if method else arguments
     load_objects(session.copy, _objects(session, _file(session, names)), method or "update")
 
 
-def list_names(session: Session, arguments: list[str]) -> None:
+def list_names(session: ShellSession, arguments: list[str]) -> None:
     """The wizards, and what is kept."""
     if arguments:
         session.out("\n".join(names()))
@@ -90,29 +90,29 @@ def list_names(session: Session, arguments: list[str]) -> None:
     session.out("\n".join(["Templates:", *names(), "", "Configurations:", *stored_names()]))
 
 
-def delete(session: Session, arguments: list[str]) -> None:
+def delete(session: ShellSession, arguments: list[str]) -> None:
     """Remove what is kept under a name."""
     _file(session, arguments[:1]).unlink()
     if session.template == arguments[0]:
         session.template = ""
 
 
-def leave(session: Session) -> None:
+def leave(session: ShellSession) -> None:
     """Outside of the configure level nothing else writes what was applied."""
     if configure.LEVEL not in session.path:
         configure.leave(session)
 
 
-def _complete(session: Session, before: list[str], text: str) -> list[Candidate]:
-    return [Candidate(name) for name in stored_names()]
+def _complete(session: ShellSession, before: list[str], text: str) -> list[Completion]:
+    return [Completion(name) for name in stored_names()]
 
 
-def _complete_new(session: Session, before: list[str], text: str) -> list[Candidate]:
+def _complete_new(session: ShellSession, before: list[str], text: str) -> list[Completion]:
     if not before:
         return []
     if "params" in before:
         return complete_parameters(session, before[1:], text)
-    return [*source(session, "wizard"), Candidate("params", "values follow")]
+    return [*source(session, "wizard"), Completion("params", "values follow")]
 
 
 LEVEL = Level(

@@ -18,12 +18,12 @@ from crmsh.ground.text_files import is_xml, piped, text_of
 from crmsh.ground.whole_files import write_whole
 from crmsh.language.doubts import doubts
 from crmsh.language.objects import ConfigurationObject
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.edited_texts import keep, text_to_edit
 from crmsh.shell.programs import edit_file
 
 
-def load(session: Session, arguments: list[str]) -> None:
+def load(session: ShellSession, arguments: list[str]) -> None:
     """Take in a file."""
     words = list(arguments)
     as_xml = bool(words) and words[0] == "xml"
@@ -50,7 +50,7 @@ def _read_source(name: str) -> bytes:
     return read_file(name.removeprefix("file://"))
 
 
-def _load_text(session: Session, text: str, name: str, method: str) -> None:
+def _load_text(session: ShellSession, text: str, name: str, method: str) -> None:
     entries = parse_text(text, name)
     things = [entry.thing for entry in entries]
     if not things and method != "update":
@@ -66,13 +66,13 @@ def _load_text(session: Session, text: str, name: str, method: str) -> None:
         raise CommandError(f"{name}:{number}: {error}; nothing was taken over", tuple(error.pointer())) from error
 
 
-def _tell_doubts(session: Session, things: list[ConfigurationObject]) -> None:
+def _tell_doubts(session: ShellSession, things: list[ConfigurationObject]) -> None:
     for thing in things:
         for sentence in doubts(thing):
             session.warning(sentence)
 
 
-def save(session: Session, arguments: list[str]) -> None:
+def save(session: ShellSession, arguments: list[str]) -> None:
     """Write objects to a file."""
     words = list(arguments)
     as_xml = words[0] == "xml"
@@ -90,7 +90,7 @@ def save(session: Session, arguments: list[str]) -> None:
     write_whole(name, text.encode(), 0o600)
 
 
-def edit(session: Session, arguments: list[str]) -> None:
+def edit(session: ShellSession, arguments: list[str]) -> None:
     """Change objects in an editor."""
     before = _editable(session, arguments)
     with text_to_edit(before, session.obscured) as name:
@@ -113,13 +113,13 @@ def edit(session: Session, arguments: list[str]) -> None:
             return
 
 
-def _editable(session: Session, arguments: list[str]) -> str:
+def _editable(session: ShellSession, arguments: list[str]) -> str:
     if arguments and arguments[0] == "xml":
         return xml_of(session.copy, select(session.copy, arguments[1:]))
     return shown(session.copy, select(session.copy, arguments), obscure=())
 
 
-def _take_back(session: Session, arguments: list[str], text: str) -> None:
+def _take_back(session: ShellSession, arguments: list[str], text: str) -> None:
     if arguments and arguments[0] == "xml":
         source = configuration_of(text.encode(), "the edited text")
         if len(arguments) > 1:
@@ -135,7 +135,7 @@ def _take_back(session: Session, arguments: list[str], text: str) -> None:
     session.tell_notices()
 
 
-def keep_refused(session: Session, arguments: list[str]) -> None:
+def keep_refused(session: ShellSession, arguments: list[str]) -> None:
     """Keep the objects that were changed and could not be committed, where the session ends with them."""
     if changed := changed_objects(session.copy):
         session.info(
@@ -143,7 +143,7 @@ def keep_refused(session: Session, arguments: list[str]) -> None:
         )
 
 
-def filter_objects(session: Session, arguments: list[str]) -> None:
+def filter_objects(session: ShellSession, arguments: list[str]) -> None:
     """Change objects by a program."""
     program, *terms = arguments
     before = _editable(session, terms)

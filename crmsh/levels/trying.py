@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from crmsh.caller.opening import refuse_beside_the_node
-from crmsh.levels.framework import Command, CommandError, Session
+from crmsh.levels.framework import Command, CommandError, ShellSession
 from ipc import exit_codes
 from ipc.on_demand import on_demand
 
@@ -46,7 +46,7 @@ def is_tried(level: str, command: Command, arguments: list[str]) -> bool:
     return command.changes or (command.name in _WRITING.get(level, "").split() and arguments[1:2] != ["show"])
 
 
-def refuse_in_trial(session: Session, level: str, command: Command, arguments: list[str]) -> None:
+def refuse_in_trial(session: ShellSession, level: str, command: Command, arguments: list[str]) -> None:
     """Raise Failure where a command would act on machines, and nothing is meant to be touched."""
     if command.name not in _ON_MACHINES.get(level, "").split() or _only_looks(level, command.name, arguments):
         return
@@ -64,10 +64,10 @@ def _only_looks(level: str, name: str, arguments: list[str]) -> bool:
     return (level, name, *arguments[:1]) == ("sbd", "configure", "show")
 
 
-def try_out(session: Session, run: Callable[[], None]) -> None:
+def try_out(session: ShellSession, run: Callable[[], None]) -> None:
     """Let something run that changes nothing, and tell what it would have changed. Raises what it raises."""
     backend, copy = session.backend, session.copy if session.has_copy else None
-    trial = trials.Trial(backend)
+    trial = trials.DryRunBackend(backend)
     session.backend = trial
     try:
         run()

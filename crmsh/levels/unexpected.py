@@ -8,7 +8,7 @@ from pathlib import Path
 
 from crmsh.ground.failure import Failure
 from crmsh.ground.whole_files import write_whole
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from ipc.modes import make_directory
 from ipc.version import VERSION
 
@@ -20,7 +20,7 @@ def cache_directory() -> Path:
     return path
 
 
-def tell_unexpected(session: Session, line: str, error: Exception) -> None:
+def tell_unexpected(session: ShellSession, line: str, error: Exception) -> None:
     """Say in one line what happened and where the details are; with `--debug` show them."""
     what = " ".join(f"{type(error).__name__}: {error}".split())[:200]
     details = "".join(traceback.format_exception(error))

@@ -11,9 +11,9 @@ from crmd.client import ClientError
 from crmsh.actions import waiting
 from crmsh.actions.outcome import Before, outcome
 from crmsh.actions.restarting import Told
-from crmsh.actions.waiting import WAIT_LIMIT_MS, Failed, plans_of
+from crmsh.actions.waiting import WAIT_LIMIT_MS, OperationFailed, plans_of
 from crmsh.ground.failure import Failure
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 
 TOLD_BYTES_MAX = 500_000
 """For a larger cluster deciding takes longer than a person wants to wait for a remark."""
@@ -22,7 +22,7 @@ GLANCE_MS = 2000
 
 
 @contextmanager
-def followed(session: Session, *, acts: bool) -> Iterator[None]:
+def followed(session: ShellSession, *, acts: bool) -> Iterator[None]:
     """Around a command that changes something. With -w the cluster is waited for; a person is told in any case.
 
     `acts`: it is an order to the cluster, which has failed where something fails on its account (CommandError). A
@@ -43,7 +43,7 @@ def followed(session: Session, *, acts: bool) -> Iterator[None]:
             _glance(session, before)
 
 
-def _glance(session: Session, before: Before) -> None:
+def _glance(session: ShellSession, before: Before) -> None:
     plans = plans_of(session.backend.parsed())
     for sentence in plans:
         session.info(f"the cluster will {sentence}")
@@ -56,7 +56,7 @@ def _glance(session: Session, before: Before) -> None:
     _tell_outcome(session, before)
 
 
-def _tell_outcome(session: Session, before: Before) -> bool:
+def _tell_outcome(session: ShellSession, before: Before) -> bool:
     """Whether something has failed."""
     came = outcome(session.backend, before)
     for sentence in (*came.mishaps, *came.unserved):
@@ -66,17 +66,17 @@ def _tell_outcome(session: Session, before: Before) -> bool:
     return bool(came.mishaps)
 
 
-def _tell_progress(session: Session, told: Told) -> None:
+def _tell_progress(session: ShellSession, told: Told) -> None:
     """Failures are told with the outcome."""
-    if not isinstance(told, Failed):
+    if not isinstance(told, OperationFailed):
         session.info(told.text)
 
 
-def wait_until_idle(session: Session, limit_ms: int = WAIT_LIMIT_MS) -> None:
+def wait_until_idle(session: ShellSession, limit_ms: int = WAIT_LIMIT_MS) -> None:
     """Return when the cluster is idle; failures since then are told. Raises ActionError when that takes too long."""
     waiting.wait_until_idle(session.backend, partial(tell, session), limit_ms)
 
 
-def tell(session: Session, told: Told) -> None:
+def tell(session: ShellSession, told: Told) -> None:
     """Say what goes on while the library is at work."""
-    (session.warning if isinstance(told, Failed) else session.info)(told.text)
+    (session.warning if isinstance(told, OperationFailed) else session.info)(told.text)

@@ -12,13 +12,13 @@ from crmsh.configuration.sections import kind_of, object_id
 from crmsh.configuration.show import changed_objects, text_of
 from crmsh.ground.options import named_values
 from crmsh.levels.committing import report_problems, write_copy
-from crmsh.levels.framework import Candidate, Command, CommandError, Level, Session, commands
+from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.person import has_person
 from crmsh.shell.candidates import REQUIRED, source
 from crmsh.shell.trial import effects
-from crmsh.wizards.definition import Slot, UnknownWizard, Wizard, load, names, slots
+from crmsh.wizards.definition import NamedParameter, UnknownWizard, Wizard, load, names, slots
 from crmsh.wizards.describing import as_entry, as_value, list_text, page_text
-from crmsh.wizards.filling import Refused, fill, is_wanted, problem_of
+from crmsh.wizards.filling import WizardError, fill, is_wanted, problem_of
 from crmsh.wizards.finding import with_found
 from crmsh.wizards.placing import place
 
@@ -26,14 +26,14 @@ _LONGEST_DIALOG = 5
 """Answers to one question that are looked at before the wizard gives up."""
 
 
-def list_wizards(session: Session, arguments: list[str]) -> None:
+def list_wizards(session: ShellSession, arguments: list[str]) -> None:
     """All wizards, or only their names."""
     if arguments not in ([], ["all"], ["names"]):
         raise CommandError(f"list: expected nothing, 'all' or 'names', not '{arguments[0]}'")
     session.out("\n".join(names()) if arguments == ["names"] else list_text())
 
 
-def show(session: Session, arguments: list[str]) -> None:
+def show(session: ShellSession, arguments: list[str]) -> None:
     """What a wizard is for, what it asks for, and how nodes are prepared."""
     name, *words = arguments
     if len(words) == 1 and "=" not in words[0]:  # crmsh's `all`: nothing is left out anyway
@@ -50,7 +50,7 @@ def find_wizard(name: str) -> Wizard:
         raise CommandError(str(error)) from None
 
 
-def prepare(session: Session, wizard: Wizard, given: dict[str, str]) -> str:
+def prepare(session: ShellSession, wizard: Wizard, given: dict[str, str]) -> str:
     """Put what the wizard makes into a new working copy; returns its text. Raises CommandError, LanguageError."""
     session.drop_copy()
     with refused(wizard.name):
@@ -66,14 +66,14 @@ def refused(name: str) -> Iterator[None]:
     """Tell what is wrong with the parameters of a wizard, or of what is kept under a name, as a failed command."""
     try:
         yield
-    except Refused as error:
+    except WizardError as error:
         if len(error.problems) == 1:
             raise CommandError(f"{name}: {error.problems[0]}") from None
         lines = tuple(f"  {problem}" for problem in error.problems)
         raise CommandError(f"{name}: {len(lines)} parameters are wrong", lines) from None
 
 
-def verify(session: Session, arguments: list[str]) -> None:
+def verify(session: ShellSession, arguments: list[str]) -> None:
     """Show what would be configured, what is wrong with it, and what the cluster would do."""
     wizard = find_wizard(arguments[0])
     try:
@@ -86,12 +86,12 @@ def verify(session: Session, arguments: list[str]) -> None:
         session.drop_copy()
 
 
-def _effects(session: Session) -> str:
+def _effects(session: ShellSession) -> str:
     """What the cluster would do, as comments: the whole answer is text that can be loaded."""
     return "\n".join(f"# {line}" for line in effects(to_line(session.copy.base).encode(), session.copy.text.encode()))
 
 
-def run(session: Session, arguments: list[str]) -> None:
+def run(session: ShellSession, arguments: list[str]) -> None:
     """Configure what the wizard makes, as one change."""
     force = session.force or "force" in arguments
     name, *words = [word for word in arguments if word != "force"] or [""]
@@ -116,11 +116,11 @@ def run(session: Session, arguments: list[str]) -> None:
         session.drop_copy()
 
 
-def _made(session: Session) -> str:
+def _made(session: ShellSession) -> str:
     return ", ".join(f"{kind_of(element)} {object_id(element)}" for element in changed_objects(session.copy))
 
 
-def _ask_for_missing(session: Session, wizard: Wizard, given: dict[str, str]) -> dict[str, str]:
+def _ask_for_missing(session: ShellSession, wizard: Wizard, given: dict[str, str]) -> dict[str, str]:
     """Ask a person, where there is one, for each parameter that must be given and was not, and for usual parts."""
     missing = [s for s in slots(wizard) if s.required and is_wanted(s, given) and not given.get(s.name)]
     if not missing or not has_person(session):
@@ -134,7 +134,7 @@ def _ask_for_missing(session: Session, wizard: Wizard, given: dict[str, str]) ->
     return answers
 
 
-def _answer(session: Session, slot: Slot, *, may_be_empty: bool = False) -> str:
+def _answer(session: ShellSession, slot: NamedParameter, *, may_be_empty: bool = False) -> str:
     assert session.ask is not None
     example = f", as {slot.parameter.example}" if slot.parameter.example else ""
     for _ in range(_LONGEST_DIALOG):
@@ -152,7 +152,7 @@ def _answer(session: Session, slot: Slot, *, may_be_empty: bool = False) -> str:
     raise CommandError(f"nothing was configured: {slot.name} is missing")
 
 
-def answer_json(session: Session, arguments: list[str]) -> None:
+def answer_json(session: ShellSession, arguments: list[str]) -> None:
     """For programs: a command and its answer as JSON, one value a line."""
     try:
         for value in _values(session, _request(arguments[0])):
@@ -178,7 +178,7 @@ def _request(text: str) -> list[Any]:
     raise CommandError(expected)
 
 
-def _values(session: Session, request: list[Any]) -> list[dict[str, Any]]:
+def _values(session: ShellSession, request: list[Any]) -> list[dict[str, Any]]:
     if request[0] == "list":
         return [as_entry(load(name)) for name in names()]
     wizard = find_wizard(request[1])
@@ -202,7 +202,7 @@ def _text(value: str | int) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def complete_parameters(session: Session, before: list[str], text: str) -> list[Candidate]:
+def complete_parameters(session: ShellSession, before: list[str], text: str) -> list[Completion]:
     """A wizard's name, then its parameters that were not given yet, then the values of one."""
     if not before:
         return source(session, "wizard")
@@ -211,16 +211,16 @@ def complete_parameters(session: Session, before: list[str], text: str) -> list[
     found = slots(load(before[0]))
     name, equals, _ = text.partition("=")
     if equals:
-        return [Candidate(f"{name}={value}") for slot in found if slot.name == name for value in _known(session, slot)]
+        return [Completion(f"{name}={value}") for slot in found if slot.name == name for value in _known(session, slot)]
     given = {word.partition("=")[0] for word in before[1:]}
     return [
-        Candidate(f"{slot.name}=", (REQUIRED if slot.required else "") + slot.parameter.summary)
+        Completion(f"{slot.name}=", (REQUIRED if slot.required else "") + slot.parameter.summary)
         for slot in found
         if slot.name not in given
     ]
 
 
-def _known(session: Session, slot: Slot) -> list[str]:
+def _known(session: ShellSession, slot: NamedParameter) -> list[str]:
     match slot.parameter.kind:
         case "boolean":
             return ["yes", "no"]

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from datetime import tzinfo
 
 from crmsh.ground.durations import in_words
-from crmsh.history.log_entry import Entry
+from crmsh.history.log_entry import LogEntry
 from crmsh.history.times import show_time
 
 SHOWN_MAX = 20
@@ -49,7 +49,7 @@ class Findings:
         """Who is in the view of each node that has one."""
         self._split: tuple[float, str] | None = None
 
-    def read(self, entries: Iterable[Entry]) -> None:
+    def read(self, entries: Iterable[LogEntry]) -> None:
         """Take in the entries of all nodes in the order of time."""
         last = 0.0
         for entry in entries:
@@ -77,7 +77,7 @@ class Findings:
         if len(told) < SHOWN_MAX and self._alike[kind, event] <= ALIKE_MAX:
             told.append(sentence)
 
-    def _watch_views(self, entry: Entry) -> None:
+    def _watch_views(self, entry: LogEntry) -> None:
         """Two nodes whose views have no node in common each hold the other for lost: both sides may act."""
         if entry.event == "view.installed":
             self._views[entry.node] = frozenset(entry.fields.get("members", "").split(","))

@@ -15,7 +15,7 @@ from crmsh.actions.other_nodes import NoWay, over_ssh, through_cluster
 from crmsh.ground.durations import in_words
 from crmsh.ground.failure import Failure
 from crmsh.history.source import unpack
-from crmsh.report.request import Request
+from crmsh.report.request import ReportRequest
 from ipc import exit_codes
 
 PROBLEMS = "problems.txt"
@@ -35,7 +35,7 @@ def told_about(part: Path, tell: Callable[[str], None]) -> Iterator[None]:
         tell(f"{part.name}: {len(files)} files, {size:.0f} KiB, in {in_words(time.monotonic() - began)}")
 
 
-def fetch(nodes: list[str], into: Path, request: Request, tell: Callable[[str], None]) -> list[str]:
+def fetch(nodes: list[str], into: Path, request: ReportRequest, tell: Callable[[str], None]) -> list[str]:
     """Put each node's directory into the report; returns what is missing, and how to have it."""
     if not nodes:
         return []
@@ -49,7 +49,7 @@ def fetch(nodes: list[str], into: Path, request: Request, tell: Callable[[str], 
         return [problem for problems in parts for problem in problems]
 
 
-def _fetch(node: str, into: Path, request: Request) -> list[str]:
+def _fetch(node: str, into: Path, request: ReportRequest) -> list[str]:
     if "/" in node or node.startswith("."):
         return [f"nothing of '{node}': that is no name of a node"]
     packed = into / f".{node}.tar"
@@ -69,7 +69,7 @@ def _fetch(node: str, into: Path, request: Request) -> list[str]:
     return [f"nothing of {node}: {why}. On {node}: '{there}'; then put /tmp/report/{node} beside the others"]
 
 
-def _stream(node: str, request: Request, file: BinaryIO) -> tuple[int, str]:
+def _stream(node: str, request: ReportRequest, file: BinaryIO) -> tuple[int, str]:
     """Exit code and errors. Who names a user or options of ssh means ssh."""
     if not request.user and not request.ssh_options:
         with suppress(NoWay):
@@ -94,7 +94,7 @@ def _take_in(packed: Path, part: Path) -> list[str]:
     return told.read_text(encoding="utf-8").splitlines() if told.is_file() else []
 
 
-def _command(request: Request) -> list[str]:
+def _command(request: ReportRequest) -> list[str]:
     command = ["crm", "report", "--stream", "-f", f"@{request.since}", "-t", f"@{request.until}"]
     for option, values in (("-p", request.patterns), ("-E", request.extra_logs), ("-l", (request.log,))):
         for value in values:

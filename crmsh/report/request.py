@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 
-class Request(Struct, frozen=True):
+class ReportRequest(Struct, frozen=True):
     """A report that is asked for. Times are seconds since the epoch."""
 
     destination: str

@@ -12,7 +12,7 @@ from crmsh.configuration.properties import PROPERTY_DEFAULTS
 from crmsh.configuration.sections import KIND_OF, RESOURCES, kind_of, object_id
 from crmsh.history.times import show_time
 from crmsh.levels.console import ON_NODE
-from crmsh.levels.framework import Candidate, Session
+from crmsh.levels.framework import Completion, ShellSession
 from crmsh.shell.history_saved import history_of, saved_names
 from crmsh.wizards.definition import load, names
 from pengine.local_zone import zone_here
@@ -21,89 +21,89 @@ REQUIRED = "required: "
 """How the help of a parameter begins that must be given."""
 
 
-def source(session: Session, name: str) -> list[Candidate]:
+def source(session: ShellSession, name: str) -> list[Completion]:
     """The candidates of a source by its name, or the literal words of it."""
     if name in SOURCES:
         return SOURCES[name](session)
-    return [Candidate(word) for word in name.split("|") if word]
+    return [Completion(word) for word in name.split("|") if word]
 
 
-def _ids(*tags: str) -> Callable[[Session], list[Candidate]]:
-    def names(session: Session) -> list[Candidate]:
-        return [Candidate(object_id(e), kind_of(e)) for e in session.copy.objects() if not tags or e.tag in tags]
+def _ids(*tags: str) -> Callable[[ShellSession], list[Completion]]:
+    def names(session: ShellSession) -> list[Completion]:
+        return [Completion(object_id(e), kind_of(e)) for e in session.copy.objects() if not tags or e.tag in tags]
 
     return names
 
 
-def _shown(session: Session) -> list[Candidate]:
-    types = [Candidate(f"type:{kind}") for kind in dict.fromkeys(KIND_OF.values())]
-    tags = [Candidate(f"tag:{name}") for name in session.copy.names("tag")]
-    return [Candidate("xml"), Candidate("json"), Candidate("changed"), *types, *tags, *_ids()(session)]
+def _shown(session: ShellSession) -> list[Completion]:
+    types = [Completion(f"type:{kind}") for kind in dict.fromkeys(KIND_OF.values())]
+    tags = [Completion(f"tag:{name}") for name in session.copy.names("tag")]
+    return [Completion("xml"), Completion("json"), Completion("changed"), *types, *tags, *_ids()(session)]
 
 
-def _properties(session: Session) -> list[Candidate]:
-    return [Candidate(name, f"default {value}" if value else "") for name, value in PROPERTY_DEFAULTS.items()]
+def _properties(session: ShellSession) -> list[Completion]:
+    return [Completion(name, f"default {value}" if value else "") for name, value in PROPERTY_DEFAULTS.items()]
 
 
-def _schemas(_session: Session) -> list[Candidate]:
-    return [Candidate(name) for name in schema_names()]
+def _schemas(_session: ShellSession) -> list[Completion]:
+    return [Completion(name) for name in schema_names()]
 
 
-def _shadows(session: Session) -> list[Candidate]:
-    return [Candidate("live"), *map(Candidate, shadow_names())]
+def _shadows(session: ShellSession) -> list[Completion]:
+    return [Completion("live"), *map(Completion, shadow_names())]
 
 
-def _files(session: Session) -> list[Candidate]:
-    return [Candidate(str(path) + ("/" if path.is_dir() else "")) for path in Path().iterdir()]
+def _files(session: ShellSession) -> list[Completion]:
+    return [Completion(str(path) + ("/" if path.is_dir() else "")) for path in Path().iterdir()]
 
 
-def _documents(session: Session) -> list[Candidate]:
-    words = (Candidate(word, text) for word, text in ON_NODE.items())
-    return [*words, *_files(session), *(Candidate(f"shadow:{name}", "shadow copy") for name in shadow_names())]
+def _documents(session: ShellSession) -> list[Completion]:
+    words = (Completion(word, text) for word, text in ON_NODE.items())
+    return [*words, *_files(session), *(Completion(f"shadow:{name}", "shadow copy") for name in shadow_names())]
 
 
-def _wizards(session: Session) -> list[Candidate]:
-    return [Candidate(name, load(name).summary) for name in names()]
+def _wizards(session: ShellSession) -> list[Completion]:
+    return [Completion(name, load(name).summary) for name in names()]
 
 
-def _standards(session: Session) -> list[Candidate]:
-    return [Candidate(name) for name in standards()]
+def _standards(session: ShellSession) -> list[Completion]:
+    return [Completion(name) for name in standards()]
 
 
-def _providers(session: Session) -> list[Candidate]:
-    return [Candidate(name) for name in providers_of("ocf")]
+def _providers(session: ShellSession) -> list[Completion]:
+    return [Completion(name) for name in providers_of("ocf")]
 
 
-def _agents(session: Session) -> list[Candidate]:
-    found = [Candidate(f"{name}:", "class", is_begun=True) for name in standards()]
+def _agents(session: ShellSession) -> list[Completion]:
+    found = [Completion(f"{name}:", "class", is_begun=True) for name in standards()]
     for provider in providers_of("ocf"):
         types = agent_types("ocf", provider)
-        found += [Candidate(f"ocf:{provider}:{kind}") for kind in types]
+        found += [Completion(f"ocf:{provider}:{kind}") for kind in types]
         if provider == "heartbeat":
-            found += [Candidate(kind, "ocf:heartbeat") for kind in types]
+            found += [Completion(kind, "ocf:heartbeat") for kind in types]
     others = [name for name in standards() if name != "ocf"]
-    return found + [Candidate(f"{name}:{kind}") for name in others for kind in agent_types(name)]
+    return found + [Completion(f"{name}:{kind}") for name in others for kind in agent_types(name)]
 
 
-def _past_nodes(session: Session) -> list[Candidate]:
+def _past_nodes(session: ShellSession) -> list[Completion]:
     """Nodes that the history has something of."""
-    return [Candidate(node.name) for node in history_of(session).source.nodes]
+    return [Completion(node.name) for node in history_of(session).source.nodes]
 
 
-def _transitions(session: Session) -> list[Candidate]:
+def _transitions(session: ShellSession) -> list[Completion]:
     zone = zone_here()
-    return [Candidate(str(kept.number), show_time(kept.at, zone)) for kept in history_of(session).inputs()]
+    return [Completion(str(kept.number), show_time(kept.at, zone)) for kept in history_of(session).inputs()]
 
 
-def _transition_parts(session: Session) -> list[Candidate]:
-    return [*map(Candidate, ("log", "tags", "showdot")), *_transitions(session)]
+def _transition_parts(session: ShellSession) -> list[Completion]:
+    return [*map(Completion, ("log", "tags", "showdot")), *_transitions(session)]
 
 
-def _saved_sessions(session: Session) -> list[Candidate]:
-    return [Candidate(name) for name in saved_names()]
+def _saved_sessions(session: ShellSession) -> list[Completion]:
+    return [Completion(name) for name in saved_names()]
 
 
-SOURCES: dict[str, Callable[[Session], list[Candidate]]] = {
+SOURCES: dict[str, Callable[[ShellSession], list[Completion]]] = {
     "resource": _ids(*RESOURCES),
     "primitive": _ids("primitive"),
     "group": _ids("group"),

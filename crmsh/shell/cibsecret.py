@@ -10,7 +10,7 @@ from crmsh.actions.other_nodes import known_nodes
 from crmsh.actions.parameters import find_resource, get_parameter
 from crmsh.actions.secrets import Secret, kept_secrets
 from crmsh.backend import Backend
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import open_backend, refuse_beside_the_node
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import Option, UsageError
@@ -45,7 +45,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     words, no_cib = call.given.words, call.given.has("no-cib")
     if not words or len(words) not in _WORDS.get(words[0], ()):
         raise UsageError("expected set, get, check, stash, unstash or delete with RSC and PARAM, or sync: see --help")
@@ -85,7 +85,7 @@ def _refuse(command: str, of: Secret, known: str | None, value: list[str]) -> No
         raise Failure(exit_codes.EXISTS, f"{what} is kept in files already")
 
 
-def _without_cib(call: Call, command: str, of: Secret, value: list[str], nodes: list[str]) -> int:
+def _without_cib(call: ToolCall, command: str, of: Secret, value: list[str], nodes: list[str]) -> int:
     if command == "get":
         call.say(f"{of.read()}\n")
         return exit_codes.OK

@@ -10,12 +10,12 @@ from crmsh.help.texts import TOPICS
 from crmsh.language.keywords import USAGES
 from crmsh.language.words import Word, split_words
 from crmsh.levels.finding import EVERYWHERE, find
-from crmsh.levels.framework import Candidate, Command, Level, Session
+from crmsh.levels.framework import Command, Completion, Level, ShellSession
 from crmsh.shell.candidates import REQUIRED, source
 from crmsh.shell.object_completion import object_candidates
 
 
-def complete_line(session: Session, line: str) -> list[Candidate]:
+def complete_line(session: ShellSession, line: str) -> list[Completion]:
     """The candidates for the last word of a line that begin as it does: what is required first, else sorted."""
     words = split_words(line, partial=True)
     current = words.pop() if words and not line[-1:].isspace() else Word("", len(line), len(line))
@@ -28,7 +28,7 @@ def complete_line(session: Session, line: str) -> list[Candidate]:
     return sorted(fitting.values(), key=lambda c: (not c.help.startswith(REQUIRED), c.text.removesuffix("="), c.text))
 
 
-def _candidates(session: Session, words: list[Word], current: Word) -> list[Candidate]:
+def _candidates(session: ShellSession, words: list[Word], current: Word) -> list[Completion]:
     texts = [word.text for word in words]
     found = find(session.path[-1], texts)
     if found.keyword:
@@ -42,11 +42,11 @@ def _candidates(session: Session, words: list[Word], current: Word) -> list[Cand
     return [] if found.unknown else _level_candidates(found.level, bool(words))
 
 
-def _everywhere_candidates(session: Session, name: str, words: list[str]) -> list[Candidate]:
+def _everywhere_candidates(session: ShellSession, name: str, words: list[str]) -> list[Completion]:
     """What `help` has pages for, and where `cd` can go."""
     if name == "cd":
-        above = [Candidate("..", "one level up"), Candidate("/", "the top"), Candidate("-", "where one was before")]
-        return [] if words else above + [Candidate(below, "level") for below in session.path[-1].below]
+        above = [Completion("..", "one level up"), Completion("/", "the top"), Completion("-", "where one was before")]
+        return [] if words else above + [Completion(below, "level") for below in session.path[-1].below]
     if name not in ("help", "?"):
         return []
     found = find(session.path[-1], words)
@@ -55,23 +55,23 @@ def _everywhere_candidates(session: Session, name: str, words: list[str]) -> lis
     return _level_candidates(found.level, nested=True) + (
         []
         if words
-        else [Candidate("topics", "what there is to read"), *(Candidate(topic, "topic") for topic in TOPICS)]
+        else [Completion("topics", "what there is to read"), *(Completion(topic, "topic") for topic in TOPICS)]
     )
 
 
-def _level_candidates(level: Level, nested: bool) -> list[Candidate]:
-    found = [Candidate(name, "level") for name in level.below]
-    found += [Candidate(name, command.summary) for name, command in level.commands.items() if name[0] != "_"]
+def _level_candidates(level: Level, nested: bool) -> list[Completion]:
+    found = [Completion(name, "level") for name in level.below]
+    found += [Completion(name, command.summary) for name, command in level.commands.items() if name[0] != "_"]
     if level.is_object is not None:
-        found += [Candidate(word, usage) for word, (usage, _) in USAGES.items()]
+        found += [Completion(word, usage) for word, (usage, _) in USAGES.items()]
     if not nested:
         found += [
-            Candidate(name, "everywhere") for name in EVERYWHERE if name not in ("?", "back", "end", "bye", "exit")
+            Completion(name, "everywhere") for name in EVERYWHERE if name not in ("?", "back", "end", "bye", "exit")
         ]
     return found
 
 
-def _argument_candidates(session: Session, command: Command, place: int) -> list[Candidate]:
+def _argument_candidates(session: ShellSession, command: Command, place: int) -> list[Completion]:
     if not command.arguments:
         return []
     if place >= len(command.arguments):

@@ -19,7 +19,7 @@ from crmsh.language.grammar_tables import keep_tables_in
 from crmsh.language.script import logical_lines
 from crmsh.language.words import quote
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import ANSWERS, Leave, Session
+from crmsh.levels.framework import ANSWERS, Quit, ShellSession
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.tidy_end import tidy_end
 from ipc.on_demand import on_demand
@@ -106,7 +106,7 @@ def main(argv: list[str] | None = None) -> int:
             session.history.source.give_up()
 
 
-def _run(session: Session, given: Parsed, words: list[str]) -> int:
+def _run(session: ShellSession, given: Parsed, words: list[str]) -> int:
     """What the command line asks for."""
     if _has_edits():
         for sentence in edited_texts.interrupted(session.obscured):
@@ -137,7 +137,7 @@ def _cache() -> str:
     return f"{cache}/crm" if cache else ""
 
 
-def _open_session(given: Parsed) -> Session:
+def _open_session(given: Parsed) -> ShellSession:
     """The session at the root level, as the command line and the files of preferences want it. Raises UsageError."""
     display = given.get("display")
     if display and display not in DISPLAYS:
@@ -153,7 +153,7 @@ def _open_session(given: Parsed) -> Session:
             preferences[known] = checked(known, value)
         except ValueError as error:
             raise UsageError(f"--opt {text}: {error}") from None
-    session = Session(
+    session = ShellSession(
         open_backend(given.get("cib"), user=preferences.get("user") or None),
         force=given.has("force"),
         decline=given.has("no"),
@@ -181,7 +181,7 @@ def _line_to_complete(value: str, words: list[str]) -> str:
     return rest if command else ""
 
 
-def _run_start_file(session: Session) -> bool:
+def _run_start_file(session: ShellSession) -> bool:
     """The commands that somebody wants at each start. What fails in them is told, and is no failure of this run.
 
     Returns False where they were to choose a shadow copy, and could not.
@@ -207,7 +207,7 @@ def _split(arguments: list[str]) -> tuple[list[str], list[str]]:
     return arguments[:at], arguments[at:]
 
 
-def _run_words(session: Session, words: list[str]) -> int:
+def _run_words(session: ShellSession, words: list[str]) -> int:
     """One command from the command line; the name of a level alone starts the prompt there."""
     answers = []
     while len(words) > 1 and words[-1] in ANSWERS:
@@ -221,17 +221,17 @@ def _run_words(session: Session, words: list[str]) -> int:
             session.is_single = False
             return _run_prompt(session) if sys.stdin.isatty() else _run_file(session, "-", [])
         leave_all(session)
-    except Leave:
+    except Quit:
         pass
     return 1 if session.failed or not succeeded else 0
 
 
-def _line_of(session: Session, words: list[str]) -> str:
+def _line_of(session: ShellSession, words: list[str]) -> str:
     """The line that the words of a command line make; without add-quotes it is split again at all blanks."""
     return " ".join(words if session.preferences.get("add-quotes") == "no" else map(quote, words))
 
 
-def _run_file(session: Session, name: str, words: list[str]) -> int:
+def _run_file(session: ShellSession, name: str, words: list[str]) -> int:
     try:
         if name == "-":
             text = piped_text(sys.stdin)
@@ -246,7 +246,7 @@ def _run_file(session: Session, name: str, words: list[str]) -> int:
     return _run_stream(session, text)
 
 
-def _run_stream(session: Session, text: str) -> int:
+def _run_stream(session: ShellSession, text: str) -> int:
     """Commands, one a line; a failed one does not stop the rest, unless that would go to another CIB than meant."""
     echo = _Echo(session, text.splitlines() if session.echo else [])
     try:
@@ -259,14 +259,14 @@ def _run_stream(session: Session, text: str) -> int:
                 session.drop_copy()
                 break
         session.line_number = 0
-    except Leave:
+    except Quit:
         pass
     leave_all(session)
     session.out_stream.flush()
     return 1 if session.failed else 0
 
 
-def _chooses_cib(session: Session, line: str) -> bool:
+def _chooses_cib(session: ShellSession, line: str) -> bool:
     """Whether a line, however it is mistyped, may have been meant to say which CIB the following ones work on."""
     words = line.split()
     if words and "configure".startswith(words[0]):
@@ -283,7 +283,7 @@ def _chooses_cib(session: Session, line: str) -> bool:
 class _Echo:
     """Writes the lines of a file as they are read (-R), which is how transcripts are made."""
 
-    def __init__(self, session: Session, lines: list[str]) -> None:
+    def __init__(self, session: ShellSession, lines: list[str]) -> None:
         self._session, self._lines, self._written = session, lines, 0
 
     def up_to(self, number: int) -> None:
@@ -296,7 +296,7 @@ class _Echo:
                 break
 
 
-def _run_prompt(session: Session) -> int:
+def _run_prompt(session: ShellSession) -> int:
     """The prompt, whose module takes longer to load than most commands take."""
     session.interactive = True
     return interactive.run_prompt(session)

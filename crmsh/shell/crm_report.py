@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 import time
 
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.ground.options import REQUIRED, Option, UsageError
 from crmsh.shell import crm
 
@@ -50,7 +50,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     given = call.given
     places = [*given.all("dest"), *given.words]
     if len(places) > 1:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import sys
 
 from crmsh.actions.other_nodes import known_nodes
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import live_backend
 from crmsh.ground.failure import Failure
 from crmsh.shell import crm
@@ -50,18 +50,18 @@ def main_delete(argv: list[str] | None = None) -> int:
     return run(DELETE, argv, _delete)
 
 
-def _add(call: Call) -> int:
+def _add(call: ToolCall) -> int:
     names = _names(call)
     if known := [name for name in known_nodes(live_backend()) if name in names]:
         raise Failure(exit_codes.ERROR, f"{', '.join(known)} can't be added: there is such a node already")
     return max(crm.main(["cluster", "add", name]) for name in names)
 
 
-def _delete(call: Call) -> int:
+def _delete(call: ToolCall) -> int:
     return crm.main(["cluster", "remove", "-y", *_names(call)])
 
 
-def _names(call: Call) -> list[str]:
+def _names(call: ToolCall) -> list[str]:
     if not call.given.words:
         raise Failure(exit_codes.ERROR, f"which node? usage: {call.tool.name} NODE ...")
     return call.given.words

@@ -8,24 +8,24 @@ import time
 from cib.values.scalars import ValueFormatError
 from crmsh.history.source import open_source
 from crmsh.history.times import parse_time
-from crmsh.history.view import History
-from crmsh.levels.framework import CommandError, Session
+from crmsh.history.view import HistoryBrowser
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.history_saved import delete, history_of, load, save, saved_names
 from pengine.local_zone import zone_here
 
 
-def source(session: Session, arguments: list[str]) -> None:
+def source(session: ShellSession, arguments: list[str]) -> None:
     """Choose where the history is read from, or say where."""
     if not arguments:
         session.out(history_of(session).source.name)
         return
     chosen = open_source(arguments[0])
-    session.history = History(chosen)
+    session.history = HistoryBrowser(chosen)
     nodes = ", ".join(node.name for node in chosen.nodes)
     session.info(f"the history is that of {chosen.name} now, with {nodes}")
 
 
-def limit(session: Session, arguments: list[str]) -> None:
+def limit(session: ShellSession, arguments: list[str]) -> None:
     """Choose the time frame; without words the usual one."""
     history, now, zone = history_of(session), int(time.time()), zone_here()
     try:
@@ -39,25 +39,25 @@ def limit(session: Session, arguments: list[str]) -> None:
     session.info(f"time frame: {history.frame_text}")
 
 
-def refresh(session: Session, arguments: list[str]) -> None:
+def refresh(session: ShellSession, arguments: list[str]) -> None:
     """Read the source again."""
     history = history_of(session)
     history.source = open_source(history.source.name)
 
 
-def detail(session: Session, arguments: list[str]) -> None:
+def detail(session: ShellSession, arguments: list[str]) -> None:
     """How much logs show."""
     if not arguments[0].isdecimal():
         raise CommandError(f"'{arguments[0]}' is no level of detail: 0 is what matters, 1 everything")
     history_of(session).detail = int(arguments[0])
 
 
-def setnodes(session: Session, arguments: list[str]) -> None:
+def setnodes(session: ShellSession, arguments: list[str]) -> None:
     """Look at some nodes alone."""
     history_of(session).choose_nodes(arguments)
 
 
-def exclude(session: Session, arguments: list[str]) -> None:
+def exclude(session: ShellSession, arguments: list[str]) -> None:
     """Leave lines out of every log."""
     history = history_of(session)
     if not arguments or arguments == ["show"]:
@@ -76,7 +76,7 @@ def _expression(text: str) -> re.Pattern[str]:
         raise CommandError(f"'{text}' is no regular expression: {error}") from None
 
 
-def info(session: Session, arguments: list[str]) -> None:
+def info(session: ShellSession, arguments: list[str]) -> None:
     """Say what is looked at and what there is."""
     history = history_of(session)
     session.out(f"Source: {'the files of this node' if history.source.live else history.source.name}")
@@ -92,7 +92,7 @@ def info(session: Session, arguments: list[str]) -> None:
         session.info("other nodes' files are in reports: 'crm report DEST', then 'crm history source DEST'")
 
 
-def saved_session(session: Session, arguments: list[str]) -> None:
+def saved_session(session: ShellSession, arguments: list[str]) -> None:
     """Keep what is looked at under a name, go on with it, forget it, or list the names."""
     if not arguments:
         session.out("\n".join(saved_names()))

@@ -6,15 +6,15 @@ from crmsh.caller.opening import file_backend
 from crmsh.comparison import configuration_text, differences, word_differences
 from crmsh.configuration.dot import dot_of
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.history.decision import Decision, read_input
+from crmsh.history.decision import ReplayedDecision, read_input
 from crmsh.history.source import LIVE
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.shell.history_saved import history_of
 from crmsh.shell.programs import draw
 from crmsh.tools.crm_mon import status_text
 
 
-def _texts(session: Session, words: list[str], status: bool) -> list[str]:
+def _texts(session: ShellSession, words: list[str], status: bool) -> list[str]:
     found = []
     for word in words:
         if word == LIVE:
@@ -29,35 +29,35 @@ def _texts(session: Session, words: list[str], status: bool) -> list[str]:
     return found
 
 
-def show(session: Session, arguments: list[str]) -> None:
+def show(session: ShellSession, arguments: list[str]) -> None:
     """Show the configuration, or what ran where, before a transition."""
     session.out(_texts(session, arguments[:1] or [""], "status" in arguments[1:])[0])
 
 
-def diff(session: Session, arguments: list[str]) -> None:
+def diff(session: ShellSession, arguments: list[str]) -> None:
     """What differs between two transitions, line by line."""
     old, new = _texts(session, arguments[:2], "status" in arguments[2:])
     _tell(session, "\n".join(differences(old, new, (arguments[0], arguments[1]))))
 
 
-def wdiff(session: Session, arguments: list[str]) -> None:
+def wdiff(session: ShellSession, arguments: list[str]) -> None:
     """What differs between two transitions, word by word."""
     old, new = _texts(session, arguments[:2], "status" in arguments[2:])
     _tell(session, word_differences(old, new))
 
 
-def _tell(session: Session, text: str) -> None:
+def _tell(session: ShellSession, text: str) -> None:
     session.out(text)
     if not text:
         session.info("there is no difference")
 
 
-def graph(session: Session, arguments: list[str]) -> None:
+def graph(session: ShellSession, arguments: list[str]) -> None:
     """Draw the configuration, or the actions, of a transition."""
     kept = history_of(session).find_input(arguments[0] if arguments else "")
     words = [word for word in arguments[1:] if word not in ("dot", "actions")]
     if "actions" in arguments:
-        text = Decision(kept).graph()
+        text = ReplayedDecision(kept).graph()
     else:
         text = dot_of(WorkingCopy.from_bytes(read_input(kept)))
     if words:

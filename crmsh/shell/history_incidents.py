@@ -18,9 +18,9 @@ from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import Failure
 from crmsh.ground.packing import read_file
 from crmsh.history import incidents as account
-from crmsh.history.source import Source
+from crmsh.history.source import HistorySource
 from crmsh.history.times import parse_time, show_time
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.history_saved import history_of
 from crmsh.status.served import read_served
 from pengine.local_zone import zone_here
@@ -39,7 +39,7 @@ class _Asked(msgspec.Struct, frozen=True):
     is_all: bool
 
 
-def incidents(session: Session, arguments: list[str]) -> None:
+def incidents(session: ShellSession, arguments: list[str]) -> None:
     """A line for each incident."""
     asked = _ask(session, arguments)
     told, meant = asked.told, set(asked.services)
@@ -62,7 +62,7 @@ def incidents(session: Session, arguments: list[str]) -> None:
             session.info(f"no incidents from {_time(told.since)} to {_time(told.until)}")
 
 
-def availability(session: Session, arguments: list[str]) -> None:
+def availability(session: ShellSession, arguments: list[str]) -> None:
     """How often, how long and why each service was away."""
     asked = _ask(session, arguments)
     told, meant = asked.told, set(asked.services)
@@ -97,7 +97,7 @@ def _causes(one: account.Availability) -> list[str]:
     return [f"{cause}{f', {times} times' if times > 1 else ''}" for cause, times in one.causes.items()]
 
 
-def _ask(session: Session, arguments: list[str]) -> _Asked:
+def _ask(session: ShellSession, arguments: list[str]) -> _Asked:
     history, now = history_of(session), time.time()
     source, form, names = history.source, "", []
     since = history.since if history.since is not None else now - USUAL_S if source.live else 0
@@ -130,7 +130,7 @@ def _ask(session: Session, arguments: list[str]) -> _Asked:
     return _Asked(told, form, [services[name] for name in names], is_all=False)
 
 
-def _services(session: Session, source: Source) -> dict[str, str]:
+def _services(session: ShellSession, source: HistorySource) -> dict[str, str]:
     """The service of each resource, as far as a configuration can be had."""
     kept = next((node.cib for node in source.nodes if node.cib is not None), None)
     for read in (session.backend.read if source.live else None, lambda: read_file(str(kept))):
@@ -141,12 +141,12 @@ def _services(session: Session, source: Source) -> dict[str, str]:
     return {}
 
 
-def _json(session: Session, told: account.Incidents, **rest: object) -> None:
+def _json(session: ShellSession, told: account.Incidents, **rest: object) -> None:
     whole = {"since": told.since, "until": told.until, "missing": told.missing, **rest}
     session.out(msgspec.json.format(msgspec.json.encode(whole)).decode())
 
 
-def _csv(session: Session, head: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
+def _csv(session: ShellSession, head: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
     for row in (head, *rows):

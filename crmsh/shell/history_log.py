@@ -10,13 +10,15 @@ from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import did_you_mean
 from crmsh.history.decision import read_input
 from crmsh.history.events import about_nodes, about_resources, is_event, is_notable
-from crmsh.history.log_entry import Entry
-from crmsh.history.view import History
-from crmsh.levels.framework import CommandError, Session
+from crmsh.history.log_entry import LogEntry
+from crmsh.history.view import HistoryBrowser
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.history_saved import history_of
 
 
-def show_entries(session: Session, wanted: Callable[[Entry], bool], entries: Iterable[Entry] | None = None) -> None:
+def show_entries(
+    session: ShellSession, wanted: Callable[[LogEntry], bool], entries: Iterable[LogEntry] | None = None
+) -> None:
     """Show the lines that are wanted, of all in the time frame or of those that are given."""
     history = history_of(session)
     shown = False
@@ -28,7 +30,7 @@ def show_entries(session: Session, wanted: Callable[[Entry], bool], entries: Ite
         session.info(f"nothing in the time frame ({history.frame_text}); 'limit' chooses another one")
 
 
-def log(session: Session, arguments: list[str]) -> None:
+def log(session: ShellSession, arguments: list[str]) -> None:
     """Show the logs."""
     history = history_of(session)
     known = [node.name for node in history.source.nodes]
@@ -38,22 +40,22 @@ def log(session: Session, arguments: list[str]) -> None:
     show_entries(session, lambda entry: (not arguments or entry.node in arguments) and in_detail(history, entry))
 
 
-def in_detail(history: History, entry: Entry) -> bool:
+def in_detail(history: HistoryBrowser, entry: LogEntry) -> bool:
     """Whether logs show it with the level of detail that was chosen."""
     return history.detail > 0 or not entry.event or is_notable(entry)
 
 
-def events(session: Session, arguments: list[str]) -> None:
+def events(session: ShellSession, arguments: list[str]) -> None:
     """Show what changed or went wrong."""
     show_entries(session, is_event)
 
 
-def resource(session: Session, arguments: list[str]) -> None:
+def resource(session: ShellSession, arguments: list[str]) -> None:
     """Show what happened to resources."""
     show_entries(session, about_resources(_with_members(history_of(session), arguments)))
 
 
-def _with_members(history: History, names: list[str]) -> list[str]:
+def _with_members(history: HistoryBrowser, names: list[str]) -> list[str]:
     """The names, and of groups, clones and bundles also what is in them."""
     inputs = history.inputs(all_times=True)
     if not inputs:
@@ -69,6 +71,6 @@ def _with_members(history: History, names: list[str]) -> list[str]:
     return list(dict.fromkeys(found))
 
 
-def node(session: Session, arguments: list[str]) -> None:
+def node(session: ShellSession, arguments: list[str]) -> None:
     """Show what happened to nodes."""
     show_entries(session, about_nodes(arguments))

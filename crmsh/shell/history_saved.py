@@ -15,9 +15,9 @@ from crmsh.backend import Backend
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import Failure
 from crmsh.history.source import LIVE, open_source
-from crmsh.history.view import History
-from crmsh.levels.framework import Session
-from crmsh.report.request import Request
+from crmsh.history.view import HistoryBrowser
+from crmsh.levels.framework import ShellSession
+from crmsh.report.request import ReportRequest
 from crmsh.shell.report_command import make_report
 from ipc import exit_codes
 from ipc.modes import make_directory
@@ -29,14 +29,14 @@ def _directory() -> Path:
     return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "crm" / "history-sessions"
 
 
-def history_of(session: Session) -> History:
+def history_of(session: ShellSession) -> HistoryBrowser:
     """What a session looks at: this node's own files until `source`, `session load` or -H say otherwise.
 
     Raises Failure.
     """
     if session.history is None:
         name = session.history_source or LIVE
-        session.history = load(name) if name in saved_names() else History(open_source(name))
+        session.history = load(name) if name in saved_names() else HistoryBrowser(open_source(name))
     return session.history
 
 
@@ -54,7 +54,7 @@ def _place(name: str, *, exists: bool = True) -> Path:
     return _directory() / name
 
 
-def save(name: str, history: History, backend: Backend) -> None:
+def save(name: str, history: HistoryBrowser, backend: Backend) -> None:
     """Keep a session, in the place of an earlier one of that name. Raises Failure."""
     place = _place(name, exists=False)
     since, until = history.frame
@@ -66,7 +66,7 @@ def save(name: str, history: History, backend: Backend) -> None:
             source = str(place / _REPORT)
             make_report(
                 backend,
-                Request(
+                ReportRequest(
                     source, int(since), int(until) + 1, single=True, messages=False, directory=True, analysis=False
                 ),
             )
@@ -79,12 +79,12 @@ def save(name: str, history: History, backend: Backend) -> None:
         raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {place}: {error.strerror}") from None
 
 
-def load(name: str) -> History:
+def load(name: str) -> HistoryBrowser:
     """Go on with a saved session. Raises Failure."""
     place = _place(name) / _CHOICES
     try:
         choices = json.loads(place.read_text(encoding="utf-8"))
-        return History(
+        return HistoryBrowser(
             open_source(choices["source"]), choices["since"], choices["until"], tuple(choices["nodes"]),
             tuple(choices["excluded"]), choices["detail"],
         )  # fmt: skip

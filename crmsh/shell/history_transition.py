@@ -6,14 +6,14 @@ from collections.abc import Iterable
 
 from crmsh.backend import BackendError
 from crmsh.ground.failure import Failure
-from crmsh.history.decision import Decision
+from crmsh.history.decision import ReplayedDecision
 from crmsh.history.events import tags_of
 from crmsh.history.kept_inputs import KeptInput
-from crmsh.history.log_entry import Entry
+from crmsh.history.log_entry import LogEntry
 from crmsh.history.times import show_time
-from crmsh.history.transitions import Transition
-from crmsh.history.view import AFTER_S, History
-from crmsh.levels.framework import CommandError, Session
+from crmsh.history.transitions import PastTransition
+from crmsh.history.view import AFTER_S, HistoryBrowser
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import wait_until_idle
 from crmsh.shell.history_log import in_detail, show_entries
 from crmsh.shell.history_saved import history_of
@@ -23,7 +23,7 @@ PLANS_SHOWN = 8
 """In the line of a transition; `transition N` has all."""
 
 
-def peinputs(session: Session, arguments: list[str]) -> None:
+def peinputs(session: ShellSession, arguments: list[str]) -> None:
     """List the kept inputs."""
     verbose = "v" in arguments
     history = history_of(session)
@@ -46,7 +46,7 @@ def _range(word: str) -> tuple[int, int]:
     return int(first), int(last or first)
 
 
-def transitions(session: Session, arguments: list[str]) -> None:
+def transitions(session: ShellSession, arguments: list[str]) -> None:
     """One line for each transition: number, time, duration and end, what was to be done."""
     history = history_of(session)
     inputs = history.inputs()
@@ -56,10 +56,10 @@ def transitions(session: Session, arguments: list[str]) -> None:
         session.info(history.no_transitions)
 
 
-def _line(each: Transition, several_nodes: bool) -> str:
+def _line(each: PastTransition, several_nodes: bool) -> str:
     name = f"{each.kept.node}:{each.kept.number}" if several_nodes else str(each.kept.number)
     try:
-        plans = Decision(each.kept).words()
+        plans = ReplayedDecision(each.kept).words()
     except Failure as error:
         plans = [f"unreadable: {error.text}"]
     if len(plans) > PLANS_SHOWN + 1:
@@ -68,7 +68,7 @@ def _line(each: Transition, several_nodes: bool) -> str:
     return f"{name:>5}  {show_time(each.kept.at, zone_here())}  {each.label}: {each.told(words)}"
 
 
-def transition(session: Session, arguments: list[str]) -> None:
+def transition(session: ShellSession, arguments: list[str]) -> None:
     """Show what a transition was to do; its log; words for what went on in it."""
     words = [word for word in arguments if word not in ("nograph", "v", "scores")]
     if words and words[0] in ("log", "tags", "showdot"):
@@ -77,7 +77,7 @@ def transition(session: Session, arguments: list[str]) -> None:
     history = history_of(session)
     kept = history.find_input(words[0] if words else "")
     each = history.transitions([kept])[0]
-    decision = Decision(kept)
+    decision = ReplayedDecision(kept)
     session.out(f"Transition {kept.number} of {kept.node}, {show_time(kept.at, zone_here())}: {each.label}")
     session.out("\n".join(f"  {line}" for line in decision.words()) or "  nothing but monitors and clean-up")
     for failure in each.run.orders.failures if each.run is not None else ():
@@ -86,18 +86,18 @@ def transition(session: Session, arguments: list[str]) -> None:
     session.out(f"\n{text}" if text else "")
 
 
-def _part(session: Session, part: str, arguments: list[str]) -> None:
+def _part(session: ShellSession, part: str, arguments: list[str]) -> None:
     history = history_of(session)
     kept = history.find_input(arguments[0] if arguments else "")
     if part == "showdot":
-        session.out(Decision(kept).graph())
+        session.out(ReplayedDecision(kept).graph())
     elif part == "tags":
         session.out(" ".join(tags_of(_entries_of(history, kept))))
     else:
         show_entries(session, lambda entry: in_detail(history, entry), _entries_of(history, kept))
 
 
-def _entries_of(history: History, kept: KeptInput) -> Iterable[Entry]:
+def _entries_of(history: HistoryBrowser, kept: KeptInput) -> Iterable[LogEntry]:
     """What all nodes logged from a decision to its transition's end."""
     run = history.transitions([kept])[0].run
     following = [other.at for other in history.inputs(all_times=True) if other.at > kept.at]
@@ -105,7 +105,7 @@ def _entries_of(history: History, kept: KeptInput) -> Iterable[Entry]:
     return history.entries(run.began if run is not None else kept.at, end)
 
 
-def latest(session: Session, arguments: list[str]) -> None:
+def latest(session: ShellSession, arguments: list[str]) -> None:
     """Show the last transition with its log; while the cluster works, wait until it has finished."""
     if history_of(session).source.live and session.backend.live:
         try:
@@ -116,8 +116,8 @@ def latest(session: Session, arguments: list[str]) -> None:
     _part(session, "log", [])
 
 
-def explain(session: Session, arguments: list[str]) -> None:
+def explain(session: ShellSession, arguments: list[str]) -> None:
     """Say why a resource was placed so in a transition."""
     kept = history_of(session).find_input(arguments[0])
-    decision = Decision(kept, complete=True)
+    decision = ReplayedDecision(kept, complete=True)
     session.out("\n".join(decision.explain(arguments[1], arguments[2] if len(arguments) > 2 else "")))

@@ -23,7 +23,7 @@ from crmsh.language.script import logical_lines
 from crmsh.language.secret_values import is_secret
 from crmsh.language.words import split_words
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import Leave, Session
+from crmsh.levels.framework import Quit, ShellSession
 from crmsh.report.masking import Masking
 from crmsh.shell.completion import complete_line
 from crmsh.shell.typed_line import LINES_MAX, Span, remark, spans, typed_lines
@@ -50,7 +50,7 @@ OLD_S = 3.0
 class ShellCompleter(Completer):
     """Completes from the levels' tables and the grammar."""
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: ShellSession) -> None:
         self._session = session
 
     def get_completions(self, document: Document, complete_event: CompleteEvent) -> Iterable[Completion]:
@@ -73,7 +73,7 @@ class ShellCompleter(Completer):
 class ShellLexer(Lexer):
     """Colours what is typed, and underlines the first word that cannot stand where it is."""
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: ShellSession) -> None:
         self._session = session
 
     def lex_document(self, document: Document) -> Callable[[int], StyleAndTextTuples]:
@@ -154,7 +154,7 @@ def _history() -> History:
 class Toolbar:
     """Below the line: what is wrong with it, else what the command, the object or the option is for."""
 
-    def __init__(self, session: Session, prompt: PromptSession[str]) -> None:
+    def __init__(self, session: ShellSession, prompt: PromptSession[str]) -> None:
         self._session, self._prompt = session, prompt
         self._ask = AgentsAsked(prompt.app.invalidate)
 
@@ -208,7 +208,7 @@ def _bindings(completer: Completer) -> KeyBindings:
     return bindings
 
 
-def run_prompt(session: Session) -> int:
+def run_prompt(session: ShellSession) -> int:
     """Read and run commands until `quit` or Ctrl-D; returns the exit status."""
     dumb = os.environ.get("TERM") in (None, "", "dumb") or not sys.stdin.isatty()
     if dumb:
@@ -238,18 +238,18 @@ def _ask(question: str) -> str:
         return ""
 
 
-def _coloured_prompt(session: Session, colours: bool) -> AnyFormattedText:
+def _coloured_prompt(session: ShellSession, colours: bool) -> AnyFormattedText:
     text = session.prompt
     return ANSI(f"\x1b[32m{text}\x1b[0m") if colours else text
 
 
-def _run_plain(session: Session) -> int:
+def _run_plain(session: ShellSession) -> int:
     """Without cursor movement: a plain line at a time."""
     session.ask = _ask
     return _loop(session, lambda: input(session.prompt))
 
 
-def _loop(session: Session, read: Callable[[], str]) -> int:
+def _loop(session: ShellSession, read: Callable[[], str]) -> int:
     while True:
         try:
             if not _turn(session, read):
@@ -261,7 +261,7 @@ def _loop(session: Session, read: Callable[[], str]) -> int:
         sys.stderr.flush()
 
 
-def _turn(session: Session, read: Callable[[], str]) -> bool:
+def _turn(session: ShellSession, read: Callable[[], str]) -> bool:
     """Read and run what is typed or pasted. Returns False where the session is to end."""
     try:
         text = read()
@@ -274,7 +274,7 @@ def _turn(session: Session, read: Callable[[], str]) -> bool:
         for line in joined_lines(text):
             session.failed = False
             run_line(session, line)
-    except Leave:
+    except Quit:
         return False
     return True
 

@@ -17,13 +17,13 @@ from crmsh.language.parse import expectation
 from crmsh.language.resource_sets import ACTIONS, ROLES
 from crmsh.language.terminals import literals
 from crmsh.language.words import Word
-from crmsh.levels.framework import Candidate, Session
+from crmsh.levels.framework import Completion, ShellSession
 from crmsh.shell.candidates import REQUIRED, source
 
 AskAgent = Callable[[str, str, str], AgentMetadata | None]
 
 
-def object_candidates(session: Session, words: list[Word], current: Word) -> list[Candidate]:
+def object_candidates(session: ShellSession, words: list[Word], current: Word) -> list[Completion]:
     """What can follow the words of a configuration line, the keyword first."""
     texts = [word.text for word in words]
     if "=" in current.text:
@@ -33,7 +33,7 @@ def object_candidates(session: Session, words: list[Word], current: Word) -> lis
         return []
     # A set of parameters may have a score in front, which is for its rules: in the way of who looks for parameters.
     terminals = [name for name in expected.terminals if name != "SCORE" or _block(texts) in ("", "rule")]
-    found = [Candidate(word, "keyword") for word in literals(terminals)]
+    found = [Completion(word, "keyword") for word in literals(terminals)]
     accepted = set(expected.terminals)
     if "RESOURCE" in accepted:
         found += _free_members(session, expected.keyword, texts)
@@ -45,33 +45,33 @@ def object_candidates(session: Session, words: list[Word], current: Word) -> lis
     if "AGENT" in accepted:
         found += source(session, "agent")
     if "TEMPLATE" in accepted:
-        found += [Candidate(f"@{name}", "template") for name in session.copy.names("template")]
+        found += [Completion(f"@{name}", "template") for name in session.copy.names("template")]
     if "OPERATION_NAME" in accepted:
         found += [
-            Candidate(name) for name in ("monitor", "start", "stop", "promote", "demote", "migrate_to", "migrate_from")
+            Completion(name) for name in ("monitor", "start", "stop", "promote", "demote", "migrate_to", "migrate_from")
         ]
     if "ROLE_NAME" in accepted:
-        found += [Candidate(name, "role") for name in session.copy.names("acl_role")]
+        found += [Completion(name, "role") for name in session.copy.names("acl_role")]
     if "DEVICES" in accepted:
-        found += [Candidate(e.get("id", "")) for e in session.copy.objects() if e.get("class") == "stonith"]
+        found += [Completion(e.get("id", "")) for e in session.copy.objects() if e.get("class") == "stonith"]
     if "FENCING_TARGET" in accepted:
-        found += [Candidate(f"{name}:") for name in session.copy.node_names()]
+        found += [Completion(f"{name}:") for name in session.copy.node_names()]
     if "OPTION" in accepted:
         given = {text.partition("=")[0] for text in texts}
         options = known_options(session, expected.keyword, texts)
-        found += [Candidate(f"{option.name}=", option.short) for option in options if option.name not in given]
+        found += [Completion(f"{option.name}=", option.short) for option in options if option.name not in given]
     return found
 
 
-def _marks(keyword: str, text: str) -> list[Candidate]:
+def _marks(keyword: str, text: str) -> list[Completion]:
     """Actions or roles behind the colon of a member."""
     name, colon, _ = text.partition(":")
     if not colon:
         return []
-    return [Candidate(f"{name}:{mark}") for mark in (ACTIONS if keyword == "order" else ROLES[:4])]
+    return [Completion(f"{name}:{mark}") for mark in (ACTIONS if keyword == "order" else ROLES[:4])]
 
 
-def _free_members(session: Session, keyword: str, texts: list[str]) -> list[Candidate]:
+def _free_members(session: ShellSession, keyword: str, texts: list[str]) -> list[Completion]:
     """Resources that can go into a container: for a group primitives outside of one, not listed yet."""
     if keyword == "location":
         return source(session, "resource")
@@ -81,7 +81,7 @@ def _free_members(session: Session, keyword: str, texts: list[str]) -> list[Cand
         parent = element.getparent()
         inside = parent is not None and parent.tag in CONTAINERS
         if element.tag in tags and not inside and element.get("id") not in texts:
-            found.append(Candidate(element.get("id", ""), str(element.tag)))
+            found.append(Completion(element.get("id", ""), str(element.tag)))
     return found
 
 
@@ -117,7 +117,9 @@ class KnownOption(Struct, frozen=True):
         return f"{self.name}: {self.text}" + (f" ({'; '.join(facts)})" if facts else "")
 
 
-def known_options(session: Session, keyword: str, texts: list[str], ask: AskAgent | None = None) -> list[KnownOption]:
+def known_options(
+    session: ShellSession, keyword: str, texts: list[str], ask: AskAgent | None = None
+) -> list[KnownOption]:
     """What can stand before `=` behind these words of a line. `ask` reads an agent's metadata."""
     block = _block(texts)
     if keyword == "property":
@@ -140,7 +142,7 @@ def _of(setting: Setting, name: str = "") -> KnownOption:
     return KnownOption(name or setting.name, setting.short, setting.default, values=values)
 
 
-def _parameters(session: Session, texts: list[str], ask: AskAgent | None) -> list[KnownOption]:
+def _parameters(session: ShellSession, texts: list[str], ask: AskAgent | None) -> list[KnownOption]:
     """Parameters of the line's agent."""
     if len(texts) < 3:
         return []
@@ -170,9 +172,9 @@ _USUAL = {"timeout": ("20s", "30s", "60s", "120s"), "interval": ("10s", "20s", "
 """Values that are often right where any duration can stand."""
 
 
-def _value_candidates(session: Session, keyword: str, texts: list[str], text: str) -> list[Candidate]:
+def _value_candidates(session: ShellSession, keyword: str, texts: list[str], text: str) -> list[Completion]:
     name = text.partition("=")[0]
     bare = name.removeprefix("$")
     option = next((option for option in known_options(session, keyword, texts) if option.name == bare), None)
     values = (option.values if option is not None else ()) or _USUAL.get(bare, ())
-    return [Candidate(f"{name}={value}") for value in values]
+    return [Completion(f"{name}={value}") for value in values]

@@ -9,7 +9,7 @@ import time
 from cib.values.scalars import ValueFormatError
 from crmsh.ground.options import REQUIRED, Option, UsageError, help_text, parse
 from crmsh.history.times import parse_time
-from crmsh.report.request import Request
+from crmsh.report.request import ReportRequest
 from pengine.local_zone import zone_here
 
 DEFAULT_FRAME_S = 12 * 3600
@@ -36,7 +36,7 @@ OPTIONS = (
 PACKED = ".tar.bz2"
 
 
-def read_request(arguments: list[str]) -> Request:
+def read_request(arguments: list[str]) -> ReportRequest:
     """Read the options. Raises UsageError."""
     given = parse(OPTIONS, arguments)
     words, patterns = list(given.words), given.all("pattern")
@@ -59,7 +59,7 @@ def read_request(arguments: list[str]) -> Request:
     except re.error as error:
         raise UsageError(f"-L: '{looked_for}' is no regular expression: {error}") from None
     name = words[0] if words else time.strftime("crm-report-%Y-%m-%d-%H%M%S")
-    return Request(
+    return ReportRequest(
         destination=os.path.expanduser(name.removesuffix(PACKED).rstrip("/")), since=since, until=until,
         nodes=tuple(" ".join(given.all("nodes")).replace(",", " ").split()), single=given.has("single"),
         user=given.get("user"), ssh_options=tuple(" ".join(given.all("ssh")).split()), log=given.get("log"),

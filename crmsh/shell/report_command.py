@@ -17,10 +17,10 @@ from crmsh.ground.working_directory import WorkingDirectory, clear_up
 from crmsh.history.log_files import entries_between, merged
 from crmsh.history.source import open_source
 from crmsh.history.times import show_time
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.report.findings import Findings
 from crmsh.report.other_nodes import PROBLEMS, fetch, told_about
-from crmsh.report.request import Request
+from crmsh.report.request import ReportRequest
 from crmsh.shell.report_arguments import PACKED, read_request
 from crmsh.tools.report_node_part import NodePart
 from ipc import exit_codes
@@ -31,7 +31,7 @@ ANALYSIS = "analysis.txt"
 Tell = Callable[[str], None]
 
 
-def report(session: Session, arguments: list[str]) -> None:
+def report(session: ShellSession, arguments: list[str]) -> None:
     """Make a report and say where it is."""
     try:
         request = read_request(arguments)
@@ -51,7 +51,7 @@ def _say_nothing(_: str) -> None:
     """Who reports to no person."""
 
 
-def make_report(backend: Backend, request: Request, tell: Tell = _say_nothing) -> tuple[Path, list[str]]:
+def make_report(backend: Backend, request: ReportRequest, tell: Tell = _say_nothing) -> tuple[Path, list[str]]:
     """Return the file or directory that was made, and what is missing in it. `tell` hears of each step.
 
     Raises Failure.
@@ -82,13 +82,13 @@ def make_report(backend: Backend, request: Request, tell: Tell = _say_nothing) -
     return target, problems
 
 
-def _own_part(top: Path, name: str, request: Request, backend: Backend) -> list[str]:
+def _own_part(top: Path, name: str, request: ReportRequest, backend: Backend) -> list[str]:
     part = NodePart(top / name, request, backend, NodeDirectories.from_environment())
     part.collect()
     return part.problems
 
 
-def _nodes(backend: Backend, request: Request, here: str) -> list[str]:
+def _nodes(backend: Backend, request: ReportRequest, here: str) -> list[str]:
     """The nodes whose parts are wanted: those that were named, else all that the configuration has."""
     if request.single:
         return [here]
@@ -100,7 +100,7 @@ def _nodes(backend: Backend, request: Request, here: str) -> list[str]:
         return [here]
 
 
-def _analysis(top: Path, request: Request, problems: list[str]) -> list[str]:
+def _analysis(top: Path, request: ReportRequest, problems: list[str]) -> list[str]:
     """The page that is read first."""
     zone = zone_here()
     frame = f"{show_time(request.since, zone)} to {show_time(request.until, zone)}"
@@ -129,7 +129,7 @@ def _differing(top: Path, nodes: list[str]) -> list[str]:
     return ["", *lines] if lines else []
 
 
-def _put(top: Path, target: Path, request: Request) -> None:
+def _put(top: Path, target: Path, request: ReportRequest) -> None:
     """Put the report in its place, whole or not at all."""
     if request.directory:
         if target.is_dir():
@@ -143,7 +143,7 @@ def _put(top: Path, target: Path, request: Request) -> None:
     packed.replace(target)
 
 
-def _stream(backend: Backend, request: Request) -> None:
+def _stream(backend: Backend, request: ReportRequest) -> None:
     """Write this node's part to standard output, for the node that makes the report."""
     here = os.uname().nodename
     clear_up(None, "crm-report-")

@@ -10,14 +10,14 @@ from pathlib import Path
 from crmsh.caller.preferences import directory
 from crmsh.language.objects import ConfigurationObject
 from crmsh.wizards.definition import UnknownWizard, Wizard, load, slots
-from crmsh.wizards.filling import Refused, fill
+from crmsh.wizards.filling import WizardError, fill
 from crmsh.wizards.placing import objects_of
 
 
 def path_of(name: str) -> Path:
-    """The file of a name. Raises Refused for a name that is none."""
+    """The file of a name. Raises WizardError for a name that is none."""
     if not name or name.startswith(".") or "/" in name:
-        raise Refused([f"'{name}' cannot be the name of a configuration"])
+        raise WizardError([f"'{name}' cannot be the name of a configuration"])
     return Path(directory()) / "templates" / name
 
 
@@ -30,13 +30,13 @@ def stored_names() -> list[str]:
 def text_of(wizards: Sequence[Wizard], given: Mapping[str, str]) -> str:
     """A file for these wizards: every parameter with what it means, and with its value where one is given.
 
-    A wizard's own id is its name unless it is given. Raises Refused for a parameter that none of them has.
+    A wizard's own id is its name unless it is given. Raises WizardError for a parameter that none of them has.
     """
     known = {slot.name for wizard in wizards for slot in slots(wizard)}
     if problems := [
         f"{name}: {' and '.join(w.name for w in wizards)} has no such parameter" for name in given if name not in known
     ]:
-        raise Refused(problems)
+        raise WizardError(problems)
     lines = ["# A parameter without a value counts as not given. 'template apply' makes the configuration."]
     for wizard in wizards:
         lines += ["", f"[{wizard.name}]"]
@@ -49,13 +49,13 @@ def text_of(wizards: Sequence[Wizard], given: Mapping[str, str]) -> str:
 
 
 def read_objects(text: str, nodes: Sequence[str]) -> list[ConfigurationObject]:
-    """What the wizards of a file make. Raises Refused with all that is wrong in it."""
+    """What the wizards of a file make. Raises WizardError with all that is wrong in it."""
     parser = ConfigParser(delimiters=("=",), comment_prefixes=("#",), interpolation=None)
     parser.optionxform = str  # type: ignore[assignment,method-assign] # names of parameters as they are
     try:
         parser.read_string(text)
     except ParserError as error:
-        raise Refused([" ".join(str(error).split())]) from None
+        raise WizardError([" ".join(str(error).split())]) from None
     found: list[ConfigurationObject] = []
     problems: list[str] = []
     for name in parser.sections():
@@ -63,8 +63,8 @@ def read_objects(text: str, nodes: Sequence[str]) -> list[ConfigurationObject]:
             found += objects_of(fill(load(name), dict(parser[name]), nodes))
         except UnknownWizard as error:
             problems.append(str(error))
-        except Refused as error:
+        except WizardError as error:
             problems += [f"{name}: {problem}" for problem in error.problems]
     if problems:
-        raise Refused(problems)
+        raise WizardError(problems)
     return found

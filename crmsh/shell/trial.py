@@ -20,7 +20,7 @@ CONTEXT = 1
 """So many equal lines are shown around what would change."""
 
 
-class Trial(Backend):
+class DryRunBackend(Backend):
     """The CIB of another backend, of which everything is read, and to which nothing is written."""
 
     live = False

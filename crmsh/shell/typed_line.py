@@ -14,8 +14,8 @@ from crmsh.language.doubts import doubts
 from crmsh.language.keywords import OBJECT_WORDS, OTHER_WORDS, USAGES
 from crmsh.language.parse import parse_words
 from crmsh.language.words import UnbalancedQuote, Word, split_words
-from crmsh.levels.finding import Found, find
-from crmsh.levels.framework import Level, Session
+from crmsh.levels.finding import FoundCommand, find
+from crmsh.levels.framework import Level, ShellSession
 from crmsh.shell.object_completion import AskAgent, known_options
 
 LINES_MAX = 30
@@ -56,7 +56,7 @@ def typed_lines(text: str) -> Iterator[tuple[int, str]]:
         at += len(line) + 1
 
 
-def spans(session: Session, text: str) -> list[Span]:
+def spans(session: ShellSession, text: str) -> list[Span]:
     """How the words of a text look."""
     lines = list(typed_lines(text))
     found: list[Span] = []
@@ -73,7 +73,7 @@ def spans(session: Session, text: str) -> list[Span]:
     return found
 
 
-def _style_of(text: str, number: int, place: Found) -> str:
+def _style_of(text: str, number: int, place: FoundCommand) -> str:
     if number < place.place or (number == place.place and not place.unknown):
         return "keyword"
     if not place.keyword:
@@ -85,7 +85,7 @@ def _style_of(text: str, number: int, place: Found) -> str:
     return "score" if text.endswith(":") else ""
 
 
-def remark(session: Session, line: str, ask: AskAgent | None = None) -> Remark:
+def remark(session: ShellSession, line: str, ask: AskAgent | None = None) -> Remark:
     """The first mistake of a line, apart from the word that is being typed; else what that word is for.
 
     `ask` reads an agent's metadata; it may answer None as long as it does not know.
@@ -118,7 +118,7 @@ def _unknown(level: Level, word: Word) -> Remark:
     return Remark(f"'{word.text}' is no command here{did_you_mean(word.text, known)}", word.start)
 
 
-def _of_command(session: Session, found: Found, words: list[Word]) -> Remark:
+def _of_command(session: ShellSession, found: FoundCommand, words: list[Word]) -> Remark:
     command = found.command
     assert command is not None
     given = words[found.place + 1 :]
@@ -133,7 +133,9 @@ def _of_command(session: Session, found: Found, words: list[Word]) -> Remark:
     return Remark(f"{command.usage}: {command.summary}")
 
 
-def _of_object(session: Session, line: str, words: list[Word], current: Word | None, ask: AskAgent | None) -> Remark:
+def _of_object(
+    session: ShellSession, line: str, words: list[Word], current: Word | None, ask: AskAgent | None
+) -> Remark:
     end = words[-1].end
     doubtful: list[str] = []
     try:
@@ -145,7 +147,7 @@ def _of_object(session: Session, line: str, words: list[Word], current: Word | N
     return Remark(next(iter(doubtful), "") or _about_option(session, words, current, ask) or _usage(words[0].text))
 
 
-def _about_option(session: Session, words: list[Word], current: Word | None, ask: AskAgent | None) -> str:
+def _about_option(session: ShellSession, words: list[Word], current: Word | None, ask: AskAgent | None) -> str:
     """What the option is for whose value is being typed, or was just typed."""
     texts = [word.text for word in words]
     typed = current.text if current is not None else texts.pop()

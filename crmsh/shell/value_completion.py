@@ -9,7 +9,7 @@ from crmsh.actions.fencing_choice import choices
 from crmsh.agents.metadata import agent_types, read_metadata
 from crmsh.configuration.sections import RESOURCES
 from crmsh.joining.machine import interfaces
-from crmsh.levels.framework import Candidate, Session
+from crmsh.levels.framework import Completion, ShellSession
 from crmsh.shell.candidates import source
 from crmsh.shell.object_completion import KnownOption, known_options
 
@@ -17,27 +17,27 @@ _VERBS = ("set", "delete", "show")
 _USUAL_ATTRIBUTES = ("standby", "maintenance")
 
 
-def resource_value(tag: str) -> Callable[[Session, list[str], str], list[Candidate]]:
+def resource_value(tag: str) -> Callable[[ShellSession, list[str], str], list[Completion]]:
     """Completes RSC, verb, name and value for sets of a kind (instance_attributes, meta_attributes, utilization)."""
 
-    def complete(session: Session, before: list[str], text: str) -> list[Candidate]:
+    def complete(session: ShellSession, before: list[str], text: str) -> list[Completion]:
         if not before:
             return source(session, "resource")
         if len(before) == 1:
-            return [Candidate(verb) for verb in _VERBS]
+            return [Completion(verb) for verb in _VERBS]
         element = session.copy.find(before[0])
         if element is None or element.tag not in RESOURCES:
             return []
         given = _given(element, tag)
         if len(before) == 2 and before[1] != "set":
-            return [Candidate(name, value) for name, value in given.items()]
+            return [Completion(name, value) for name, value in given.items()]
         known = {option.name: option for option in _known(session, element, tag)}
         if len(before) == 2:
             about = {name: option.text for name, option in known.items()}
-            return [Candidate(name, text) for name, text in {**given, **about}.items()]
+            return [Completion(name, text) for name, text in {**given, **about}.items()]
         if len(before) == 3 and before[1] == "set":
             values = known[before[2]].values if before[2] in known else ()
-            return [Candidate(value) for value in dict.fromkeys([*values, given.get(before[2], "")]) if value]
+            return [Completion(value) for value in dict.fromkeys([*values, given.get(before[2], "")]) if value]
         return []
 
     return complete
@@ -49,7 +49,7 @@ def _given(element: Element, tag: str) -> dict[str, str]:
     return {pair.get("name", ""): pair.get("value", "") for pair in pairs if pair.tag == "nvpair"}
 
 
-def _known(session: Session, element: Element, tag: str) -> list[KnownOption]:
+def _known(session: ShellSession, element: Element, tag: str) -> list[KnownOption]:
     """What can be set in a set of this kind."""
     if tag == "utilization":
         names = {pair.get("name", "") for e in descendants(session.copy.root) if e.tag == tag for pair in children(e)}
@@ -62,43 +62,43 @@ def _known(session: Session, element: Element, tag: str) -> list[KnownOption]:
     return known_options(session, "primitive", ["primitive", "", agent, "params"])
 
 
-def secret(session: Session, before: list[str], text: str) -> list[Candidate]:
+def secret(session: ShellSession, before: list[str], text: str) -> list[Completion]:
     """Completes RSC, verb and parameter of `resource secret`; never a value."""
     if not before:
         return source(session, "primitive")
     if len(before) == 1:
-        return [Candidate(verb) for verb in ("set", "stash", "unstash", "delete", "show", "check")]
+        return [Completion(verb) for verb in ("set", "stash", "unstash", "delete", "show", "check")]
     return parameter(session, [before[0], "set"], text) if len(before) == 2 else []
 
 
-def node_value(tag: str) -> Callable[[Session, list[str], str], list[Candidate]]:
+def node_value(tag: str) -> Callable[[ShellSession, list[str], str], list[Completion]]:
     """Completes NODE, verb and name for attributes or utilization of nodes."""
 
-    def complete(session: Session, before: list[str], text: str) -> list[Candidate]:
+    def complete(session: ShellSession, before: list[str], text: str) -> list[Completion]:
         if not before:
             return source(session, "node")
         if len(before) == 1:
-            return [Candidate(verb) for verb in _VERBS]
+            return [Completion(verb) for verb in _VERBS]
         if len(before) != 2:
             return []
         nodes = [e for e in session.copy.objects() if e.tag == "node"]
         own = next((_given(node, tag) for node in nodes if node.get("uname") == before[0]), {})
         if before[1] != "set":
-            return [Candidate(name, value) for name, value in own.items()]
+            return [Completion(name, value) for name, value in own.items()]
         names = [*(_USUAL_ATTRIBUTES if tag == "instance_attributes" else ())]
         names += [name for node in nodes for name in _given(node, tag)]
-        return [Candidate(name, own.get(name, "")) for name in dict.fromkeys(names)]
+        return [Completion(name, own.get(name, "")) for name in dict.fromkeys(names)]
 
     return complete
 
 
-def one_value(session: Session, before: list[str], text: str) -> list[Candidate]:
+def one_value(session: ShellSession, before: list[str], text: str) -> list[Completion]:
     """Completes ID.NAME and ID.OPERATION.NAME of `configure set`, with the value that is there."""
     if before:
         return []
     identifier, dot, _ = text.partition(".")
     if not dot:
-        return [Candidate(f"{candidate.text}.", candidate.help, is_begun=True) for candidate in source(session, "id")]
+        return [Completion(f"{candidate.text}.", candidate.help, is_begun=True) for candidate in source(session, "id")]
     element = session.copy.find(identifier)
     if element is None:
         return []
@@ -108,11 +108,11 @@ def one_value(session: Session, before: list[str], text: str) -> list[Candidate]
             for operation in children(content):
                 name = operation.get("name", "")
                 found += [
-                    Candidate(f"{identifier}.{name}.{key}", str(value))
+                    Completion(f"{identifier}.{name}.{key}", str(value))
                     for key, value in operation.attrib.items() if key not in ("id", "name")
                 ]  # fmt: skip
         found += [
-            Candidate(f"{identifier}.{pair.get('name')}", pair.get("value", ""))
+            Completion(f"{identifier}.{pair.get('name')}", pair.get("value", ""))
             for pair in children(content) if pair.tag == "nvpair"
         ]  # fmt: skip
     return found
@@ -125,26 +125,31 @@ node_attribute = node_value("instance_attributes")
 node_utilization = node_value("utilization")
 
 
-def fencing_parameter(session: Session, before: list[str], text: str) -> list[Candidate]:
+def fencing_parameter(session: ShellSession, before: list[str], text: str) -> list[Completion]:
     """Completes the agent of `cluster fence-setup`, those that suit this machine first, then what it takes."""
     if not before:
         found = {choice.agent: choice.why for choice in choices()}
-        return [Candidate(agent, why) for agent, why in {**found, **dict.fromkeys(agent_types("stonith"), "")}.items()]
+        return [Completion(agent, why) for agent, why in {**found, **dict.fromkeys(agent_types("stonith"), "")}.items()]
     metadata = read_metadata("stonith", "", before[0])
     if metadata is None or "=" in text:
         return []
     node, colon, _ = text.rpartition(":")
     given = {word.partition("=")[0] for word in before[1:]}
     names = [
-        Candidate(f"{node}{colon}{parameter.name}=", parameter.short)
+        Completion(f"{node}{colon}{parameter.name}=", parameter.short)
         for parameter in metadata.parameters
         if not parameter.deprecated and f"{node}{colon}{parameter.name}" not in given
     ]
-    return names if colon else [*names, *(Candidate(f"{each}:", is_begun=True) for each in session.copy.node_names())]
+    return names if colon else [*names, *(Completion(f"{each}:", is_begun=True) for each in session.copy.node_names())]
 
 
-def new_cluster(_session: Session, before: list[str], _text: str) -> list[Candidate]:
+def new_cluster(_session: ShellSession, before: list[str], _text: str) -> list[Completion]:
     """Completes the options of `cluster init`, and the networks of this machine."""
     if before and before[-1] in ("-i", "--interface"):
-        return [Candidate(each.device, f"{each.address}/{each.prefix}") for each in interfaces()]
-    return [Candidate("-y", "ask nothing"), Candidate("-n", "name"), Candidate("-i", "network"), Candidate("--valid")]
+        return [Completion(each.device, f"{each.address}/{each.prefix}") for each in interfaces()]
+    return [
+        Completion("-y", "ask nothing"),
+        Completion("-n", "name"),
+        Completion("-i", "network"),
+        Completion("--valid"),
+    ]

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cib.document import Document
 from cib.tree.xml import Element
-from crmsh.ground.envelope import Tag
+from crmsh.ground.envelope import XmlTag
 from crmsh.status.blocks import Item, item_lines
 from crmsh.status.event_text import attribute_blocks, failure_detail, history_blocks
 from crmsh.status.options import ShowOptions
@@ -45,6 +45,6 @@ class Details:
                 lines += ["", f"  * {title}:", *item_lines(items, 2).splitlines()]
         return lines
 
-    def add_to(self, tag: Tag) -> None:
+    def add_to(self, tag: XmlTag) -> None:
         """Put the whole status into an element."""
         add_status(tag, self._status, self._options)

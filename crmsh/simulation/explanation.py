@@ -17,7 +17,7 @@ from crmsh.ground.remedy import Remedy
 from crmsh.simulation.explanation_words import TASKS, cause, contribution, relation, remedy, why
 from ipc import exit_codes
 from pengine.explain import resource as engine
-from pengine.explain.values import ActionView, Explanation, NodeView, PartView, Reason, Wait
+from pengine.explain.values import ActionView, ActionWait, Explanation, NodeScore, PartView, Reason
 from pengine.run.working import Cluster
 
 _FAILURES = frozenset({"migration-threshold", "failed-there", "not-installed", "hard-error", "stop-failure"})
@@ -182,7 +182,7 @@ def _once(reasons: list[Reason]) -> list[Reason]:
     ]
 
 
-def _node_lines(view: NodeView, identifier: str) -> list[str]:
+def _node_lines(view: NodeScore, identifier: str) -> list[str]:
     score = "no entry" if view.score is None else f"score {format_score(view.score)}"
     marks = [word for word, holds in (("chosen", view.chosen), ("it is there now", view.current)) if holds]
     title = f"  {view.node}: {score}" + (f" ({', '.join(marks)})" if marks else "")
@@ -208,7 +208,7 @@ def _action_lines(action: ActionView, identifier: str) -> list[str]:
     return lines + [f"    after {_wait_text(wait)}" for wait in action.waits]
 
 
-def _wait_text(wait: Wait) -> str:
+def _wait_text(wait: ActionWait) -> str:
     reason = relation(wait.relation)
     if wait.resource is None and wait.task != "stonith":
         name = wait.task
@@ -246,7 +246,7 @@ def _about_node(explanation: Explanation) -> list[str]:
     return lines
 
 
-def _node_answer(part: PartView, view: NodeView) -> str:
+def _node_answer(part: PartView, view: NodeScore) -> str:
     if view.chosen or (part.verdict == "kept" and view.current):
         return f"{_headline(part)}."
     is_there = "will not stay" if view.current else "is not"

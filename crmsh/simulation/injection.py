@@ -26,7 +26,7 @@ from pengine.document.histories import read_history
 from pengine.document.state import ResourceHistory
 from pengine.run.working import Cluster, Resource
 from pengine.simulation.carry_out import DOWN, OperationFailure, counts_as_failure, fail_count_after, result_entries
-from pengine.simulation.events import AttributeSet
+from pengine.simulation.events import AttributeWritten
 from pengine.vocabulary import PRIMITIVE
 
 _UP = {"in_ccm": "true", "crmd": "online", "join": "member", "expected": "member"}
@@ -180,7 +180,7 @@ class _Injector:
 
     def _set_attribute(self, state: Element, node: str, name: str, value: str) -> None:
         set_attribute(state, name, value)
-        self._done.append(AttributeSet(state.get("id", ""), node, name, value))
+        self._done.append(AttributeWritten(state.get("id", ""), node, name, value))
 
 
 def _history(state: Element, name: str, resource: Resource) -> ResourceHistory:

@@ -12,7 +12,7 @@ from crmsh.simulation.document import read_document
 from crmsh.simulation.injection import inject
 from crmsh.simulation.modifications import FAILING, Injections, NodeModified
 from crmsh.simulation.plans import plan
-from crmsh.simulation.summary import ResourceChange, Summary, summarize
+from crmsh.simulation.summary import ResourceChange, TransitionSummary, summarize
 from pengine.local_zone import zone_here
 from pengine.run.working import Cluster
 from pengine.scheduler import decide
@@ -58,7 +58,7 @@ def losing(cluster: Cluster, node: str) -> Injections:
     return lost
 
 
-def _unwanted(summary: Summary, changes: list[ResourceChange], node: str, *, quorate: bool) -> Iterable[str]:
+def _unwanted(summary: TransitionSummary, changes: list[ResourceChange], node: str, *, quorate: bool) -> Iterable[str]:
     if not quorate:
         yield "the other nodes would have no quorum"
     for fenced in summary.nodes:

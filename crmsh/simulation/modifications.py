@@ -10,7 +10,7 @@ import msgspec
 from cib.values.scalars import is_false, is_true
 from crmsh.ground.options import UsageError
 from pengine.simulation.carry_out import OperationFailure
-from pengine.simulation.events import AttributeSet
+from pengine.simulation.events import AttributeWritten
 
 ONLINE, OFFLINE, FAILING = "Online", "Offline", "Failing"
 GRANTING, REVOKING, STANDBY, ACTIVATING = "Granting", "Revoking", "Standby", "Activating"
@@ -40,7 +40,7 @@ class ResultInjected:
         self.result = parse_operation(spec)
 
 
-Modification = NodeModified | TicketModified | ResultInjected | AttributeSet
+Modification = NodeModified | TicketModified | ResultInjected | AttributeWritten
 
 
 class Injections:

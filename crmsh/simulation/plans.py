@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from crmsh.simulation.summary import ResourceChange, Summary
+from crmsh.simulation.summary import ResourceChange, TransitionSummary
 
 INTERRUPTING = ("stop", "demote", "move", "restart", "recover", "re-promote", "migrate", "fence", "shut down")
 """The verbs of plans that interrupt something that runs."""
@@ -10,7 +10,7 @@ BLOCKED = " (blocked)"
 """How plans end that can't be carried out now."""
 
 
-def plans(summary: Summary) -> list[str]:
+def plans(summary: TransitionSummary) -> list[str]:
     """All plans, fencing first; what can't be done now says so at its end."""
     fenced = [f"fence {node.name}" + (f" ({node.reason})" if node.reason else "") for node in summary.nodes]
     return fenced + [plan(change) for change in summary.resources]
@@ -41,7 +41,7 @@ def interrupts(text: str) -> bool:
     return text.startswith(tuple(f"{verb} " for verb in INTERRUPTING)) and not text.endswith(BLOCKED)
 
 
-def interruptions_in(summary: Summary) -> dict[str, str]:
+def interruptions_in(summary: TransitionSummary) -> dict[str, str]:
     """What each plan that interrupts something means for who uses it, by the plan's text."""
     found = {
         text: f"Node {node.name} is fenced: it is switched off or restarted at once"

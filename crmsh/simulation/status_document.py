@@ -9,7 +9,7 @@ from cib.tree.xml import Element, add_element
 from cib.values.attribute_names import attribute_id
 from pengine.document.state import HistoryEntry, ResourceHistory
 from pengine.simulation.carry_out import DOWN
-from pengine.simulation.events import AttributeSet, Change, NodeDown, ResultsRecorded
+from pengine.simulation.events import AttributeWritten, Change, HistoryWritten, NodeDown
 
 ORIGIN = "crm_simulate"
 """What entries name as their origin."""
@@ -19,10 +19,10 @@ def write_changes(root: Element, changes: list[Change]) -> None:
     """Write what a simulation changed into the document that it was made for."""
     status = StatusDocument(root)
     for change in changes:
-        if isinstance(change, ResultsRecorded):
+        if isinstance(change, HistoryWritten):
             state = status.node_state(change.node_name, change.node_id)
             status.write_results(state, change.node_name, change.history, change.entries)
-        elif isinstance(change, AttributeSet):
+        elif isinstance(change, AttributeWritten):
             # Counted together with the result that it belongs to.
             set_attribute(status.node_state(change.node_name, change.node_id), change.name, change.value)
         elif isinstance(change, NodeDown):

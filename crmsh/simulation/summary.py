@@ -91,14 +91,14 @@ class ResourceChange:
         self.blocked = source is not None and not source.flags & RUNNABLE
 
 
-class Summary(msgspec.Struct, eq=False):
+class TransitionSummary(msgspec.Struct, eq=False):
     """Everything that a transition does, in the order in which people are told."""
 
     nodes: list[NodeChange]
     resources: list[ResourceChange]
 
 
-def summarize(cluster: Cluster) -> Summary:
+def summarize(cluster: Cluster) -> TransitionSummary:
     """Return what the decision about a cluster does to nodes and resources."""
     nodes = [
         _fencing(action, action.node)
@@ -108,10 +108,10 @@ def summarize(cluster: Cluster) -> Summary:
     changes: list[ResourceChange] = []
     for resource in cluster.resources:
         _collect(resource, changes)
-    return Summary(nodes, changes)
+    return TransitionSummary(nodes, changes)
 
 
-def summary_lines(summary: Summary) -> list[str]:
+def summary_lines(summary: TransitionSummary) -> list[str]:
     """Return a line for each node that is fenced and each resource that changes.
 
     Nothing is said of fencing that has no reason, such as unfencing for a device that has changed.

@@ -13,21 +13,21 @@ from crmsh.simulation.modifications import (
     ResultInjected,
     TicketModified,
 )
-from crmsh.simulation.summary import Summary, summary_lines
+from crmsh.simulation.summary import TransitionSummary, summary_lines
 from crmsh.status.blocks import item_lines
 from crmsh.status.model import ClusterStatus
 from crmsh.status.node_text import node_blocks
 from crmsh.status.options import ShowOptions
 from crmsh.status.resource_text import resource_blocks
-from pengine.run.printed_text import Capacity, Notice, Use
+from pengine.run.printed_text import FreeCapacity, Notice, Use
 from pengine.run.score_rows import lines_of
 from pengine.run.working import Cluster
 from pengine.scheduler import score_text
 from pengine.simulation.events import (
-    AttributeSet,
+    AttributeWritten,
     ClusterActionDone,
     Event,
-    FencingDone,
+    NodeFenced,
     PseudoActionDone,
     ResourceActionDone,
     ResultPretended,
@@ -94,7 +94,7 @@ class TextWriter:
             elif told is not None and utilization:
                 self._lines.append(bullet + _amounts_text(told))
 
-    def summary(self, summary: Summary) -> None:
+    def summary(self, summary: TransitionSummary) -> None:
         """Show what is to be done."""
         if not self._quiet:
             self._begin("Transition Summary:")
@@ -150,7 +150,9 @@ def event_lines(events: list[Event]) -> list[str]:
     return lines
 
 
-def _event_text(event: PseudoActionDone | ResourceActionDone | ClusterActionDone | FencingDone | AttributeSet) -> str:
+def _event_text(
+    event: PseudoActionDone | ResourceActionDone | ClusterActionDone | NodeFenced | AttributeWritten,
+) -> str:
     if isinstance(event, PseudoActionDone):
         return f"Pseudo action:   {event.task_key}" + (f" on {event.node}" if event.node is not None else "")
     if isinstance(event, ResourceActionDone):
@@ -159,13 +161,13 @@ def _event_text(event: PseudoActionDone | ResourceActionDone | ClusterActionDone
     if isinstance(event, ClusterActionDone):
         subject = f" for {event.resource}" if event.resource is not None else ""
         return f"Cluster action:  {event.task}{subject} on {event.node}"
-    if isinstance(event, FencingDone):
+    if isinstance(event, NodeFenced):
         return f"Fencing {event.node} ({event.operation})"
     return f"Injecting attribute {event.name}={event.value} into /node_state '{event.node_id}'"
 
 
 def _modification(item: Modification) -> str:
-    if isinstance(item, AttributeSet):
+    if isinstance(item, AttributeWritten):
         return _event_text(item)
     if isinstance(item, ResultInjected):
         return f"Injecting {item.spec} into the configuration"
@@ -178,9 +180,9 @@ def _modification(item: Modification) -> str:
     return texts.get(item.action, f"Failing node {item.node}")
 
 
-def _amounts_text(told: Capacity | Use) -> str:
+def _amounts_text(told: FreeCapacity | Use) -> str:
     amounts = "".join(f" {name}={value}" for name, value in sorted(told.amounts.items()))
-    if isinstance(told, Capacity):
+    if isinstance(told, FreeCapacity):
         return f"{told.comment}: {told.node} capacity:{amounts}"
     return f"pcmk__assign_resource: {told.resource} utilization on {told.node}:{amounts}"
 

@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 from cib.values.scalars import format_score
-from crmsh.ground.envelope import Tag
+from crmsh.ground.envelope import XmlTag
 from crmsh.simulation.details import Details
 from crmsh.simulation.modifications import Injections, Modification, NodeModified, ResultInjected, TicketModified
-from crmsh.simulation.summary import ResourceChange, Summary
+from crmsh.simulation.summary import ResourceChange, TransitionSummary
 from crmsh.status.model import ClusterStatus
-from pengine.run.printed_text import Capacity, Use
+from pengine.run.printed_text import FreeCapacity, Use
 from pengine.run.score_rows import lines_of
 from pengine.run.working import Cluster
 from pengine.simulation.events import (
-    AttributeSet,
+    AttributeWritten,
     ClusterActionDone,
     Event,
-    FencingDone,
+    NodeFenced,
     PseudoActionDone,
     ResourceActionDone,
 )
@@ -24,7 +24,7 @@ from pengine.simulation.events import (
 class XmlWriter:
     """Puts the parts of an answer into the envelope."""
 
-    def __init__(self, root: Tag) -> None:
+    def __init__(self, root: XmlTag) -> None:
         self._root = root
 
     def clock(self, line: str) -> None:
@@ -63,10 +63,10 @@ class XmlWriter:
                 for line in lines_of(cluster.score_rows[position:before], cluster.nodes):
                     _score(tag, *line)
             position = before
-            if utilization and isinstance(told, Capacity | Use):
+            if utilization and isinstance(told, FreeCapacity | Use):
                 _amounts(tag, told)
 
-    def summary(self, summary: Summary) -> None:
+    def summary(self, summary: TransitionSummary) -> None:
         """Add what is to be done."""
         tag = self._root.add("actions")
         for node in summary.nodes:
@@ -86,9 +86,9 @@ class XmlWriter:
                 tag.add("rsc_action", resource=event.resource, op=event.task, node=event.node, interval=interval)
             elif isinstance(event, ClusterActionDone):
                 tag.add("cluster_action", task=event.task, node=event.node, id=event.resource)
-            elif isinstance(event, FencingDone):
+            elif isinstance(event, NodeFenced):
                 tag.add("fencing_action", target=event.node, op=event.operation)
-            elif isinstance(event, AttributeSet):
+            elif isinstance(event, AttributeWritten):
                 _attribute(tag, event)
 
     def timings(self, timings: list[tuple[str, float]]) -> None:
@@ -98,19 +98,19 @@ class XmlWriter:
             tag.add("timing", file=name, duration=f"{seconds:f}")
 
 
-def _attribute(tag: Tag, done: AttributeSet) -> None:
+def _attribute(tag: XmlTag, done: AttributeWritten) -> None:
     tag.add("inject_attr", name=done.name, value=done.value, node_path="/node_state", cib_node=done.node_id)
 
 
-def _score(tag: Tag, function: str, resource: str, node: str | None, score: int) -> None:
+def _score(tag: XmlTag, function: str, resource: str, node: str | None, score: int) -> None:
     if function == "promotion":
         tag.add("promotion_score", id=resource, score=format_score(score), node=node)
     else:
         tag.add("node_weight", function=function, node=node, score=format_score(score), id=resource)
 
 
-def _amounts(tag: Tag, told: Capacity | Use) -> None:
-    if isinstance(told, Capacity):
+def _amounts(tag: XmlTag, told: FreeCapacity | Use) -> None:
+    if isinstance(told, FreeCapacity):
         below = tag.add("capacity", node=told.node, comment=told.comment)
     else:
         below = tag.add("utilization", resource=told.resource, node=told.node, function="pcmk__assign_resource")
@@ -119,7 +119,7 @@ def _amounts(tag: Tag, told: Capacity | Use) -> None:
         below.add(name if name[:1].isalpha() else f"_{name}", str(value))
 
 
-def _resource_change(tag: Tag, change: ResourceChange) -> None:
+def _resource_change(tag: XmlTag, change: ResourceChange) -> None:
     origin, destination = change.origin, change.destination
     moves = origin is not None and destination is not None
     changes_role = change.with_roles and change.old_role != change.new_role

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from cib.values.reports import Report
-from crmsh.actions.moving import Leftover
+from crmsh.actions.moving import MoveConstraint
 from crmsh.ground.remedy import Remedy, remedy
 from crmsh.simulation.standstill import Standstill
 from crmsh.status.fencing_attempts import failed_attempts
@@ -28,7 +28,7 @@ ALL_RUN, NONE_FAILED, FENCED = "every resource that should run does", "nothing h
 def findings(
     status: ClusterStatus,
     reports: list[Report],
-    leftovers: list[Leftover],
+    leftovers: list[MoveConstraint],
     tested: Iterable[str] = (),
     why: Mapping[str, Standstill] | None = None,
     machines: Sequence[Finding] = (),
@@ -162,6 +162,6 @@ def _configuration(reports: Iterable[Report]) -> Iterator[Finding]:
         yield Finding(WRONG if report.severity == "error" else RISK, report.at(0).sentence())
 
 
-def _leftovers(leftovers: list[Leftover]) -> Iterator[Finding]:
+def _leftovers(leftovers: list[MoveConstraint]) -> Iterator[Finding]:
     for left in leftovers:
         yield Finding(RISK, left.text, left.remedy)

@@ -14,7 +14,7 @@ UNKNOWN = "unknown"
 """What a status shows where the CIB does not say it."""
 
 
-class Coordinator(Struct):
+class DcView(Struct):
     """The DC. `name` empty: there is none."""
 
     name: str = ""
@@ -25,11 +25,11 @@ class Coordinator(Struct):
     """The nodes that are up do not all have the same feature set."""
 
 
-class Summary(Struct):
+class StatusSummary(Struct):
     """The head of a status. Times are texts as people read them."""
 
     stack: str
-    coordinator: Coordinator
+    coordinator: DcView
     updated: int
     """When it was computed, in seconds since the epoch."""
     changed: str
@@ -323,7 +323,7 @@ class UnderWayView(Struct):
 class ClusterStatus(Struct):
     """All of it."""
 
-    summary: Summary
+    summary: StatusSummary
     nodes: list[NodeView]
     resources: list[ResourceView]
     history: list[tuple[NodeView, list[HistoryView]]]

@@ -68,7 +68,7 @@ def _resource(resource: ResourceView) -> dict[str, object]:
     return body
 
 
-class Page(Struct, frozen=True):
+class HtmlOptions(Struct, frozen=True):
     """How the page is made up. `stylesheet` is the address of a style sheet that is added to our own."""
 
     title: str = "Cluster Status"
@@ -94,9 +94,9 @@ _PAGE = """<!DOCTYPE html>
 """
 
 
-def render_html(status: ClusterStatus, options: ShowOptions, page: Page | None = None) -> str:
+def render_html(status: ClusterStatus, options: ShowOptions, page: HtmlOptions | None = None) -> str:
     """A page with the same parts as the text."""
-    chosen = page or Page()
+    chosen = page or HtmlOptions()
     out: list[str] = []
     depth = 0
     for line in [*render_text(status, options).splitlines(), ""]:

@@ -20,13 +20,13 @@ from crmsh.status.model import (
     AttributeView,
     BanView,
     ClusterStatus,
-    Coordinator,
+    DcView,
     FailureView,
     HistoryView,
     NodeView,
     OperationView,
     ResourceView,
-    Summary,
+    StatusSummary,
     TicketView,
     UnderWayView,
 )
@@ -113,20 +113,20 @@ class StatusReader:
 
     # --- summary and nodes
 
-    def _summary(self) -> Summary:
+    def _summary(self) -> StatusSummary:
         cluster, attributes = self._cluster, self._state.attributes
         options = cluster.options
         values = self._option_values()
         dc = find_node(cluster, attributes.get("dc-uuid"), None)
-        coordinator = Coordinator()
+        coordinator = DcView()
         if dc is not None:
             sets = {view.feature_set for view in self._nodes.values() if view.online and view.kind == "cluster"}
             version = values.get("dc-version", UNKNOWN)
-            coordinator = Coordinator(dc.name, dc.id, version, cluster.quorate, mixed=len(sets) > 1)
+            coordinator = DcView(dc.name, dc.id, version, cluster.quorate, mixed=len(sets) > 1)
         counts = [0, 0, 0]
         for resource in cluster.resources:
             self._count(resource, counts)
-        return Summary(
+        return StatusSummary(
             stack=values.get("cluster-infrastructure", UNKNOWN),
             coordinator=coordinator,
             updated=self._now,

@@ -8,7 +8,7 @@ from crmsh.ground.remedy import Remedy, remedy
 from crmsh.status.model import ClusterStatus, NodeView, ResourceView
 
 
-class Reason(Struct, frozen=True):
+class Hindrance(Struct, frozen=True):
     """One thing that keeps a resource from running, or the cluster from acting on it."""
 
     attribute: str
@@ -23,28 +23,30 @@ class Reason(Struct, frozen=True):
         return self.cause if self.remedy is None else f"{self.cause}: {self.remedy}"
 
 
-def reasons(status: ClusterStatus, view: ResourceView, node: str = "") -> list[Reason]:
+def reasons(status: ClusterStatus, view: ResourceView, node: str = "") -> list[Hindrance]:
     """What stands in the way of a resource, on one node or anywhere."""
     name = view.id
-    found: list[Reason] = []
+    found: list[Hindrance] = []
     wanted = view.configured_target_role.lower()
     if wanted == "stopped":
-        found.append(Reason("remain_stopped", "true", f"the configuration wants '{name}' stopped (target-role)"))
+        found.append(Hindrance("remain_stopped", "true", f"the configuration wants '{name}' stopped (target-role)"))
     elif wanted in ("unpromoted", "slave"):
-        found.append(Reason("promotable", "false", f"the configuration wants '{name}' unpromoted (target-role)"))
+        found.append(Hindrance("promotable", "false", f"the configuration wants '{name}' unpromoted (target-role)"))
     if not view.managed and not view.not_run:  # of the latter the notes say more
-        found.append(Reason("unmanaged", "true", f"'{name}' is unmanaged"))
+        found.append(Hindrance("unmanaged", "true", f"'{name}' is unmanaged"))
     if view.lock_node:
-        found.append(Reason("locked-to", view.lock_node, f"'{name}' is kept for {view.lock_node}, which was shut down"))
+        found.append(
+            Hindrance("locked-to", view.lock_node, f"'{name}' is kept for {view.lock_node}, which was shut down")
+        )
     nodes = [each for each in status.nodes if node in ("", each.name)]
     if node and any(each.health_colour == "red" for each in nodes):
-        found.append(Reason("unhealthy", "true", f"'{name}' cannot run on {node}, which is unhealthy"))
+        found.append(Hindrance("unhealthy", "true", f"'{name}' cannot run on {node}, which is unhealthy"))
     found += [reason for each in nodes for reason in _on_node(status, view, each)]
     found += [_other(note) for note in status.advice if note.startswith(f"{name} ")]
     return found
 
 
-def _on_node(status: ClusterStatus, view: ResourceView, node: NodeView) -> list[Reason]:
+def _on_node(status: ClusterStatus, view: ResourceView, node: NodeView) -> list[Hindrance]:
     if not node.online:
         return [_other(f"{node.name} is offline")]
     found = [_other(f"{node.name} is in standby")] if node.standby else []
@@ -70,9 +72,9 @@ def _on_node(status: ClusterStatus, view: ResourceView, node: NodeView) -> list[
     return found
 
 
-def _other(cause: str, remedy: Remedy | None = None) -> Reason:
+def _other(cause: str, remedy: Remedy | None = None) -> Hindrance:
     """A reason that Pacemaker's form does not know."""
-    return Reason("", "", cause, remedy)
+    return Hindrance("", "", cause, remedy)
 
 
 def _times(count: int) -> str:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import time
 
-from crmsh.ground.envelope import Tag
+from crmsh.ground.envelope import XmlTag
 from crmsh.status.blocks import when
 from crmsh.status.model import ClusterStatus, HistoryView, NodeView, ResourceView
 from crmsh.status.options import ShowOptions, named_itself, shown_history, shown_node, shown_resource
 
 
-def add_status(root: Tag, status: ClusterStatus, options: ShowOptions) -> None:
+def add_status(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> None:
     """Put the whole status into an envelope."""
     if any(options.shows(name) for name in ("stack", "dc", "times", "counts", "options")):
         _summary(root, status, options)
@@ -28,7 +28,7 @@ def add_status(root: Tag, status: ClusterStatus, options: ShowOptions) -> None:
     if options.shows("attributes"):
         _attributes(root, status, options)
     if options.shows("operations") or options.shows("failcounts"):
-        history = Tag("node_history")
+        history = XmlTag("node_history")
         if options.only_nodes is None or any(shown_node(options, node) for node, _ in status.history):
             root.below.append(history)
         for node, views in status.history:
@@ -48,7 +48,7 @@ def add_status(root: Tag, status: ClusterStatus, options: ShowOptions) -> None:
         _bans(root, status, options)
 
 
-def _summary(root: Tag, status: ClusterStatus, options: ShowOptions) -> None:
+def _summary(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> None:
     summary, tag = status.summary, root.add("summary")
     if options.shows("stack"):
         tag.add("stack", type=summary.stack)
@@ -85,7 +85,7 @@ def _summary(root: Tag, status: ClusterStatus, options: ShowOptions) -> None:
         )
 
 
-def _node(parent: Tag, node: NodeView, options: ShowOptions) -> None:
+def _node(parent: XmlTag, node: NodeView, options: ShowOptions) -> None:
     tag = parent.add(
         "node",
         name=node.name,
@@ -110,7 +110,9 @@ def _node(parent: Tag, node: NodeView, options: ShowOptions) -> None:
             _resource(tag, resource, options, whole=True)
 
 
-def _resource(parent: Tag, resource: ResourceView, options: ShowOptions, whole: bool, *, placed: bool = False) -> None:
+def _resource(
+    parent: XmlTag, resource: ResourceView, options: ShowOptions, whole: bool, *, placed: bool = False
+) -> None:
     """`placed`: what contains it is on a node that is shown, so that its own place does not matter."""
     if not shown_resource(options, resource, whole):
         return
@@ -160,7 +162,7 @@ def _resource(parent: Tag, resource: ResourceView, options: ShowOptions, whole: 
         _resource(tag, child, options, whole, placed=resource.kind == "replica")
 
 
-def _primitive(parent: Tag, resource: ResourceView, options: ShowOptions) -> None:
+def _primitive(parent: XmlTag, resource: ResourceView, options: ShowOptions) -> None:
     tag = parent.add(
         "resource",
         id=resource.id,
@@ -184,7 +186,7 @@ def _primitive(parent: Tag, resource: ResourceView, options: ShowOptions) -> Non
         tag.add("node", name=node.name, id=node.id, cached=node.online)
 
 
-def _attributes(root: Tag, status: ClusterStatus, options: ShowOptions) -> None:
+def _attributes(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> None:
     nodes = [node for node in status.nodes if node.attributes and shown_node(options, node)]
     if not nodes:
         return
@@ -195,7 +197,7 @@ def _attributes(root: Tag, status: ClusterStatus, options: ShowOptions) -> None:
             below.add("attribute", name=attribute.name, value=attribute.value, expected=attribute.expected)
 
 
-def _history(parent: Tag, node: NodeView, views: list[HistoryView], options: ShowOptions) -> None:
+def _history(parent: XmlTag, node: NodeView, views: list[HistoryView], options: ShowOptions) -> None:
     shown = [
         view for view in views
         if (view.operations or view.fail_count)
@@ -226,7 +228,7 @@ def _history(parent: Tag, node: NodeView, views: list[HistoryView], options: Sho
             )
 
 
-def _failures(root: Tag, status: ClusterStatus, options: ShowOptions) -> None:
+def _failures(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> None:
     shown = [
         failure for failure in status.failures
         if (options.only_nodes is None or failure.node in options.only_nodes)
@@ -256,7 +258,7 @@ def _failures(root: Tag, status: ClusterStatus, options: ShowOptions) -> None:
         )
 
 
-def _fencing(root: Tag, status: ClusterStatus) -> None:
+def _fencing(root: XmlTag, status: ClusterStatus) -> None:
     if not status.fencing:
         return
     tag = root.add("fence_history")
@@ -268,7 +270,7 @@ def _fencing(root: Tag, status: ClusterStatus) -> None:
         )  # fmt: skip
 
 
-def _bans(root: Tag, status: ClusterStatus, options: ShowOptions) -> None:
+def _bans(root: XmlTag, status: ClusterStatus, options: ShowOptions) -> None:
     bans = [
         ban for ban in status.bans
         if ban.id.startswith(options.ban_prefix)

@@ -9,7 +9,7 @@ from cib.tree.xml import descendants
 from cib.values.scalars import parse_interval_ms
 from crmd.client import Client
 from crmsh.actions.nodes import Lifetime
-from crmsh.caller.frame import Call, Tool, run, stray_words
+from crmsh.caller.frame import Tool, ToolCall, run, stray_words
 from crmsh.caller.opening import acting_user, is_live
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, UsageError
@@ -52,7 +52,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     given = call.given
     if given.words[1 if given.has("section") else 0 :]:
         raise stray_words(given.words)
@@ -98,7 +98,7 @@ def _delay_ms(text: str) -> int:
         raise UsageError(f"Invalid value '{text}' for --delay, expected a time like 5s") from None
 
 
-def _this(call: Call, client: Client) -> str:
+def _this(call: ToolCall, client: Client) -> str:
     """The name or the id of the node that is meant."""
     return call.given.get("node") or client.state().node
 
@@ -108,7 +108,7 @@ def _states(node: str) -> str:
     return "/cib/status/node_state" + (f"[@uname={literal(node)} or @id={literal(node)}]" if node else "")
 
 
-def _matching(call: Call, client: Client) -> list[str]:
+def _matching(call: ToolCall, client: Client) -> list[str]:
     """The attributes of the node whose names match the pattern. Raises UsageError, Failure."""
     try:
         pattern = re.compile(call.given.get("pattern"))
@@ -124,7 +124,7 @@ def _matching(call: Call, client: Client) -> list[str]:
     return found
 
 
-def _query(call: Call, client: Client) -> int:
+def _query(call: ToolCall, client: Client) -> int:
     name = call.given.get("name")
     node = "" if call.given.has("all") else _this(call, client)
     values = {host: value for host, _, value in client.private_attributes(node, name)}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 
-from crmsh.caller.frame import Call
+from crmsh.caller.frame import ToolCall
 from crmsh.ground.options import OPTIONAL, REQUIRED, Option, Parsed, UsageError
 
 OPTIONS = (
@@ -37,7 +37,7 @@ MISSING = "Error performing operation: No such device or address"
 SECTIONS = ("crm_config", "nodes", "status", "rsc_defaults", "op_defaults")
 
 
-class Wanted:
+class AttributeRequest:
     """What a command line asks for, in one place for all four tools."""
 
     __slots__ = ("default", "delete", "identifier", "name", "node", "pattern", "quiet", "section", "set_id", "tag",
@@ -53,7 +53,7 @@ class Wanted:
         self.delete = self.quiet = False
 
 
-def tell_value(call: Call, section: str, name: str, value: str) -> None:
+def tell_value(call: ToolCall, section: str, name: str, value: str) -> None:
     """The answer, as agents take it apart."""
     if call.as_xml:
         call.root.add("attribute", name=name, value=value, scope=section)
@@ -63,12 +63,12 @@ def tell_value(call: Call, section: str, name: str, value: str) -> None:
         sys.stdout.write(f"scope={section} name={name} value={value}\n")
 
 
-def _common(given: Parsed) -> Wanted:
+def _common(given: Parsed) -> AttributeRequest:
     if given.get("lifetime", "reboot") not in ("reboot", "forever"):
         raise UsageError(f"Invalid value '{given.get('lifetime')}' for -l/--lifetime, expected reboot or forever")
     if given.get("wait", "no") not in ("no", "local", "cluster"):
         raise UsageError(f"Invalid value '{given.get('wait')}' for -W/--wait, expected no, local or cluster")
-    wanted = Wanted()
+    wanted = AttributeRequest()
     wanted.name = given.get("name")
     wanted.pattern = given.get("pattern")
     wanted.node = given.get("node")
@@ -81,7 +81,7 @@ def _common(given: Parsed) -> Wanted:
     return wanted
 
 
-def for_attribute(given: Parsed) -> Wanted:
+def for_attribute(given: Parsed) -> AttributeRequest:
     """What crm_attribute is asked for. Raises UsageError."""
     wanted = _common(given)
     lifetime = given.get("lifetime")
@@ -112,7 +112,7 @@ def for_attribute(given: Parsed) -> Wanted:
     return wanted
 
 
-def for_standby(given: Parsed) -> Wanted:
+def for_standby(given: Parsed) -> AttributeRequest:
     """The attribute standby, and its default. Raises UsageError."""
     wanted = _common(given)
     wanted.name = "standby"
@@ -124,7 +124,7 @@ def for_standby(given: Parsed) -> Wanted:
     return wanted
 
 
-def for_failcount(given: Parsed) -> Wanted:
+def for_failcount(given: Parsed) -> AttributeRequest:
     """The resource whose fail counts are meant, as the name. Raises UsageError."""
     wanted = _common(given)
     resource = _resource(given, "--resource is required")
@@ -135,7 +135,7 @@ def for_failcount(given: Parsed) -> Wanted:
     return wanted
 
 
-def for_master(given: Parsed) -> Wanted:
+def for_master(given: Parsed) -> AttributeRequest:
     """The promotion score of a resource. Raises UsageError."""
     wanted = _common(given)
     resource = _resource(given, "crm_master must be called from an OCF resource agent or with -r RSC")

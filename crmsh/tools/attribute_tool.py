@@ -17,21 +17,21 @@ from crmsh.actions.nodes import (
     set_attribute,
 )
 from crmsh.backend import Backend, own_name
-from crmsh.caller.frame import Call
+from crmsh.caller.frame import ToolCall
 from crmsh.caller.opening import open_backend
 from crmsh.configuration.sections import section_for
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import UsageError
 from crmsh.language.kinds.cluster import DEFAULT_SET_IDS
-from crmsh.tools.attribute_request import MISSING, Wanted, tell_value
+from crmsh.tools.attribute_request import MISSING, AttributeRequest, tell_value
 from ipc import exit_codes
 
 _SET_TAGS = {"crm_config": "cluster_property_set", "rsc_defaults": "meta_attributes", "op_defaults": "meta_attributes"}
 _KEYWORDS = {"crm_config": "property", "rsc_defaults": "rsc_defaults", "op_defaults": "op_defaults"}
 
 
-def run(call: Call, wanted: Wanted) -> int:
+def run(call: ToolCall, wanted: AttributeRequest) -> int:
     """Carry out what the command line asks for; returns the exit code. Raises Failure."""
     backend = open_backend()
     if wanted.section in _SET_TAGS:
@@ -51,7 +51,7 @@ def new_value(old: str | None, value: str) -> str:
 # --- options of the cluster
 
 
-def _pairs(copy: WorkingCopy, wanted: Wanted) -> list[Element]:
+def _pairs(copy: WorkingCopy, wanted: AttributeRequest) -> list[Element]:
     section = next((e for e in children(copy.root) if e.tag == wanted.section), None)
     found = []
     for content in [] if section is None else children(section):
@@ -65,7 +65,7 @@ def _pairs(copy: WorkingCopy, wanted: Wanted) -> list[Element]:
     return found
 
 
-def _options(call: Call, wanted: Wanted, backend: Backend) -> int:
+def _options(call: ToolCall, wanted: AttributeRequest, backend: Backend) -> int:
     found = _pairs(read_copy(backend), wanted)
     if wanted.value is None and not wanted.delete:
         if not found and wanted.default is None:
@@ -87,7 +87,7 @@ def _options(call: Call, wanted: Wanted, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _write_option(copy: WorkingCopy, wanted: Wanted) -> None:
+def _write_option(copy: WorkingCopy, wanted: AttributeRequest) -> None:
     found = _pairs(copy, wanted)
     if wanted.delete:
         for pair in found:
@@ -110,7 +110,7 @@ def _write_option(copy: WorkingCopy, wanted: Wanted) -> None:
 # --- attributes of nodes
 
 
-def _node(call: Call, wanted: Wanted, backend: Backend) -> int:
+def _node(call: ToolCall, wanted: AttributeRequest, backend: Backend) -> int:
     copy = read_copy(backend)
     node = node_element(copy, wanted.node or own_name(backend))
     names = _matching(copy, node, wanted) if wanted.pattern else [wanted.name]
@@ -122,7 +122,7 @@ def _node(call: Call, wanted: Wanted, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _matching(copy: WorkingCopy, node: Element, wanted: Wanted) -> list[str]:
+def _matching(copy: WorkingCopy, node: Element, wanted: AttributeRequest) -> list[str]:
     try:
         pattern = re.compile(wanted.pattern)
     except re.error as error:
@@ -135,7 +135,12 @@ def _matching(copy: WorkingCopy, node: Element, wanted: Wanted) -> list[str]:
 
 
 def _print(
-    call: Call, wanted: Wanted, copy: WorkingCopy, node: Element, names: list[str], sections: tuple[str, ...]
+    call: ToolCall,
+    wanted: AttributeRequest,
+    copy: WorkingCopy,
+    node: Element,
+    names: list[str],
+    sections: tuple[str, ...],
 ) -> int:
     printed = False
     for name in names:
@@ -154,7 +159,9 @@ def _print(
     raise Failure(exit_codes.NO_SUCH, MISSING)
 
 
-def _change(call: Call, wanted: Wanted, backend: Backend, copy: WorkingCopy, node: Element, name: str) -> None:
+def _change(
+    call: ToolCall, wanted: AttributeRequest, backend: Backend, copy: WorkingCopy, node: Element, name: str
+) -> None:
     lifetime: Lifetime = "reboot" if wanted.section == "status" else "forever"
     old = find_attribute(copy, node, name, lifetime, wanted.tag)
     uname = node.get("uname", "")
@@ -180,7 +187,7 @@ def _change(call: Call, wanted: Wanted, backend: Backend, copy: WorkingCopy, nod
 # --- fail counts
 
 
-def failcount(call: Call, wanted: Wanted, operation: str, interval: str) -> int:
+def failcount(call: ToolCall, wanted: AttributeRequest, operation: str, interval: str) -> int:
     """Print or remove the fail counts of a resource on a node. Raises Failure."""
     backend = open_backend()
     node = wanted.node or own_name(backend)

@@ -19,7 +19,7 @@ from cib.typed.initial import empty_document
 from cib.values.section_names import SECTIONS
 from crmsh.access_view import FORMS, show_access
 from crmsh.backend import Backend, query_node
-from crmsh.caller.frame import Call, Tool, run, standard_input
+from crmsh.caller.frame import Tool, ToolCall, run, standard_input
 from crmsh.caller.opening import open_backend
 from crmsh.ground.durations import seconds
 from crmsh.ground.errors import did_you_mean
@@ -93,7 +93,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     try:
         result = _run(call.given)
     except BackendError as error:

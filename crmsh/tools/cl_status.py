@@ -11,7 +11,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import Option
 from crmsh.tools.messaging import ask_heartbeat
@@ -70,7 +70,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, arguments or ["--help"], _answer)
 
 
-class Cluster:
+class HeartbeatFacts:
     """What ha.cf and the running heartbeat say."""
 
     def __init__(self, config: HaConfig, status: Status) -> None:
@@ -107,7 +107,7 @@ class Cluster:
         return found
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     subcommand, *words = call.given.words or [""]
     if subcommand == "hbstatus":
         return _is_running(call)
@@ -123,7 +123,7 @@ def _answer(call: Call) -> int:
     return answer(call, _cluster(), words)
 
 
-def _cluster() -> Cluster:
+def _cluster() -> HeartbeatFacts:
     status = ask_heartbeat(NO)
     if status is None:
         raise Failure(NO, "heartbeat does not run on this machine, or does not answer")
@@ -131,10 +131,10 @@ def _cluster() -> Cluster:
     config = read_ha_cf(path, status.node).config
     if config is None:
         raise Failure(NO, f"{path} can't be used: 'heartbeat check' says why")
-    return Cluster(config, status)
+    return HeartbeatFacts(config, status)
 
 
-def _is_running(call: Call) -> int:
+def _is_running(call: ToolCall) -> int:
     is_running = ask_heartbeat(NO) is not None
     call.say(f"Heartbeat is {'running' if is_running else 'stopped'} on this machine.\n")
     if is_running and call.given.has("details"):
@@ -142,13 +142,13 @@ def _is_running(call: Call) -> int:
     return OK if is_running else NO
 
 
-def _resources(call: Call) -> int:
+def _resources(call: ToolCall) -> int:
     share = hb_moves.share_held()  # which needs all that reads a CIB
     call.say(f"resources on this node: {share}\n" if call.given.has("readable") else f"{share}\n")
     return OK
 
 
-def _list_nodes(call: Call, cluster: Cluster, _words: Sequence[str]) -> int:
+def _list_nodes(call: ToolCall, cluster: HeartbeatFacts, _words: Sequence[str]) -> int:
     wanted = [kind for kind in ("normal", "ping") if call.given.has(kind)] or ["normal", "ping"]
     for node in cluster.nodes:
         kind = cluster.kind(node)
@@ -162,7 +162,7 @@ def _list_nodes(call: Call, cluster: Cluster, _words: Sequence[str]) -> int:
     return OK
 
 
-def _list_links(call: Call, cluster: Cluster, words: Sequence[str]) -> int:
+def _list_links(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     if words[0] not in cluster.nodes:
         raise Failure(UNKNOWN, f"'{words[0]}' is no node: expected one of {', '.join(cluster.nodes)}")
     for name, state in cluster.links(words[0]).items():
@@ -170,7 +170,7 @@ def _list_links(call: Call, cluster: Cluster, words: Sequence[str]) -> int:
     return OK
 
 
-def _link(call: Call, cluster: Cluster, words: Sequence[str]) -> int:
+def _link(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     node, link = words[:2]
     links = cluster.links(node)
     if link not in links:
@@ -178,25 +178,25 @@ def _link(call: Call, cluster: Cluster, words: Sequence[str]) -> int:
     return _say(call, links[link], f"the link {link} to {node} is")
 
 
-def _node_type(call: Call, cluster: Cluster, words: Sequence[str]) -> int:
+def _node_type(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     return _say(call, cluster.kind(words[0]), f"{words[0]} is of type")
 
 
-def _node_state(call: Call, cluster: Cluster, words: Sequence[str]) -> int:
+def _node_state(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     return _say(call, cluster.state(words[0]), f"{words[0]} is")
 
 
-def _node_weight(call: Call, cluster: Cluster, words: Sequence[str]) -> int:
+def _node_weight(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     cluster.kind(words[0])
     return _say(call, _WEIGHT, f"{words[0]} has the weight")
 
 
-def _node_site(call: Call, cluster: Cluster, words: Sequence[str]) -> int:
+def _node_site(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     cluster.kind(words[0])
     return _say(call, "", f"{words[0]} has no site")
 
 
-def _client(call: Call, cluster: Cluster, words: Sequence[str]) -> int:
+def _client(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     """Of this node's processes heartbeat knows the state; a node in the view has both."""
     node, client = words[:2]
     is_online = client in _PROCESSES and cluster.state(node) == "active"
@@ -205,7 +205,7 @@ def _client(call: Call, cluster: Cluster, words: Sequence[str]) -> int:
     return _say(call, "online" if is_online else "offline", f"{client} on {node} is")
 
 
-def _parameter(call: Call, cluster: Cluster, words: Sequence[str]) -> int:
+def _parameter(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) -> int:
     """As it stands in ha.cf, else what is in force without it."""
     name = words[0]
     config = cluster.config
@@ -229,12 +229,12 @@ def _seconds(duration_ms: int) -> str:
     return f"{duration_ms}ms" if duration_ms % 1000 else str(duration_ms // 1000)
 
 
-def _say(call: Call, answer: str, sentence: str) -> int:
+def _say(call: ToolCall, answer: str, sentence: str) -> int:
     call.say(f"{sentence} {answer}".rstrip() + "\n" if call.given.has("readable") else f"{answer}\n")
     return NO if answer in ("dead", "offline") else OK
 
 
-_ANSWERS: dict[str, tuple[int, Callable[[Call, Cluster, Sequence[str]], int]]] = {
+_ANSWERS: dict[str, tuple[int, Callable[[ToolCall, HeartbeatFacts, Sequence[str]], int]]] = {
     "listnodes": (0, _list_nodes),
     "nodetype": (1, _node_type),
     "nodestatus": (1, _node_state),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, UsageError
 from crmsh.status.links import rings
@@ -42,7 +42,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     if not call.given.has("status"):
         raise UsageError("say what is wanted: -s prints the links")
     status = ask_heartbeat(exit_codes.ERROR)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option
 from crmsh.tools.corosync_quorumtool import node_ids
@@ -48,7 +48,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     status = ask_heartbeat(exit_codes.ERROR)
     if status is None:
         raise Failure(exit_codes.ERROR, "heartbeat does not run on this machine, or does not answer")

@@ -6,7 +6,7 @@ import sys
 import time
 
 from crmd.client import Client
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import acting_user
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option
@@ -54,7 +54,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     given = call.given
     status = ask_heartbeat(exit_codes.ERROR)
     if status is None:
@@ -95,7 +95,7 @@ def _quorum(status: Status, own_id: str) -> str:
     })  # fmt: skip
 
 
-def _members(call: Call, status: Status, ids: dict[str, str]) -> str:
+def _members(call: ToolCall, status: Status, ids: dict[str, str]) -> str:
     given = call.given
     names = list(status.view.names) if status.view else []
     if given.get("order") != "n":

@@ -10,7 +10,7 @@ import sys
 from cib.requests import Request
 from cib.tree.xml import Element, new_element, to_line
 from crmd.client import Client
-from crmsh.caller.frame import Call, Tool
+from crmsh.caller.frame import Tool, ToolCall
 from crmsh.caller.frame import run as run_tool
 from crmsh.caller.opening import acting_user, is_live
 from crmsh.configuration.cluster_options import options_text, options_xml
@@ -20,7 +20,7 @@ from crmsh.tools.attribute_request import (
     MISSING,
     OPTIONS,
     REFUSED,
-    Wanted,
+    AttributeRequest,
     for_attribute,
     for_failcount,
     for_master,
@@ -37,7 +37,7 @@ def main(argv: list[str] | None = None) -> int:
     """Run crm_attribute; returns the exit code."""
     tool = Tool("crm_attribute", "attributes of nodes and of the cluster", OPTIONS, words=True, refused=REFUSED)
 
-    def answer(call: Call) -> int:
+    def answer(call: ToolCall) -> int:
         if call.given.has("list-options"):
             return _list_options(call)
         wanted = for_attribute(call.given)
@@ -66,7 +66,7 @@ def main_master(argv: list[str] | None = None) -> int:
     return run_tool(tool, argv, lambda call: _carry_out(call, for_master(call.given)))
 
 
-def _carry_out(call: Call, wanted: Wanted) -> int:
+def _carry_out(call: ToolCall, wanted: AttributeRequest) -> int:
     if is_live() and not wanted.pattern and wanted.tag == "instance_attributes":
         return _live(call, wanted)
 
@@ -76,7 +76,7 @@ def _carry_out(call: Call, wanted: Wanted) -> int:
 # --- the live path
 
 
-def _live(call: Call, wanted: Wanted) -> int:
+def _live(call: ToolCall, wanted: AttributeRequest) -> int:
     changes = wanted.value is not None or wanted.delete
     with Client.connect(user=acting_user()) as client:
         if not changes:
@@ -89,7 +89,7 @@ def _live(call: Call, wanted: Wanted) -> int:
     return run(call, wanted)
 
 
-def _has_set_option(wanted: Wanted, client: Client) -> bool:
+def _has_set_option(wanted: AttributeRequest, client: Client) -> bool:
     """Set an option of the cluster that is there. All else takes a look at the configuration: False."""
     value = wanted.value
     if value is None or value.startswith("value+"):
@@ -102,7 +102,7 @@ def _has_set_option(wanted: Wanted, client: Client) -> bool:
     return True
 
 
-def _change(call: Call, wanted: Wanted, client: Client) -> int:
+def _change(call: ToolCall, wanted: AttributeRequest, client: Client) -> int:
     client.update_attribute(
         wanted.name,
         None if wanted.delete else wanted.value,
@@ -115,7 +115,7 @@ def _change(call: Call, wanted: Wanted, client: Client) -> int:
     return 0
 
 
-def _query(call: Call, wanted: Wanted, client: Client) -> int:
+def _query(call: ToolCall, wanted: AttributeRequest, client: Client) -> int:
     node = wanted.node
     if wanted.section in ("nodes", "status", "any") and not node:
         node = client.state().node
@@ -130,7 +130,7 @@ def _query(call: Call, wanted: Wanted, client: Client) -> int:
     raise Failure(NO_SUCH, MISSING)
 
 
-def _pairs(wanted: Wanted, section: str, node: str, client: Client) -> list[Element]:
+def _pairs(wanted: AttributeRequest, section: str, node: str, client: Client) -> list[Element]:
     """The attributes of each `nvpair` that is meant, in a section and, where it is one of nodes, of this node."""
     conditions = {"name": wanted.name, "id": wanted.identifier}
     pair = "nvpair" + "".join(f"[@{key}={literal(value)}]" for key, value in conditions.items() if value)
@@ -147,13 +147,13 @@ def _pairs(wanted: Wanted, section: str, node: str, client: Client) -> list[Elem
     return elements_at(client, paths[section], "nvpair")
 
 
-def _failcount(call: Call) -> int:
+def _failcount(call: ToolCall) -> int:
     given = call.given
     wanted = for_failcount(given)
     return failcount(call, wanted, given.get("name") or given.get("operation"), given.get("interval"))
 
 
-def _list_options(call: Call) -> int:
+def _list_options(call: ToolCall) -> int:
     asked = call.given.get("list-options")
     if asked != "cluster":
         raise UsageError(f"Invalid --list-options value '{asked}'. Allowed values: cluster")

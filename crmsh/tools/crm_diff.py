@@ -11,7 +11,7 @@ from cib.patches.patch import Patch
 from cib.patches.peer import PeerComparison
 from cib.tree.xml import parse_xml, path_step, to_text
 from cib.values.version import VERSION_ATTRIBUTES, CibVersion
-from crmsh.caller.frame import Call, Tool, run, standard_input
+from crmsh.caller.frame import Tool, ToolCall, run, standard_input
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, UsageError
 from crmsh.ground.packing import unpacked
@@ -44,7 +44,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     given = call.given
     if given.has("cib") and given.has("no-version"):
         raise UsageError("-u/--no-version incompatible with -c/--cib")
@@ -54,7 +54,7 @@ def _answer(call: Call) -> int:
     return _compare(call, old, _document(call, "new", "new-string", "second"))
 
 
-def _compare(call: Call, old: Document, new: Document) -> int:
+def _compare(call: ToolCall, old: Document, new: Document) -> int:
     as_cib, versions = call.given.has("cib"), not call.given.has("no-version")
     if path_step(old.root) != path_step(new.root):
         text = f"{path_step(old.root)} and {path_step(new.root)} cannot be compared: expected the same name and id"
@@ -86,7 +86,7 @@ def _take_versions(old: Document, new: Document) -> None:
             new.set_attribute(new.root, name, version)
 
 
-def _apply(call: Call, document: Document) -> int:
+def _apply(call: ToolCall, document: Document) -> int:
     if call.given.has("no-version"):
         warning = "Warning: -u/--no-version ignored with -p/--patch"
         if call.as_xml:
@@ -105,14 +105,14 @@ def _apply(call: Call, document: Document) -> int:
     return exit_codes.OK
 
 
-def _show(call: Call, element: str, data: bytes) -> None:
+def _show(call: ToolCall, element: str, data: bytes) -> None:
     text = to_text(parse_xml(data))
     if call.as_xml:
         call.root.add(element).raw = text
     call.say(text)
 
 
-def _document(call: Call, file_option: str, text_option: str, which: str) -> Document:
+def _document(call: ToolCall, file_option: str, text_option: str, which: str) -> Document:
     given = call.given
     if given.has(text_option):
         data = given.get(text_option).encode()
@@ -123,7 +123,7 @@ def _document(call: Call, file_option: str, text_option: str, which: str) -> Doc
     return Document(parse_given(call, data, given.get(file_option) or f"the {which} document", _refusal(which)))
 
 
-def _input(call: Call, name: str, which: str) -> bytes:
+def _input(call: ToolCall, name: str, which: str) -> bytes:
     if name == "-" or (which != "first" and call.given.has("stdin")):
         return standard_input()
     try:

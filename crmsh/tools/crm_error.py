@@ -6,7 +6,7 @@ import os
 import sys
 from errno import errorcode
 
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.ground.options import Option, UsageError
 from crmsh.ground.result_codes import EXIT_NAMES, LEGACY, RETURN_CODES
 from ipc import exit_codes
@@ -30,7 +30,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     given = call.given
     explain, known = _return_code, [*sorted(RETURN_CODES), 0, *_system_errors()]
     if given.has("exit"):

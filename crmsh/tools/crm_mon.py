@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, TextIO
 
 from cib.document import Document
 from crmsh.backend import Backend
-from crmsh.caller.frame import INTERRUPTED, Call, Tool, need_own_process
+from crmsh.caller.frame import INTERRUPTED, Tool, ToolCall, need_own_process
 from crmsh.caller.frame import run as run_tool
 from crmsh.caller.opening import file_backend, open_backend
-from crmsh.ground.envelope import Tag
+from crmsh.ground.envelope import XmlTag
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import OPTIONAL, REQUIRED, Option, Parsed, UsageError
@@ -99,7 +99,7 @@ RELEASE = "3.0.2"
 def main(argv: list[str] | None = None) -> int:
     """Run the tool; returns the exit code."""
 
-    def answer(call: Call) -> int:
+    def answer(call: ToolCall) -> int:
         file = call.given.get("xml-file")
         return _answer(call, file_backend(file) if file else open_backend(), _wants_colours())
 
@@ -127,7 +127,7 @@ def run(arguments: list[str], backend: Backend, out: TextIO, err: TextIO, *, col
         return run_tool(TOOL, arguments, lambda call: _answer(call, backend, colours))
 
 
-def add_resources(root: Tag, backend: Backend, node: str = "") -> None:
+def add_resources(root: XmlTag, backend: Backend, node: str = "") -> None:
     """Put the resources of a CIB into an envelope: all, or those on a node. Raises BackendError or CibError."""
     status, options = read_status(backend.parsed()), ShowOptions(sections={"resources"}, inactive=not node)
     if node:
@@ -135,7 +135,7 @@ def add_resources(root: Tag, backend: Backend, node: str = "") -> None:
     xml_output.add_status(root, status, options)
 
 
-def _answer(call: Call, backend: Backend, colours: bool) -> int:
+def _answer(call: ToolCall, backend: Backend, colours: bool) -> int:
     given = call.given
     if given.has("daemonize"):
         return background_view.keep_written(given, TOOL.options, main)
@@ -233,7 +233,9 @@ def _change_sections(sections: set[str], value: str, include: bool, options: Sho
             raise UsageError(f"Unknown section {name}{did_you_mean(name, (*ALWAYS_KNOWN, *GROUPS))}")
 
 
-def _rendered(call: Call, data: Document | bytes, options: ShowOptions, live: LiveParts | None, colours: bool) -> str:
+def _rendered(
+    call: ToolCall, data: Document | bytes, options: ShowOptions, live: LiveParts | None, colours: bool
+) -> str:
     """The status in the form that is wanted; empty for XML in its envelope, which the frame writes."""
     given = call.given
     with_services = call.form == "json" or (call.form != "xml" and {"services", "unserved"} & options.sections)
@@ -258,7 +260,7 @@ def _rendered(call: Call, data: Document | bytes, options: ShowOptions, live: Li
         case "json":
             return other_output.render_json(status, options)
         case "html":
-            page = other_output.Page(
+            page = other_output.HtmlOptions(
                 given.get("html-title", "Cluster Status"), given.get("html-stylesheet"),
                 given.get("html-charset", "utf-8"),
             )  # fmt: skip
@@ -271,12 +273,12 @@ def _rendered(call: Call, data: Document | bytes, options: ShowOptions, live: Li
             return coloured(text) if colours else text
 
 
-def _xml(call: Call, status: ClusterStatus, options: ShowOptions) -> str:
+def _xml(call: ToolCall, status: ClusterStatus, options: ShowOptions) -> str:
     if not call.given.has("as-xml"):
         xml_output.add_status(call.root, status, options)
         return ""
     call.whole = True
-    root = Tag("crm_mon", version=RELEASE)
+    root = XmlTag("crm_mon", version=RELEASE)
     xml_output.add_status(root, status, options)
     return "\n".join(root.lines()) + "\n"
 

@@ -7,7 +7,7 @@ import sys
 
 from crmd.client import Client
 from crmsh.actions.leftovers import remove_node_everywhere
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import acting_user, open_backend
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, UsageError
@@ -38,7 +38,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     given = call.given
     chosen = [name for name in COMMANDS if given.has(name)]
     if not chosen:
@@ -69,13 +69,13 @@ def _answer(call: Call) -> int:
     return 0
 
 
-def _tell_name(call: Call, name: str) -> None:
+def _tell_name(call: ToolCall, name: str) -> None:
     if call.as_xml:
         call.root.add("node-info", uname=name)
     call.say(f"{name}\n")
 
 
-def _from_nodes(command: str, call: Call, client: Client) -> int:
+def _from_nodes(command: str, call: ToolCall, client: Client) -> int:
     wanted = call.given.get("name-for-id")
     listed_nodes = elements_at(client, "/cib/configuration/nodes/node", "node", no_children=True)
     nodes = [(node.get("id", ""), node.get("uname", "")) for node in listed_nodes]
@@ -101,7 +101,7 @@ def _from_nodes(command: str, call: Call, client: Client) -> int:
     return 0
 
 
-def _remove(call: Call) -> int:
+def _remove(call: ToolCall) -> int:
     name = call.given.get("remove")
     if not call.given.has("force"):
         raise Failure(UNSAFE, "The supplied command is considered dangerous: use --force to go on")

@@ -11,11 +11,11 @@ from crmsh.actions.constraint_listing import add_listing, listing
 from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.parameters import found_resource
 from crmsh.actions.restarting import Told, restart, restart_on, where_it_runs
-from crmsh.actions.waiting import Failed
+from crmsh.actions.waiting import OperationFailed
 from crmsh.agents.by_hand import operation_of
 from crmsh.agents.metadata import agent_types, metadata_text, providers_of, standards
 from crmsh.backend import Backend, BackendError
-from crmsh.caller.frame import Call, Tool, run, stray_words
+from crmsh.caller.frame import Tool, ToolCall, run, stray_words
 from crmsh.caller.messages import write_message
 from crmsh.caller.opening import file_backend, open_backend
 from crmsh.configuration.plan import explanation_of
@@ -30,7 +30,7 @@ from crmsh.status.blocks import item_lines
 from crmsh.status.locating import find_views, location_lines, places_of
 from crmsh.status.options import ShowOptions
 from crmsh.status.reader import read_status
-from crmsh.status.reasons import Reason, reasons
+from crmsh.status.reasons import Hindrance, reasons
 from crmsh.status.resource_text import resource_item
 from crmsh.tools import crm_mon
 from crmsh.tools.resource_by_hand import by_hand
@@ -143,7 +143,7 @@ _OF_AGENTS = ("class", "agent", "provider", "option")
 _PROMOTED = {True: "Promoted", False: ""}
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     given = call.given
     by_hand = any(given.has(option) for option in _BY_HAND)
     if given.words and not by_hand and not given.has("digests"):
@@ -178,7 +178,7 @@ def _answer(call: Call) -> int:
         raise Failure(error.rc, error.text, (*error.details, last)) from None
 
 
-def _check_node(call: Call, backend: Backend, action: str) -> None:
+def _check_node(call: ToolCall, backend: Backend, action: str) -> None:
     """Refuse a node that an action can't heed: it would hit others than the one that is named."""
     node = call.given.get("node")
     if not node:
@@ -194,18 +194,18 @@ def _check_node(call: Call, backend: Backend, action: str) -> None:
 # --- agents
 
 
-def _by_hand(call: Call, backend: Backend) -> int:
+def _by_hand(call: ToolCall, backend: Backend) -> int:
     return by_hand(call, backend)
 
 
-def _digests(call: Call, backend: Backend) -> int:
+def _digests(call: ToolCall, backend: Backend) -> int:
     return digests(call, backend)
 
 
 # --- queries
 
 
-def _list(call: Call, backend: Backend) -> int:
+def _list(call: ToolCall, backend: Backend) -> int:
     node = call.given.get("node")
     if call.as_xml:
         crm_mon.add_resources(call.root, backend, node)
@@ -214,7 +214,7 @@ def _list(call: Call, backend: Backend) -> int:
     return crm_mon.run(options, backend, sys.stdout, sys.stderr, colours=False)
 
 
-def _list_raw(call: Call, backend: Backend) -> int:
+def _list_raw(call: ToolCall, backend: Backend) -> int:
     node = call.given.get("node")
     found = [primitive for resource in read_status(backend.parsed()).resources for primitive in resource.primitives()]
     names = [each.full_id for each in found if not node or node in (place.name for place in each.nodes)]
@@ -222,7 +222,7 @@ def _list_raw(call: Call, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _query_xml(call: Call, backend: Backend) -> int:
+def _query_xml(call: ToolCall, backend: Backend) -> int:
     data = backend.parsed()
     element = found_resource(WorkingCopy(data.root), call.given.get("resource"))
     for view in find_views(read_status(data).resources, element.get("id", ""))[:1]:
@@ -233,7 +233,7 @@ def _query_xml(call: Call, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _locate(call: Call, backend: Backend) -> int:
+def _locate(call: ToolCall, backend: Backend) -> int:
     data, name = backend.parsed(), call.given.get("resource")
     check_known(WorkingCopy(data.root), name)
     only = call.given.get("node")
@@ -251,7 +251,7 @@ def _locate(call: Call, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _get_value(call: Call, backend: Backend) -> int:
+def _get_value(call: ToolCall, backend: Backend) -> int:
     """With a node, a parameter is what the agent gets there, by the rules that hold. Others are alike on all nodes."""
     given = call.given
     is_of_agent = not any(given.has(key) for key in ("meta", "utilization", "element", "set-name", "nvpair"))
@@ -269,7 +269,7 @@ def _get_value(call: Call, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _why(call: Call, backend: Backend) -> int:
+def _why(call: ToolCall, backend: Backend) -> int:
     name, where, found = _reasons(call, backend)
     node = call.given.get("node")
     if call.as_xml:
@@ -284,7 +284,7 @@ def _why(call: Call, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _reasons(call: Call, backend: Backend) -> tuple[str, list[str], list[Reason]]:
+def _reasons(call: ToolCall, backend: Backend) -> tuple[str, list[str], list[Hindrance]]:
     data = backend.parsed()
     name = found_resource(WorkingCopy(data.root), call.given.get("resource")).get("id", "")
     status = read_status(data)
@@ -296,7 +296,7 @@ def _reasons(call: Call, backend: Backend) -> tuple[str, list[str], list[Reason]
     return name, [node for node, _ in places_of(data, name)], found
 
 
-def _constraints(call: Call, backend: Backend) -> int:
+def _constraints(call: ToolCall, backend: Backend) -> int:
     copy = read_copy(backend)
     name, stack = _constrained(copy, call), call.given.has("stack")
     if call.as_xml:
@@ -306,7 +306,7 @@ def _constraints(call: Call, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _constrained(copy: WorkingCopy, call: Call) -> str:
+def _constrained(copy: WorkingCopy, call: ToolCall) -> str:
     """The resource whose constraints are meant: what contains the one that is named, unless forced."""
     element = found_resource(copy, call.given.get("resource"))
     while not call.given.has("force") and (parent := parent_of(element)) is not None and parent.tag in CONTAINERS:
@@ -314,7 +314,7 @@ def _constrained(copy: WorkingCopy, call: Call) -> str:
     return element.get("id", "")
 
 
-def _agents(call: Call, backend: Backend) -> int:
+def _agents(call: ToolCall, backend: Backend) -> int:
     if call.given.has("list-standards"):
         # pcs looks through all of these for 'IPaddr2', and takes what is there once only; 'crm ra classes' has them all
         names = [name for name in standards() if name != "heartbeat"]
@@ -331,7 +331,7 @@ def _agents(call: Call, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _metadata(call: Call, backend: Backend) -> int:
+def _metadata(call: ToolCall, backend: Backend) -> int:
     try:
         agent = full_name(call.given.get("show-metadata"))
     except ValueError as error:
@@ -354,16 +354,16 @@ def _metadata(call: Call, backend: Backend) -> int:
 # --- the running cluster
 
 
-def _limit_ms(call: Call) -> int:
+def _limit_ms(call: ToolCall) -> int:
     return int(seconds(call.given.get("timeout", "1h"), "--timeout") * 1000)
 
 
-def _wait(call: Call, backend: Backend) -> int:
+def _wait(call: ToolCall, backend: Backend) -> int:
     backend.client().wait_idle(_limit_ms(call))
     return exit_codes.OK
 
 
-def _restart(call: Call, backend: Backend) -> int:
+def _restart(call: ToolCall, backend: Backend) -> int:
     given, copy, force = call.given.get("resource"), read_copy(backend), call.given.has("force")
     name, node = found_resource(copy, given).get("id", ""), call.given.get("node")
     before = where_it_runs(copy, given, node)
@@ -382,10 +382,10 @@ def _restart(call: Call, backend: Backend) -> int:
 
 
 def _tell(told: Told) -> None:
-    write_message(sys.stderr, "WARNING" if isinstance(told, Failed) else "INFO", told.text)
+    write_message(sys.stderr, "WARNING" if isinstance(told, OperationFailed) else "INFO", told.text)
 
 
-def _delete(call: Call, backend: Backend) -> int:
+def _delete(call: ToolCall, backend: Backend) -> int:
     name, kind = call.given.get("resource"), call.given.get("resource-type")
     if not kind:
         raise UsageError("Must supply the resource's type with -t: primitive, group, clone or bundle")
@@ -400,7 +400,7 @@ def _delete(call: Call, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _list_options(call: Call, backend: Backend) -> int:
+def _list_options(call: ToolCall, backend: Backend) -> int:
     kind = call.given.get("list-options")
     if kind != "primitive":
         known = "expected primitive; the parameters of fencing devices are in their agents' metadata"

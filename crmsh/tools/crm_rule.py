@@ -11,7 +11,7 @@ from cib.values.dates import parse_instant
 from cib.values.element import Element
 from cib.values.rules import AFTER, BEFORE, MALFORMED, RuleContext, compare_with_date
 from cib.values.scalars import ValueFormatError
-from crmsh.caller.frame import Call, Tool, run, standard_input
+from crmsh.caller.frame import Tool, ToolCall, run, standard_input
 from crmsh.caller.opening import open_backend
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, Parsed, UsageError
@@ -47,7 +47,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     given = call.given
     if not given.has("check"):
         raise UsageError("No mode operation given")
@@ -83,7 +83,7 @@ def _now(given: Parsed, zone: tzinfo) -> int:
         raise Failure(exit_codes.DATA_ERROR, f"Invalid date specified: {error}") from None
 
 
-def _document(call: Call) -> Element:
+def _document(call: ToolCall) -> Element:
     given = call.given
     text = given.get("xml-text")
     if not given.has("xml-text"):

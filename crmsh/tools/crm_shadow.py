@@ -15,7 +15,7 @@ from cib.tree.schema_versions import schema_names
 from cib.tree.xml import parse, serialise_pretty
 from cib.typed.initial import empty_document
 from crmsh.backend import Backend, BackendError
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import file_backend, open_backend
 from crmsh.caller.shadow_copies import make_shadow_directory, shadow_path
 from crmsh.ground.envelope import finish
@@ -59,7 +59,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     try:
         return _carry_out(call)
     except Failure as error:
@@ -71,7 +71,7 @@ def _answer(call: Call) -> int:
         return error.rc
 
 
-def _carry_out(call: Call) -> int:
+def _carry_out(call: ToolCall) -> int:
     command = next((key for key, _ in reversed(call.given.given) if key in COMMANDS), "")
     if not command:
         raise UsageError("a query or command is needed, such as --which or --create NAME (see --help)")
@@ -89,7 +89,7 @@ def _carry_out(call: Call) -> int:
     return _edit(name) if command == "edit" else _diff(call, name)
 
 
-def _commanded(call: Call, command: str, name: str) -> int:
+def _commanded(call: ToolCall, command: str, name: str) -> int:
     if command == "create-empty":
         _create_empty(call, name)
     elif command in ("create", "reset"):
@@ -113,14 +113,14 @@ def _checked(name: str) -> str:
 # --- queries
 
 
-def _show_name(call: Call, name: str) -> int:
+def _show_name(call: ToolCall, name: str) -> int:
     if call.as_xml:
         call.root.add("shadow", instance=name)
     call.say(f"{name}\n")
     return exit_codes.OK
 
 
-def _show_file(call: Call, name: str) -> int:
+def _show_file(call: ToolCall, name: str) -> int:
     path = shadow_path(name)
     if call.as_xml:
         call.root.add("shadow", instance=name, file=path)
@@ -128,7 +128,7 @@ def _show_file(call: Call, name: str) -> int:
     return exit_codes.OK
 
 
-def _display(call: Call, name: str) -> int:
+def _display(call: ToolCall, name: str) -> int:
     text = _document(_content(name), str(shadow_path(name))).to_bytes().decode()
     if call.as_xml:
         call.root.add("shadow", instance=name).add("content").raw = text
@@ -136,7 +136,7 @@ def _display(call: Call, name: str) -> int:
     return exit_codes.OK
 
 
-def _diff(call: Call, name: str) -> int:
+def _diff(call: ToolCall, name: str) -> int:
     active = _document(_active_content(), "the active CIB")
     shadow = _document(_content(name), str(shadow_path(name)))
     shown = call.root.add("shadow", instance=name) if call.as_xml else None
@@ -168,7 +168,7 @@ def _edit(name: str) -> int:
 # --- commands
 
 
-def _create_empty(call: Call, name: str) -> None:
+def _create_empty(call: ToolCall, name: str) -> None:
     _refuse_existing(call, name)
     document = empty_document()
     schema = call.given.get("validate-with") or document.root.get("validate-with", "")
@@ -179,7 +179,7 @@ def _create_empty(call: Call, name: str) -> None:
     call.say(f"Created new {schema} configuration\n")
 
 
-def _copy(call: Call, name: str, *, reset: bool) -> None:
+def _copy(call: ToolCall, name: str, *, reset: bool) -> None:
     if not reset:
         _refuse_existing(call, name)
     elif not call.given.has("force"):
@@ -189,7 +189,7 @@ def _copy(call: Call, name: str, *, reset: bool) -> None:
     _write(name, _active_content())
 
 
-def _commit(call: Call, name: str) -> int:
+def _commit(call: ToolCall, name: str) -> int:
     if not call.given.has("force"):
         raise _danger("commit", "overwrites", "cluster", name)
     content = _content(name)
@@ -204,7 +204,7 @@ def _commit(call: Call, name: str) -> int:
     return exit_codes.OK
 
 
-def _delete(call: Call, name: str) -> int:
+def _delete(call: ToolCall, name: str) -> int:
     if not call.given.has("force"):
         raise _danger("delete", "removes", "shadow file", name)
     try:
@@ -217,7 +217,7 @@ def _delete(call: Call, name: str) -> int:
     return exit_codes.OK
 
 
-def _begin(call: Call, name: str, *, switch: bool) -> int:
+def _begin(call: ToolCall, name: str, *, switch: bool) -> int:
     """Let the user work on the copy: in a shell where it is in use, or by saying how. Returns the shell's status."""
     if not call.given.has("batch") and not call.as_xml and sys.stdin.isatty():
         return _shell(call, name)
@@ -228,7 +228,7 @@ def _begin(call: Call, name: str, *, switch: bool) -> int:
     return exit_codes.OK
 
 
-def _shell(call: Call, name: str) -> int:
+def _shell(call: ToolCall, name: str) -> int:
     shell = os.environ.get("SHELL") or "/bin/sh"
     # Without its start files, which would set the prompt that tells where one is.
     options = ["--norc", "--noprofile"] if os.path.basename(shell) == "bash" else []
@@ -241,7 +241,7 @@ def _shell(call: Call, name: str) -> int:
         raise Failure(exit_codes.SYSTEM_ERROR, f"Could not start the shell {shell}: {error.strerror}") from None
 
 
-def _instruct(call: Call, text: str) -> None:
+def _instruct(call: ToolCall, text: str) -> None:
     if call.as_xml:
         call.root.add("instruction", text)
     call.say(f"{text}\n")
@@ -291,7 +291,7 @@ def _document(data: bytes, source: str) -> Document:
     return Document.from_bytes(data, source)
 
 
-def _refuse_existing(call: Call, name: str) -> None:
+def _refuse_existing(call: ToolCall, name: str) -> None:
     if os.path.exists(shadow_path(name)) and not call.given.has("force"):
         text = f"A shadow instance '{name}' already exists.\n{_need_force('shadow file')}"
         raise Failure(exit_codes.CANNOT_CREATE, text)

@@ -10,7 +10,7 @@ from cib.errors import CibError
 from cib.tree.xml import Element
 from cib.values.dates import parse_instant
 from cib.values.scalars import ValueFormatError, leading_integer
-from crmsh.caller.frame import Call, run
+from crmsh.caller.frame import ToolCall, run
 from crmsh.ground.failure import Failure
 from crmsh.simulation.details import Details
 from crmsh.simulation.document import read_document
@@ -44,7 +44,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     arguments = Arguments(call.given)
     writer = _writer(call, arguments)
     if arguments.profile:
@@ -71,16 +71,16 @@ def _place_to_write_back(arguments: Arguments) -> Store | None:
     return place_to_write_back(arguments.source)
 
 
-def _keeps_document(call: Call, arguments: Arguments) -> bool:
+def _keeps_document(call: ToolCall, arguments: Arguments) -> bool:
     """Say whether the document is needed after the simulation."""
     return arguments.in_place or bool(arguments.save_output) or _wants_details(call, arguments)
 
 
-def _wants_details(call: Call, arguments: Arguments) -> bool:
+def _wants_details(call: ToolCall, arguments: Arguments) -> bool:
     return call.as_xml or arguments.attributes or arguments.failcounts
 
 
-def _writer(call: Call, arguments: Arguments) -> TextWriter | XmlWriter:
+def _writer(call: ToolCall, arguments: Arguments) -> TextWriter | XmlWriter:
     if not call.as_xml:
         return TextWriter(quiet=arguments.quiet)
     return XmlWriter(call.root)
@@ -92,7 +92,7 @@ def _finish(writer: TextWriter | XmlWriter, code: int) -> int:
     return code
 
 
-def _tell(call: Call, sentences: list[str]) -> None:
+def _tell(call: ToolCall, sentences: list[str]) -> None:
     """Tell what is no answer: on standard error, in XML among the errors."""
     if call.as_xml:
         call.errors += sentences
@@ -103,7 +103,7 @@ def _tell(call: Call, sentences: list[str]) -> None:
 class _Simulation:
     """One run: what is put into a document, what is decided, what comes of it."""
 
-    def __init__(self, call: Call, arguments: Arguments, writer: TextWriter | XmlWriter, root: Element) -> None:
+    def __init__(self, call: ToolCall, arguments: Arguments, writer: TextWriter | XmlWriter, root: Element) -> None:
         self._call = call
         self._arguments = arguments
         self._writer = writer

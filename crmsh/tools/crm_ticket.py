@@ -7,14 +7,14 @@ import sys
 from cib.tree.xml import Element, MalformedXml, children, descendants, new_element, parse_xml, to_text
 from crmsh.actions.tickets import change_ticket, forget_ticket
 from crmsh.backend import Backend
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import open_backend
-from crmsh.ground.envelope import Tag
+from crmsh.ground.envelope import XmlTag
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option, Parsed, UsageError
 from crmsh.ground.packing import read_file
 from crmsh.status.blocks import when
-from crmsh.tickets import LAST_GRANTED, SWITCHES, Ticket, constraints, states, tickets
+from crmsh.tickets import LAST_GRANTED, SWITCHES, TicketAttributes, constraints, states, tickets
 from ipc import exit_codes
 
 _Q, _C, _A, _O = "Queries", "Commands", "Advanced options", "Additional options"
@@ -55,7 +55,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     given, backend = call.given, open_backend()
     if given.has("info") or given.has("details") or given.has("raw"):
         return _list(call, _read(backend, given))
@@ -85,7 +85,7 @@ def _read(backend: Backend, given: Parsed) -> Element:
 # queries
 
 
-def _list(call: Call, root: Element) -> int:
+def _list(call: ToolCall, root: Element) -> int:
     found, name = tickets(root), call.given.get("ticket")
     if name and name not in found:
         raise Failure(exit_codes.NO_SUCH, f"No such ticket '{name}'")
@@ -103,7 +103,7 @@ def _list(call: Call, root: Element) -> int:
     return exit_codes.OK
 
 
-def _ticket_line(ticket: Ticket, *, details: bool) -> str:
+def _ticket_line(ticket: TicketAttributes, *, details: bool) -> str:
     text = f"{ticket.id}\t{'granted' if ticket.granted else 'revoked'}{' [standby]' if ticket.standby else ''}"
     if details and ticket.attributes:
         listed = (f"{name}={_shown(name, value, ticket)}" for name, value in ticket.attributes.items())
@@ -113,18 +113,18 @@ def _ticket_line(ticket: Ticket, *, details: bool) -> str:
     return text
 
 
-def _shown(name: str, value: str, ticket: Ticket) -> str:
+def _shown(name: str, value: str, ticket: TicketAttributes) -> str:
     return when(ticket.last_granted) if name == LAST_GRANTED and ticket.last_granted is not None else value
 
 
-def _ticket_tag(holder: Tag, ticket: Ticket) -> None:
+def _ticket_tag(holder: XmlTag, ticket: TicketAttributes) -> None:
     tag = holder.add("ticket", id=ticket.id, status="granted" if ticket.granted else "revoked", standby=ticket.standby)
     for name, value in ticket.attributes.items():
         if name not in tag.attributes:
             tag.attributes[name] = _shown(name, value, ticket)
 
 
-def _show_state(call: Call, root: Element) -> int:
+def _show_state(call: ToolCall, root: Element) -> int:
     name = call.given.get("ticket")
     found = states(root, name)
     if name and len(found) > 1:
@@ -144,7 +144,7 @@ def _show_state(call: Call, root: Element) -> int:
     return exit_codes.OK
 
 
-def _show_constraints(call: Call, root: Element) -> int:
+def _show_constraints(call: ToolCall, root: Element) -> int:
     found = constraints(root, call.given.get("ticket"))
     if not found:
         raise Failure(exit_codes.NO_SUCH, "Could not show ticket constraints: No such device or address")
@@ -159,9 +159,9 @@ def _show_constraints(call: Call, root: Element) -> int:
     return exit_codes.OK
 
 
-def _constraint_tags(top: Tag, found: list[Element]) -> None:
+def _constraint_tags(top: XmlTag, found: list[Element]) -> None:
     """All constraints below their tickets, then the resources that these are about."""
-    holder, by_ticket, resources = top.add("tickets"), dict[str, Tag](), dict[str, None]()
+    holder, by_ticket, resources = top.add("tickets"), dict[str, XmlTag](), dict[str, None]()
     for constraint in found:
         name = constraint.get("ticket", "")
         if name not in by_ticket:
@@ -176,7 +176,7 @@ def _constraint_tags(top: Tag, found: list[Element]) -> None:
         listed.add("resource", id=name)
 
 
-def _copy(parent: Tag, element: Element) -> None:
+def _copy(parent: XmlTag, element: Element) -> None:
     tag = parent.add(str(element.tag))
     tag.attributes = _attributes(element)
     for child in children(element):
@@ -187,12 +187,12 @@ def _attributes(element: Element) -> dict[str, str]:
     return {str(name): str(value) for name, value in element.attrib.items()}
 
 
-def _show_attribute(call: Call, root: Element) -> int:
+def _show_attribute(call: ToolCall, root: Element) -> int:
     given = call.given
     name, attribute = given.get("ticket"), given.get("get-attr")
     if not name:
         raise Failure(exit_codes.NO_SUCH, _NO_TICKET)
-    ticket = tickets(root).get(name, Ticket(name, {}))
+    ticket = tickets(root).get(name, TicketAttributes(name, {}))
     value = ticket.attributes.get(attribute, given.get("default") if given.has("default") else None)
     if value is None:
         return exit_codes.NO_SUCH
@@ -205,14 +205,14 @@ def _show_attribute(call: Call, root: Element) -> int:
 # commands
 
 
-def _clean_up(call: Call, backend: Backend) -> int:
+def _clean_up(call: ToolCall, backend: Backend) -> int:
     name = _named(call.given)
     forget_ticket(backend, _read(backend, call.given), name, force=call.given.has("force"))
     call.say(f"Cleaned up {name}\n")
     return exit_codes.OK
 
 
-def _change(call: Call, backend: Backend) -> int:
+def _change(call: ToolCall, backend: Backend) -> int:
     given = call.given
     name, wanted, removed = _named(given), _wanted(given), given.all("delete-attr")
     if "id" in wanted or "id" in removed:

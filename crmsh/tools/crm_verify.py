@@ -6,7 +6,7 @@ import sys
 
 from cib.tree.xml import MalformedXml, parse_xml
 from cib.values.reports import Report
-from crmsh.caller.frame import Call, Tool, run, standard_input
+from crmsh.caller.frame import Tool, ToolCall, run, standard_input
 from crmsh.caller.opening import open_backend
 from crmsh.configuration.agents_check import check_installed_agents
 from crmsh.configuration.classic_reports import classic_lines
@@ -38,7 +38,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     source, data = _source(call)
     if call.given.has("save-xml"):
         write_whole(call.given.get("save-xml"), data, 0o600)
@@ -80,7 +80,7 @@ def _about_agents(data: bytes) -> list[Report]:
         return []
 
 
-def _source(call: Call) -> tuple[str, bytes]:
+def _source(call: ToolCall) -> tuple[str, bytes]:
     """The name of what is checked (empty where there is none) and its content."""
     given = call.given
     if given.has("xml-file"):

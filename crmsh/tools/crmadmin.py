@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import open_backend
 from crmsh.ground.durations import seconds
 from crmsh.ground.failure import Failure
@@ -36,7 +36,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     given = call.given
     if given.has("nodes"):
         # Bundled as -Nq or followed by a word, the types come as a word of their own.
@@ -78,7 +78,7 @@ def _answer(call: Call) -> int:
     return exit_codes.OK
 
 
-def _nodes(call: Call, types: str) -> int:
+def _nodes(call: ToolCall, types: str) -> int:
     given = call.given
     wanted = [word for word in types.split(",") if word] or ["cluster", "guest", "remote"]
     if "all" in wanted:

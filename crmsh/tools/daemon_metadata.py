@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.device_parameters import DEVICE_PARAMETERS
 from cib.catalogue.setting import Setting
-from crmsh.caller.frame import Call, Tool, run
-from crmsh.ground.envelope import Tag
+from crmsh.caller.frame import Tool, ToolCall, run
+from crmsh.ground.envelope import XmlTag
 from crmsh.ground.options import VERSION_LINE, UsageError
 from ipc import exit_codes
 from ipc.version import VERSION
@@ -45,7 +45,7 @@ def _run(name: str, settings: Sequence[Setting], argv: list[str] | None) -> int:
     tool = Tool(name, "the options that Pacemaker's daemon of this name describes", (), usage="metadata|version",
                 formats=("text",), words=True)  # fmt: skip
 
-    def answer(call: Call) -> int:
+    def answer(call: ToolCall) -> int:
         if call.given.words == ["version"]:
             call.write(f"CRM Version: {VERSION_LINE.removeprefix('Pacemaker ')}")  # whose third word crmsh takes
             return exit_codes.OK
@@ -57,9 +57,9 @@ def _run(name: str, settings: Sequence[Setting], argv: list[str] | None) -> int:
     return run(tool, argv, answer)
 
 
-def described(name: str, settings: Sequence[Setting]) -> Tag:
+def described(name: str, settings: Sequence[Setting]) -> XmlTag:
     """Settings as the meta-data of an agent."""
-    agent = Tag("resource-agent", name=name, version=VERSION)
+    agent = XmlTag("resource-agent", name=name, version=VERSION)
     agent.add("version", "1.1")
     agent.add("longdesc", f"Options that {name} knows", lang="en")
     agent.add("shortdesc", f"Options of {name}", lang="en")

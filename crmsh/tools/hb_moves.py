@@ -12,7 +12,7 @@ from collections.abc import Callable
 from crmsh.actions.editing import edit, read_copy
 from crmsh.actions.home_nodes import Share, give_away, held, take_over
 from crmsh.backend import own_name
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import live_backend, open_backend
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.failure import Failure
@@ -56,7 +56,7 @@ def share_held() -> str:
     return held(read_copy(backend), own_name(backend))
 
 
-def _move(call: Call, change: Move, *, is_told: bool) -> int:
+def _move(call: ToolCall, change: Move, *, is_told: bool) -> int:
     words = call.given.words or ["all"]
     if len(words) > 1 or words[0] not in SHARES:
         raise Failure(exit_codes.ERROR, f"wrong resources ({' '.join(words)}): expected {_USAGE}")

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from cib.errors import CibError
 from cib.tree.xml import Element, parse
-from crmsh.caller.frame import Call
+from crmsh.caller.frame import ToolCall
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
 
 
-def parse_given(call: Call, data: bytes, source: str, refusal: str) -> Element:
+def parse_given(call: ToolCall, data: bytes, source: str, refusal: str) -> Element:
     """Return the root element; raises Failure with the tool's sentence, and why, where it is no XML."""
     try:
         return parse(data, source)
@@ -17,6 +17,6 @@ def parse_given(call: Call, data: bytes, source: str, refusal: str) -> Element:
         raise unreadable(call, refusal, str(error)) from None
 
 
-def unreadable(call: Call, refusal: str, reason: str) -> Failure:
+def unreadable(call: ToolCall, refusal: str, reason: str) -> Failure:
     """Return what ends a tool that can't read its input. Programs get the tool's sentence alone."""
     return Failure(exit_codes.DATA_ERROR, refusal, () if call.as_xml else (reason,))

@@ -20,7 +20,7 @@ from cib.values.date_forms import (
 )
 from cib.values.dates import add_duration, parse_moment
 from cib.values.scalars import ValueFormatError
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import REQUIRED, Option
 from ipc import exit_codes
@@ -54,7 +54,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     given, now, zone = call.given, int(time.time()), zone_here()
     form = next((form for option, form in _FORMS if given.has(option)), CALENDAR)
 
@@ -82,7 +82,7 @@ def _answer(call: Call) -> int:
     return exit_codes.OK
 
 
-def _moment(call: Call, zone: tzinfo, now: int) -> tuple[int, tzinfo] | None:
+def _moment(call: ToolCall, zone: tzinfo, now: int) -> tuple[int, tzinfo] | None:
     """The date that all is about, with its zone; None where neither one nor the present was asked for."""
     given = call.given
     if not given.has("date"):
@@ -94,7 +94,7 @@ def _moment(call: Call, zone: tzinfo, now: int) -> tuple[int, tzinfo] | None:
         raise _invalid(call, "date/time", text, error) from None
 
 
-def _tell_period(call: Call, text: str, zone: tzinfo, now: int, shown: Shown) -> None:
+def _tell_period(call: ToolCall, text: str, zone: tzinfo, now: int, shown: Shown) -> None:
     try:
         start, end = parse_period(text, zone, now)
     except ValueFormatError as error:
@@ -104,13 +104,13 @@ def _tell_period(call: Call, text: str, zone: tzinfo, now: int, shown: Shown) ->
     call.say(f"Period: {shown(start)} to {shown(end)}\n")
 
 
-def _tell(call: Call, element: str, title: str, text: str) -> None:
+def _tell(call: ToolCall, element: str, title: str, text: str) -> None:
     if call.as_xml:
         call.root.add(element, text)
     call.say(f"{title}: {text}\n")
 
 
-def _invalid(call: Call, kind: str, text: str, error: ValueFormatError) -> Failure:
+def _invalid(call: ToolCall, kind: str, text: str, error: ValueFormatError) -> Failure:
     # Programs look for the one sentence in the XML.
     details = () if call.as_xml or not text else (str(error),)
     return Failure(exit_codes.INVALID_PARAMETER, f"Invalid {kind} specified: {text}", details)

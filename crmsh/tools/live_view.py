@@ -33,7 +33,7 @@ USUAL_COLUMNS, USUAL_ROWS = 80, 24
 Render = Callable[[bytes, "LiveParts | None"], str]
 
 
-class LiveDocument:
+class WatchedDocument:
     """The document as the watch keeps it: patches are applied, anything unfitting asks for it anew."""
 
     def __init__(self) -> None:
@@ -70,7 +70,7 @@ class LiveDocument:
 
 def watch(backend: Backend, render: Render, out: TextIO) -> int:
     """Draw until q or Ctrl-C, or until the cluster on this node goes away."""
-    document = LiveDocument()
+    document = WatchedDocument()
     lock = threading.Lock()
     changed = threading.Event()
     ended: list[ClientError] = []

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 
 from cib.values.parameter_digests import FEATURE_SET
-from crmsh.caller.frame import Call, Tool, need_own_process, run
+from crmsh.caller.frame import Tool, ToolCall, need_own_process, run
 from crmsh.caller.opening import open_backend
 from crmsh.ground.options import REQUIRED, VERSION_LINE, Option, UsageError
 from crmsh.joining import service
@@ -35,7 +35,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     if call.given.has("features"):
         call.say(f"{VERSION_LINE} Supporting v{FEATURE_SET}: {' '.join(FEATURES)}\n")
     elif call.given.has("shutdown"):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.joining import service
 from crmsh.placing import machine
 from crmsh.placing.installation import package_home
@@ -66,12 +66,12 @@ def main_take_back(argv: list[str] | None = None) -> int:
     return run(TAKE_BACK, argv, lambda call: _tell(call, machine.release, "is back in its place"))
 
 
-def _install(call: Call) -> int:
+def _install(call: ToolCall) -> int:
     call.say("".join(f"{line}\n" for line in machine.install()))
     return exit_codes.OK
 
 
-def _uninstall(_call: Call) -> int:
+def _uninstall(_call: ToolCall) -> int:
     if package_home() is None:  # a package's own scripts have done it
         _stop_all()
     machine.uninstall()
@@ -86,6 +86,6 @@ def _stop_all() -> None:
         service.run_program(["systemctl", "disable", "--now", *beside])
 
 
-def _tell(call: Call, change: Callable[[], list[Path]], what: str) -> int:
+def _tell(call: ToolCall, change: Callable[[], list[Path]], what: str) -> int:
     call.say("".join(f"{path}: the other package's {what}\n" for path in change()))
     return exit_codes.OK

@@ -23,7 +23,7 @@ from crmsh.history.kept_inputs import kept_inputs
 from crmsh.history.log_files import lines_between
 from crmsh.history.source import INCIDENTS, INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, log_of, zone_name
 from crmsh.report.masking import Masking
-from crmsh.report.request import Request
+from crmsh.report.request import ReportRequest
 from crmsh.tools.crm_mon import status_text
 from ipc.directories import NodeDirectories
 from ipc.version import VERSION
@@ -38,7 +38,7 @@ COMMAND_S_MAX = 20
 class NodePart:
     """Writes this node's files into a directory. `problems`: what could not be had, in sentences."""
 
-    def __init__(self, into: Path, request: Request, backend: Backend, directories: NodeDirectories) -> None:
+    def __init__(self, into: Path, request: ReportRequest, backend: Backend, directories: NodeDirectories) -> None:
         self._into = into
         self._request = request
         self._backend = backend

@@ -8,7 +8,7 @@ import sys
 from crmsh.agents.agent_process import Answered, ask_agent
 from crmsh.agents.by_hand import TIMEOUT_MS, UNNAMED, operation_of, tell_result
 from crmsh.backend import Backend
-from crmsh.caller.frame import Call
+from crmsh.caller.frame import ToolCall
 from crmsh.caller.opening import refuse_beside_the_node
 from crmsh.ground.durations import seconds
 from crmsh.ground.failure import Failure
@@ -33,7 +33,7 @@ _ONLY_LOOK = ("validate-all", "monitor")
 _STATUS_WORDS = {OperationStatus.DONE: "complete", OperationStatus.TIMEOUT: "Timed Out"}
 
 
-def by_hand(call: Call, backend: Backend) -> int:
+def by_hand(call: ToolCall, backend: Backend) -> int:
     """Run what the options ask for; the agent's exit code is ours. Raises Failure, UsageError."""
     given = call.given
     option = next(name for name in ACTIONS if given.has(name))
@@ -65,7 +65,7 @@ def by_hand(call: Call, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _ended(call: Call, code: int, last: str) -> int:
+def _ended(call: ToolCall, code: int, last: str) -> int:
     call.errors.append(last)
     call.whole = True
     return call.fail(code, ())
@@ -82,7 +82,7 @@ def _refuse_active(data: bytes, name: str, action: str) -> None:
         )
 
 
-def _add(call: Call, option: str, operation: Operation, ran: Answered, overrides: dict[str, str]) -> None:
+def _add(call: ToolCall, option: str, operation: Operation, ran: Answered, overrides: dict[str, str]) -> None:
     agent = operation.agent
     action = call.root.add(
         "resource-agent-action", action=option, class_=agent.standard, type=agent.type,

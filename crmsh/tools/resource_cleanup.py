@@ -8,12 +8,12 @@ from crmsh.actions.editing import ActionError, read_copy
 from crmsh.actions.leftovers import resources_left
 from crmsh.actions.parameters import found_resource
 from crmsh.backend import Backend
-from crmsh.caller.frame import Call
+from crmsh.caller.frame import ToolCall
 from crmsh.configuration.working_copy import WorkingCopy
 from ipc import exit_codes
 
 
-def cleanup(call: Call, backend: Backend) -> int:
+def cleanup(call: ToolCall, backend: Backend) -> int:
     """Clean up, and say what where, in the words that programs look for."""
     given, copy = call.given, read_copy(backend)
     resource, node = given.get("resource"), given.get("node")

@@ -8,7 +8,7 @@ from collections.abc import Collection
 from cib.values.parameter_digests import DEFAULT_SECRETS, digest_parameters, filter_parameters
 from crmsh.agents.by_hand import operation_of, primitive_of
 from crmsh.backend import Backend
-from crmsh.caller.frame import Call
+from crmsh.caller.frame import ToolCall
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import named_values
 from ipc import exit_codes
@@ -17,7 +17,7 @@ from pengine.run.nodes import find_node
 _WORDS = {"all": "all parameters", "nonprivate": "non-private parameters", "nonreloadable": "non-reloadable parameters"}
 
 
-def digests(call: Call, backend: Backend) -> int:
+def digests(call: ToolCall, backend: Backend) -> int:
     """Print the digests of a resource's parameters on a node. Raises Failure."""
     given = call.given
     name, node = given.get("resource"), given.get("node")

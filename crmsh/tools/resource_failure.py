@@ -13,7 +13,7 @@ from cib.tree.xml import parse_xml, remove_element, to_line
 from cib.typed.status_view import recorded_agent, resource_history, transient_attributes
 from cib.values.attribute_names import fail_count_name, last_failure_name
 from crmsh.backend import Backend
-from crmsh.caller.frame import Call
+from crmsh.caller.frame import ToolCall
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import UsageError
@@ -27,7 +27,7 @@ _KEY = "0:0:0:00000000-0000-0000-0000-000000000000"
 """Of no transition; 0 was expected."""
 
 
-def fail(call: Call, backend: Backend) -> int:
+def fail(call: ToolCall, backend: Backend) -> int:
     """Record a failure where the resource runs, and count it."""
     data, name, node = backend.read(), call.given.get("resource"), call.given.get("node")
     copy = WorkingCopy.from_bytes(data)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from cib.document import Document
 from crmsh.backend import Backend
-from crmsh.caller.frame import Call
+from crmsh.caller.frame import ToolCall
 from crmsh.status.blocks import when
 from crmsh.status.codes import status_text
 from crmsh.status.model import ResourceView
@@ -77,7 +77,7 @@ def operation_lines(
     return lines
 
 
-def history(call: Call, backend: Backend) -> int:
+def history(call: ToolCall, backend: Backend) -> int:
     """Print the operations, one a line, or as XML."""
     given, data = call.given, backend.read()
     resource, node, everything = given.get("resource"), given.get("node"), given.has("list-all-operations")

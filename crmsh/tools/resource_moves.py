@@ -10,7 +10,7 @@ from crmsh.actions.editing import ActionError, edit, read_copy
 from crmsh.actions.moving import ban, clear, for_the_whole, lifetime_end, node_of, prefer
 from crmsh.actions.parameters import found_resource
 from crmsh.backend import Backend
-from crmsh.caller.frame import Call
+from crmsh.caller.frame import ToolCall
 from crmsh.caller.messages import write_message
 from crmsh.configuration.nesting import Nesting
 from crmsh.configuration.working_copy import WorkingCopy
@@ -18,7 +18,7 @@ from crmsh.status.activity import active_nodes
 from ipc import exit_codes
 
 
-def _end(call: Call) -> str:
+def _end(call: ToolCall) -> str:
     if not call.given.has("lifetime"):
         return ""
     end = lifetime_end(call.given.get("lifetime"), datetime.datetime.now(datetime.UTC))
@@ -26,7 +26,7 @@ def _end(call: Call) -> str:
     return end
 
 
-def _role(call: Call, copy: WorkingCopy, name: str) -> str:
+def _role(call: ToolCall, copy: WorkingCopy, name: str) -> str:
     """Raises ActionError where a constraint for the role would have no effect."""
     if not call.given.has("promoted"):
         return "Started"
@@ -37,7 +37,7 @@ def _role(call: Call, copy: WorkingCopy, name: str) -> str:
     return "Promoted"
 
 
-def _subject(call: Call, backend: Backend) -> tuple[str, list[str]]:
+def _subject(call: ToolCall, backend: Backend) -> tuple[str, list[str]]:
     """The resource, and where it runs. Raises ActionError, also for a node that is not there."""
     copy, node = read_copy(backend), call.given.get("node")
     name = found_resource(copy, call.given.get("resource")).get("id", "")
@@ -46,7 +46,7 @@ def _subject(call: Call, backend: Backend) -> tuple[str, list[str]]:
     return name, active_nodes(copy.cib, name)
 
 
-def move(call: Call, backend: Backend) -> int:
+def move(call: ToolCall, backend: Backend) -> int:
     """Let a resource run elsewhere. Raises ActionError."""
     node = call.given.get("node")
     if not node:
@@ -60,12 +60,12 @@ def move(call: Call, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _tell_of_the_whole(call: Call, backend: Backend, name: str) -> None:
+def _tell_of_the_whole(call: ToolCall, backend: Backend, name: str) -> None:
     if not call.given.has("quiet") and (sentence := for_the_whole(read_copy(backend), name)):
         write_message(sys.stderr, "INFO", sentence)
 
 
-def ban_resource(call: Call, backend: Backend) -> int:
+def ban_resource(call: ToolCall, backend: Backend) -> int:
     """Keep a resource from a node. Raises ActionError."""
     name, here = _subject(call, backend)
     if not call.given.get("node") and len(here) != 1:
@@ -90,7 +90,7 @@ def ban_resource(call: Call, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def clear_resource(call: Call, backend: Backend) -> int:
+def clear_resource(call: ToolCall, backend: Backend) -> int:
     """Remove what move and ban made. Raises ActionError."""
     removed: list[str] = []
 

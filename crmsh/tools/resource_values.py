@@ -18,7 +18,7 @@ from crmsh.actions.parameters import (
     set_parameter,
 )
 from crmsh.backend import Backend
-from crmsh.caller.frame import Call
+from crmsh.caller.frame import ToolCall
 from crmsh.configuration.references import constraints_of
 from crmsh.configuration.sections import RESOURCES
 from crmsh.configuration.working_copy import WorkingCopy
@@ -34,13 +34,13 @@ from pengine.vocabulary import CLONE
 _IMPLIED = ("resource-stickiness", "globally-unique")
 
 
-def _tag(call: Call) -> str:
+def _tag(call: ToolCall) -> str:
     if call.given.has("meta"):
         return "meta_attributes"
     return "utilization" if call.given.has("utilization") else "instance_attributes"
 
 
-def get_value(call: Call, backend: Backend) -> int:
+def get_value(call: ToolCall, backend: Backend) -> int:
     """Print a value. Raises ActionError where there is none."""
     given, copy = call.given, read_copy(backend)
     name, element = given.get("get-parameter"), found_resource(copy, given.get("resource"))
@@ -61,7 +61,7 @@ def get_value(call: Call, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _value(call: Call, copy: WorkingCopy, element: Element, name: str) -> str | None:
+def _value(call: ToolCall, copy: WorkingCopy, element: Element, name: str) -> str | None:
     """The value that counts, which may be that of a clone, a group or the defaults; with ids, the one that is there."""
     tag, set_id, pair_id = _tag(call), call.given.get("set-name"), call.given.get("nvpair")
     own = get_parameter(element, tag, name, set_id, pair_id)
@@ -93,7 +93,7 @@ def _as_decided(copy: WorkingCopy, names: tuple[str, ...], tag: str) -> dict[str
     return {name: value for name, value in resource.meta.items() if name in said or name not in _IMPLIED}
 
 
-def set_value(call: Call, backend: Backend) -> int:
+def set_value(call: ToolCall, backend: Backend) -> int:
     """Set a value where it is, else add it. Raises ActionError, UsageError."""
     name, value = call.given.get("set-parameter"), call.given.get("value")
     if not call.given.has("value"):
@@ -120,7 +120,7 @@ def set_value(call: Call, backend: Backend) -> int:
     return exit_codes.OK
 
 
-def _tell_written(call: Call, copy: WorkingCopy, written: list[Written]) -> None:
+def _tell_written(call: ToolCall, copy: WorkingCopy, written: list[Written]) -> None:
     below = call.root.add("resource-settings")
     for done in written:
         resource = below.add(str(find_resource(copy, done.resource).tag), id=done.resource)
@@ -128,7 +128,7 @@ def _tell_written(call: Call, copy: WorkingCopy, written: list[Written]) -> None
         holder.add("nvpair", id=done.pair_id, value=done.value, name=done.name)
 
 
-def delete_value(call: Call, backend: Backend) -> int:
+def delete_value(call: ToolCall, backend: Backend) -> int:
     """Remove a value; it is no error where there is none. Raises ActionError."""
     name = call.given.get("delete-parameter")
 
@@ -150,7 +150,7 @@ def delete_value(call: Call, backend: Backend) -> int:
 # --- which resources are meant
 
 
-def _targets(call: Call, copy: WorkingCopy, element: Element, name: str, what: str) -> list[Element]:
+def _targets(call: ToolCall, copy: WorkingCopy, element: Element, name: str, what: str) -> list[Element]:
     """The resources to change: the named one, or those whose own value would override it.
 
     A clone and its primitive share meta attributes: the one that has the value is changed. Members of a group that
@@ -168,7 +168,7 @@ def _targets(call: Call, copy: WorkingCopy, element: Element, name: str, what: s
     return chosen
 
 
-def _tell_duplicates(call: Call, element: Element, name: str) -> None:
+def _tell_duplicates(call: ToolCall, element: Element, name: str) -> None:
     top = element
     while (parent := parent_of(top)) is not None and parent.tag in RESOURCES:
         top = parent
@@ -184,7 +184,7 @@ def _tell_duplicates(call: Call, element: Element, name: str) -> None:
         call.say(f"Multiple attributes match name={name}\n{lines}\n")
 
 
-def _holders(call: Call, element: Element, name: str, what: str) -> list[Element]:
+def _holders(call: ToolCall, element: Element, name: str, what: str) -> list[Element]:
     def has(one: Element) -> bool:
         return get_parameter(one, _tag(call), name) is not None
 

@@ -10,7 +10,7 @@ from cib.configuration import fencing_devices
 from crmsh.actions.editing import read_copy
 from crmsh.agents.agent_process import ask_agent
 from crmsh.agents.metadata import METADATA_TIMEOUT_MS, agent_types, ask_fence_agent
-from crmsh.caller.frame import Call, Tool, run
+from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import open_backend
 from crmsh.ground.durations import seconds
 from crmsh.ground.errors import did_you_mean
@@ -81,7 +81,7 @@ def main(argv: list[str] | None = None) -> int:
     return run(TOOL, argv, _answer)
 
 
-def _answer(call: Call) -> int:
+def _answer(call: ToolCall) -> int:
     given = call.given
     if given.has("list-installed"):
         return _list_names(call, agent_types("stonith"))
@@ -110,7 +110,7 @@ def _answer(call: Call) -> int:
     raise UsageError("no action specified: -F, -B, -U or -C NODE, -H NODE, -l NODE, -L, -I, -s DEVICE")
 
 
-def _node(call: Call, key: str) -> str:
+def _node(call: ToolCall, key: str) -> str:
     """The name of the node that an option names, in any case or by its id, as the configuration spells it."""
     word = call.given.get(key)
     by_id = call.given.has("as-node-id")
@@ -134,7 +134,7 @@ def _check_known(target: str) -> None:
         raise Failure(exit_codes.NO_SUCH, f"there is no node '{target}'{did_you_mean(target, sorted(set(known)))}")
 
 
-def _fence(call: Call, key: str) -> int:
+def _fence(call: ToolCall, key: str) -> int:
     given, target = call.given, _node(call, key)
     timeout_ms = int(seconds(given.get("timeout", "60"), "--timeout") * 1000)
     action = _ACTIONS[key]
@@ -151,7 +151,7 @@ def _fence(call: Call, key: str) -> int:
     return exit_codes.OK
 
 
-def _list_names(call: Call, names: list[str], what: str = "fence device") -> int:
+def _list_names(call: ToolCall, names: list[str], what: str = "fence device") -> int:
     count = len(names)
     if call.as_xml:
         listed = call.root.add("list", name=f"{what}s", count=count)
@@ -218,7 +218,7 @@ def _ask(device: Device, action: Literal["list", "monitor"]) -> str:
     return done.out
 
 
-def _agent(call: Call, name: str) -> str:
+def _agent(call: ToolCall, name: str) -> str:
     chosen = name or call.given.get("agent")
     if not chosen:
         raise UsageError("the agent is not named: add --agent AGENT")
@@ -229,7 +229,7 @@ def _agent(call: Call, name: str) -> str:
     return chosen
 
 
-def _metadata(call: Call, agent: str) -> int:
+def _metadata(call: ToolCall, agent: str) -> int:
     done = ask_fence_agent(agent, "metadata", {})
     if done.code or not done.out:
         raise Failure(exit_codes.ERROR, f"the agent {agent} does not describe itself: {done.err.strip()}")
@@ -239,7 +239,7 @@ def _metadata(call: Call, agent: str) -> int:
     return exit_codes.OK
 
 
-def _validate(call: Call, agent: str) -> int:
+def _validate(call: ToolCall, agent: str) -> int:
     done = ask_fence_agent(agent, "validate-all", named_values(call.given.all("option")))
     if call.as_xml:
         checked = call.root.add("validate", agent=agent, class_="stonith", valid=not done.code)
@@ -257,7 +257,7 @@ def _validate(call: Call, agent: str) -> int:
 # --- the history
 
 
-def _clean_up(call: Call) -> int:
+def _clean_up(call: ToolCall) -> int:
     """Forget what is over; what goes on stays."""
     target = _node(call, "history") if call.given.has("history") else ""
     target = "" if target in ("*", "all") else target
@@ -269,7 +269,7 @@ def _clean_up(call: Call) -> int:
     return exit_codes.OK
 
 
-def _history(call: Call) -> int:
+def _history(call: ToolCall) -> int:
     given = call.given
     target = _node(call, "history" if given.has("history") else "last")
     records = fencing_views(open_backend().client().fence_history("" if target in ("*", "all") else target))
@@ -284,7 +284,7 @@ def _history(call: Call) -> int:
     return exit_codes.OK
 
 
-def _history_xml(call: Call, target: str, records: list[FencingView]) -> None:
+def _history_xml(call: ToolCall, target: str, records: list[FencingView]) -> None:
     below = call.root.add("fence_history", target=target)
     for record in records:
         below.add(

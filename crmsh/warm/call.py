@@ -20,7 +20,7 @@ from typing import TextIO
 
 from crmsh.caller import frame
 from crmsh.warm.alone import be_known_as
-from crmsh.warm.likeness import Likeness, Refused
+from crmsh.warm.likeness import Likeness, NotAlike
 
 Main = Callable[[], int]
 """A tool's main function. It finds its arguments in `sys.argv`."""
@@ -40,7 +40,7 @@ _UNFLUSHED = 120
 """Python's own exit code when it can't write what is left."""
 
 
-class Request:
+class LaunchedCall:
     """What a launcher hands over."""
 
     __slots__ = ("arguments", "descriptors", "environment", "mask")
@@ -66,8 +66,8 @@ def carry_out(
         caller = likeness.caller(connection)
         errors = _error_handler(request.environment)
         if request.arguments[0] not in tools:
-            raise Refused
-    except Refused:
+            raise NotAlike
+    except NotAlike:
         for descriptor in request.descriptors:
             os.close(descriptor)
         connection.sendall(RESULT.pack(BY_YOURSELF))
@@ -78,7 +78,7 @@ def carry_out(
         _become(request, errors)
         _watch(connection)
         code = _run(tools[request.arguments[0]])
-    except Refused:
+    except NotAlike:
         let_go()
         connection.sendall(RESULT.pack(BY_YOURSELF))
     else:
@@ -89,7 +89,7 @@ def carry_out(
     os._exit(0)
 
 
-def _receive(connection: socket.socket) -> Request:
+def _receive(connection: socket.socket) -> LaunchedCall:
     room = socket.CMSG_SPACE(_DESCRIPTORS.size)
     data, ancillary, _, _ = connection.recvmsg(64 * 1024, room, socket.MSG_CMSG_CLOEXEC)
     if not data or not ancillary:
@@ -103,10 +103,10 @@ def _receive(connection: socket.socket) -> Request:
             raise ConnectionError("the launcher has gone")
         texts.append(more)
         missing -= len(more)
-    return Request(b"".join(texts).split(b"\0")[:-1], argument_count, mask, _DESCRIPTORS.unpack(ancillary[0][2]))
+    return LaunchedCall(b"".join(texts).split(b"\0")[:-1], argument_count, mask, _DESCRIPTORS.unpack(ancillary[0][2]))
 
 
-def _become(request: Request, errors: str) -> None:
+def _become(request: LaunchedCall, errors: str) -> None:
     """Have what the launcher's process has."""
     _put_in_place(request.descriptors[:3])
     os.fchdir(request.descriptors[3])
@@ -119,7 +119,7 @@ def _become(request: Request, errors: str) -> None:
     os.environb.update(request.environment)
     time.tzset()
     sys.argv = request.arguments
-    sys.stdin = io.TextIOWrapper(io.BufferedReader(Input(0, closefd=False)), encoding="utf-8", errors=errors)
+    sys.stdin = io.TextIOWrapper(io.BufferedReader(CallerInput(0, closefd=False)), encoding="utf-8", errors=errors)
     sys.stdout = _stream(1, "w", errors)
     sys.stderr = _stream(2, "w", "backslashreplace", 1)
 
@@ -141,11 +141,11 @@ def _close_all_but(kept: int) -> None:
 
 
 def _run(tool: Main) -> int:
-    """The exit code that a process would have had. Raises Refused where another one has to do it."""
+    """The exit code that a process would have had. Raises NotAlike where another one has to do it."""
     try:
         code = tool()
     except frame.OwnProcessNeeded:
-        raise Refused from None
+        raise NotAlike from None
     except SystemExit as ended:
         if isinstance(ended.code, str):
             sys.stderr.write(f"{ended.code}\n")
@@ -169,16 +169,16 @@ def _put_in_place(descriptors: list[int] | tuple[int, ...]) -> None:
 
 
 def _error_handler(environment: dict[bytes, bytes]) -> str:
-    """What Python does about bytes that are no text (PEP 538, 540). Raises Refused where text is not UTF-8."""
+    """What Python does about bytes that are no text (PEP 538, 540). Raises NotAlike where text is not UTF-8."""
     locale = next((value for name in (b"LC_ALL", b"LC_CTYPE", b"LANG") if (value := environment.get(name))), b"C")
     if locale in (b"C", b"POSIX"):
         return "surrogateescape"
     if locale.lower().replace(b"-", b"").partition(b".")[2] != b"utf8":
-        raise Refused
+        raise NotAlike
     return "surrogateescape" if locale.startswith(b"C.") else "strict"
 
 
-class Input(io.FileIO):
+class CallerInput(io.FileIO):
     """Standard input. What never ends is read piece by piece, since between the pieces alone a signal is heard."""
 
     def readall(self) -> bytes:

@@ -19,7 +19,7 @@ _FILES_MIN = 64
 """So many open files a caller must allow: the processes here have more open than one that has just been started."""
 
 
-class Refused(Exception):
+class NotAlike(Exception):
     """The caller is to run the tool itself."""
 
 
@@ -38,29 +38,29 @@ class Likeness:
     def caller(self, connection: socket.socket) -> int:
         """The process at the other end, if it is the same user, with the same rights, files, network and host name.
 
-        Raises Refused.
+        Raises NotAlike.
         """
         data = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)
         pid, user, _ = _CREDENTIALS.unpack(data)
         if user != os.geteuid():
-            raise Refused
+            raise NotAlike
         try:
             if _view(pid) != self._view or _status(pid)[0] != self._rights or _label(pid) != self._label:
-                raise Refused
+                raise NotAlike
         except OSError:
-            raise Refused from None
+            raise NotAlike from None
         return int(pid)
 
     def take_over(self, pid: int) -> None:
-        """Become like the caller in all that a new process would inherit. Raises Refused where that is not allowed."""
+        """Become like the caller in all that a new process would inherit. Raises NotAlike where that is not allowed."""
         try:
             self._take_over(pid)
         except (OSError, ValueError):
-            raise Refused from None
+            raise NotAlike from None
 
     def _take_over(self, pid: int) -> None:
         if 0 <= resource.prlimit(pid, resource.RLIMIT_NOFILE)[0] < _FILES_MIN:
-            raise Refused
+            raise NotAlike
         groups = _status(pid)[1]
         if groups != self._groups:
             group, others = groups
@@ -119,7 +119,7 @@ def _status(pid: int) -> tuple[list[bytes], tuple[int, list[int]]]:
         if line.startswith(b"Gid:"):
             group, *rest = map(int, line.split()[1:])
             if rest != [group] * 3:
-                raise Refused
+                raise NotAlike
         elif line.startswith(b"Groups:"):
             others = [int(word) for word in line.split()[1:]]
     return [line for line in lines if line.startswith(_RIGHTS)], (group, others)

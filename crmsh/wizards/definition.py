@@ -21,7 +21,7 @@ class UnknownWizard(ValueError):
         super().__init__(f"there is no wizard '{name}'{did_you_mean(name, names())}")
 
 
-class Parameter(Struct, frozen=True):
+class WizardParameter(Struct, frozen=True):
     """Something that a wizard asks for. `kind` is a key of `values.KINDS`."""
 
     name: str
@@ -65,7 +65,7 @@ class Wizard(Struct, frozen=True):
     category: str
     summary: str
     description: str
-    parameters: tuple[Parameter, ...]
+    parameters: tuple[WizardParameter, ...]
     includes: tuple[Include, ...]
     configuration: str
     packages: tuple[str, ...] = ()
@@ -73,11 +73,11 @@ class Wizard(Struct, frozen=True):
     preparations: tuple[Preparation, ...] = ()
 
 
-class Slot(Struct, frozen=True):
+class NamedParameter(Struct, frozen=True):
     """A parameter as people name it: with that of an included wizard in front, and with the default that holds here."""
 
     name: str
-    parameter: Parameter
+    parameter: WizardParameter
     default: str
     part: Include | None = None
 
@@ -108,7 +108,7 @@ def load(name: str) -> Wizard:
         table["category"],
         table["summary"],
         table["description"].strip(),
-        tuple(Parameter(**item) for item in table["parameters"]),
+        tuple(WizardParameter(**item) for item in table["parameters"]),
         tuple(_include(item) for item in table.get("includes", ())),
         table["configuration"],
         tuple(table.get("packages", ())),
@@ -121,12 +121,12 @@ def _include(item: dict[str, Any]) -> Include:
     return Include(item["wizard"], item.get("required", False), defaults, item.get("if_missing", ""))
 
 
-def slots(wizard: Wizard) -> list[Slot]:
+def slots(wizard: Wizard) -> list[NamedParameter]:
     """All parameters of a wizard, its own first, then those of what it includes."""
-    found = [Slot(parameter.name, parameter, parameter.default) for parameter in wizard.parameters]
+    found = [NamedParameter(parameter.name, parameter, parameter.default) for parameter in wizard.parameters]
     for include in wizard.includes:
         defaults = dict(include.defaults)
         for parameter in load(include.wizard).parameters:
             default = defaults.get(parameter.name, parameter.default)
-            found.append(Slot(f"{include.wizard}:{parameter.name}", parameter, default, include))
+            found.append(NamedParameter(f"{include.wizard}:{parameter.name}", parameter, default, include))
     return found

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from itertools import groupby
 from typing import Any
 
-from crmsh.wizards.definition import Parameter, Slot, Wizard, load, names, slots
+from crmsh.wizards.definition import NamedParameter, Wizard, WizardParameter, load, names, slots
 from crmsh.wizards.filling import fill, is_wanted
 from crmsh.wizards.finding import with_found
 from crmsh.wizards.values import KINDS
@@ -62,14 +62,14 @@ def preparations(wizard: Wizard, given: Mapping[str, str]) -> list[tuple[str, st
     return [installing, *steps] if wizard.packages else steps
 
 
-def _slot_lines(slot: Slot) -> list[str]:
+def _slot_lines(slot: NamedParameter) -> list[str]:
     default = default_in_words(slot)
     mark = " (required)" if slot.required else f" (default: {default})" if default else ""
     example = f", as {slot.parameter.example}" if slot.parameter.example else ""
     return [f"  {slot.name}{mark}", f"      {slot.parameter.summary}: {KINDS[slot.parameter.kind].expected}{example}"]
 
 
-def default_in_words(slot: Slot) -> str:
+def default_in_words(slot: NamedParameter) -> str:
     """What is taken where nothing is given, with other parameters in it as `<name>`."""
     return re.sub(r"{{ (\w+) }}", r"<\1>", slot.default)
 
@@ -100,13 +100,13 @@ def as_value(wizard: Wizard) -> dict[str, Any]:
     return {**as_entry(wizard), "preparations": before, "steps": steps}
 
 
-def _step(name: str, summary: str, required: bool, parameters: list[tuple[Parameter, str]]) -> dict[str, Any]:
+def _step(name: str, summary: str, required: bool, parameters: list[tuple[WizardParameter, str]]) -> dict[str, Any]:
     named = {"name": name} if name else {}
     values = [_parameter(parameter, default) for parameter, default in parameters]
     return {"longdesc": "", "parameters": values, "required": required, "shortdesc": summary, **named}
 
 
-def _parameter(parameter: Parameter, default: str) -> dict[str, Any]:
+def _parameter(parameter: WizardParameter, default: str) -> dict[str, Any]:
     value = {
         "advanced": False,
         "example": parameter.example,

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from cib.values.scalars import is_true
 from crmsh.ground.errors import did_you_mean
-from crmsh.wizards.definition import Preparation, Slot, Wizard, load, slots
+from crmsh.wizards.definition import NamedParameter, Preparation, Wizard, load, slots
 from crmsh.wizards.rendering import render_commands, render_lines, render_value
 from crmsh.wizards.values import KINDS, is_valid
 
@@ -17,7 +17,7 @@ Values = dict[str, Value]
 """By the parameter's name; an empty text where nothing was given."""
 
 
-class Refused(ValueError):
+class WizardError(ValueError):
     """A wizard cannot do with what was given; `problems` says why, a sentence for each parameter."""
 
     def __init__(self, problems: Sequence[str]) -> None:
@@ -60,18 +60,18 @@ class Filled:
         return {**self._own, **{name.replace("-", "_"): values for name, values in self._parts.items()}}
 
 
-def is_wanted(slot: Slot, given: Mapping[str, str]) -> bool:
+def is_wanted(slot: NamedParameter, given: Mapping[str, str]) -> bool:
     """Whether the part of the wizard that the parameter belongs to is made at all."""
     part = slot.part
     return part is None or part.required or any(name.startswith(f"{part.wizard}:") for name in given)
 
 
-def example_of(slot: Slot) -> str:
+def example_of(slot: NamedParameter) -> str:
     """`, as NAME=VALUE`, for what a person is told."""
     return f", as {slot.name}={slot.parameter.example}" if slot.parameter.example else ""
 
 
-def problem_of(slot: Slot, text: str, nodes: Sequence[str]) -> str:
+def problem_of(slot: NamedParameter, text: str, nodes: Sequence[str]) -> str:
     """What is wrong with the value of a parameter; empty: nothing."""
     kind = slot.parameter.kind
     if not is_valid(kind, text):
@@ -81,7 +81,7 @@ def problem_of(slot: Slot, text: str, nodes: Sequence[str]) -> str:
     return ""
 
 
-def _missing(slot: Slot) -> str:
+def _missing(slot: NamedParameter) -> str:
     if not slot.required:
         return ""
     expected = KINDS[slot.parameter.kind].expected
@@ -89,7 +89,7 @@ def _missing(slot: Slot) -> str:
 
 
 def fill(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str] = ()) -> Filled:
-    """Check what was given and complete it by the defaults. Raises Refused with everything that is wrong.
+    """Check what was given and complete it by the defaults. Raises WizardError with everything that is wrong.
 
     `nodes`: the cluster's, where they are known.
     """
@@ -116,5 +116,5 @@ def fill(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str] = ()) ->
             texts[slot.name] = text
         values[slot.parameter.name] = is_true(text) if text and slot.parameter.kind == "boolean" else text
     if problems:
-        raise Refused(problems)
+        raise WizardError(problems)
     return Filled(wizard, texts, own, parts)

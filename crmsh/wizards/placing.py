@@ -8,7 +8,7 @@ from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.objects import Colocation, ConfigurationObject, Container, Location, Order, Primitive
 from crmsh.language.parse import parse_line
 from crmsh.language.script import logical_lines
-from crmsh.wizards.filling import Filled, Refused
+from crmsh.wizards.filling import Filled, WizardError
 
 Named = Primitive | Container | Location | Colocation | Order
 
@@ -19,7 +19,7 @@ def objects_of(filled: Filled) -> list[ConfigurationObject]:
 
 
 def place(copy: WorkingCopy, filled: Filled) -> None:
-    """Add the wizard's objects, all or none. Raises Refused where an id is taken, LanguageError."""
+    """Add the wizard's objects, all or none. Raises WizardError where an id is taken, LanguageError."""
     things = objects_of(filled)
     problems: list[str] = []
     made: set[str] = set()
@@ -35,7 +35,7 @@ def place(copy: WorkingCopy, filled: Filled) -> None:
             )
         made.add(thing.id)
     if problems:
-        raise Refused(problems)
+        raise WizardError(problems)
     load_objects(copy, things, "update")
 
 

@@ -12,7 +12,7 @@ from cib.values.scalars import ValueFormatError, is_false, is_true, parse_interv
 _ID = re.compile(r"[A-Za-z_][\w.-]*", re.ASCII)
 
 
-class Kind(NamedTuple):
+class ValueKind(NamedTuple):
     """A kind of value: what is expected, in words, and whether a text is one."""
 
     expected: str
@@ -40,17 +40,17 @@ def _is_number(text: str) -> bool:
 
 
 KINDS = {
-    "string": Kind("a text", lambda text: True),
-    "resource": Kind(
+    "string": ValueKind("a text", lambda text: True),
+    "resource": ValueKind(
         "an id of letters, digits, '_', '-' and '.', with a letter first", lambda text: bool(_ID.fullmatch(text))
     ),
-    "node": Kind("the name of a node", lambda text: not any(char.isspace() for char in text)),
-    "ip_address": Kind("an IPv4 or IPv6 address", _is_address),
-    "integer": Kind("a whole number", _is_number),
-    "port": Kind("a port from 1 to 65535", lambda text: _is_number(text) and 0 < int(text[:6]) < 65536),
-    "path": Kind("a path from the root directory on", lambda text: text.startswith("/")),
-    "time": Kind("a time such as 30s or 5min", _is_time),
-    "boolean": Kind("yes or no", lambda text: is_true(text) or is_false(text)),
+    "node": ValueKind("the name of a node", lambda text: not any(char.isspace() for char in text)),
+    "ip_address": ValueKind("an IPv4 or IPv6 address", _is_address),
+    "integer": ValueKind("a whole number", _is_number),
+    "port": ValueKind("a port from 1 to 65535", lambda text: _is_number(text) and 0 < int(text[:6]) < 65536),
+    "path": ValueKind("a path from the root directory on", lambda text: text.startswith("/")),
+    "time": ValueKind("a time such as 30s or 5min", _is_time),
+    "boolean": ValueKind("yes or no", lambda text: is_true(text) or is_false(text)),
 }
 
 

@@ -105,7 +105,7 @@ class ToController(msgspec.Struct, frozen=True, tag=True):
     message: HeartbeatToController
 
 
-class ToExecutor(msgspec.Struct, frozen=True, tag=True):
+class TellExecutor(msgspec.Struct, frozen=True, tag=True):
     """Tell lrmd; dropped when it is not attached."""
 
     message: SupervisorToChild
@@ -124,17 +124,19 @@ class KillProcess(msgspec.Struct, frozen=True, tag=True):
     pid: int
 
 
-class Exit(msgspec.Struct, frozen=True, tag=True):
+class EndHeartbeat(msgspec.Struct, frozen=True, tag=True):
     """End the daemon. Nothing is performed after it."""
 
     code: int
     reason: str
 
 
-class Leave(msgspec.Struct, frozen=True, tag=True):
+class SayGoodbye(msgspec.Struct, frozen=True, tag=True):
     """To the messaging layer: nothing runs here any more, say goodbye to the peers and exit."""
 
     reason: str
 
 
-SupervisorEffect = ToController | ToExecutor | StartProcess | KillProcess | SetTimer | CancelTimer | Exit | Leave | Note
+SupervisorEffect = (
+    ToController | TellExecutor | StartProcess | KillProcess | SetTimer | CancelTimer | EndHeartbeat | SayGoodbye | Note
+)

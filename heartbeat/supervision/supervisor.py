@@ -21,19 +21,19 @@ from heartbeat.supervision.events import (
     ChildDetached,
     CompanyChanged,
     ControllerTold,
+    EndHeartbeat,
     ExecutorReported,
-    Exit,
     KillProcess,
-    Leave,
     ProcessExited,
     ProcessStarted,
     ProcessStarved,
+    SayGoodbye,
     StartProcess,
     StopNodeAsked,
     SupervisorEffect,
     SupervisorEvent,
+    TellExecutor,
     ToController,
-    ToExecutor,
 )
 from ipc.note import Level, Note
 from ipc.patience import Patience
@@ -71,7 +71,7 @@ _LAST_CALL_TIMER = "supervisor.last_call"
 _MACHINE_TIMER = "supervisor.machine"
 
 
-class Phase(Enum):
+class NodePhase(Enum):
     """Where the node is between its start and its end; it only goes forward."""
 
     RUNNING = "running"
@@ -125,7 +125,7 @@ class Supervisor:
 
     def __init__(self, crmd_restart_bound_ms: int = 5000) -> None:
         self._crmd_restart_bound_ms = crmd_restart_bound_ms
-        self._phase = Phase.RUNNING
+        self._phase = NodePhase.RUNNING
         self._lrmd = _Child("lrmd")
         self._crmd = _Child("crmd")
         self._controller: PeerState = "gone"
@@ -146,7 +146,7 @@ class Supervisor:
         """By timer: the last one that was set."""
 
     @property
-    def phase(self) -> Phase:
+    def phase(self) -> NodePhase:
         """Where the node is between its start and its end."""
         return self._phase
 
@@ -167,14 +167,14 @@ class Supervisor:
         The first time this needs an executor that is empty or settled, and a controller. Later deaths of the two
         leave the node in the cluster, and so does stopping, until all is stopped.
         """
-        return self._was_ready and self._phase is not Phase.OVER
+        return self._was_ready and self._phase is not NodePhase.OVER
 
     @property
     def processes(self) -> tuple[tuple[str, str], ...]:
         """Name and state of each child, for `heartbeat status`; first the node itself, when it is stopping."""
         phase = self._phase
-        following = {Phase.MOVING: f": {self._waits}" if self._waits else "", Phase.EMPTYING: _EMPTYING_BOUND}
-        stopping = (("node", phase.value + following.get(phase, "")),) if phase is not Phase.RUNNING else ()
+        following = {NodePhase.MOVING: f": {self._waits}" if self._waits else "", NodePhase.EMPTYING: _EMPTYING_BOUND}
+        stopping = (("node", phase.value + following.get(phase, "")),) if phase is not NodePhase.RUNNING else ()
         return (*stopping, *((child.name, _describe(child)) for child in (self._lrmd, self._crmd)))
 
     def handle(self, event: SupervisorEvent, now: Milliseconds) -> list[SupervisorEffect]:
@@ -251,14 +251,14 @@ class Supervisor:
                 return
             effects.append(CancelTimer(_BOUND_TIMER))
             self._controller = "up"
-            if self._phase is Phase.MOVING:
+            if self._phase is NodePhase.MOVING:
                 effects.append(ToController(StopRequested(self._stop_reason)))
             return
         self._executor_empty = self._executor_settled = False  # what an earlier lrmd said no longer counts
-        if self._phase is Phase.EMPTYING:
-            effects.append(ToExecutor(StopEverything(self._stop_reason, self.left_running)))
+        if self._phase is NodePhase.EMPTYING:
+            effects.append(TellExecutor(StopEverything(self._stop_reason, self.left_running)))
         elif self._surrender_reason:
-            effects.append(ToExecutor(StopEverything(self._surrender_reason)))
+            effects.append(TellExecutor(StopEverything(self._surrender_reason)))
 
     def _detached(self, child: _Child, pid: int, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
         """The connection ended. Usually the process did too, which the shell tells next; else it may come back."""
@@ -293,18 +293,18 @@ class Supervisor:
         if child is self._crmd:
             effects.append(CancelTimer(_SILENCE_TIMER))
             self._controller_down(now, effects)
-        elif self._phase is Phase.EMPTYING and len(child.deaths) >= DEATHS_MAX:
+        elif self._phase is NodePhase.EMPTYING and len(child.deaths) >= DEATHS_MAX:
             self._leave_without_goodbye(f"lrmd died {len(child.deaths)} times while it stopped resources", effects)
-        if child is self._lrmd or self._phase in (Phase.RUNNING, Phase.MOVING):
+        if child is self._lrmd or self._phase in (NodePhase.RUNNING, NodePhase.MOVING):
             self._respawn(child, now, effects)
 
     def _is_wanted_end(self, child: _Child) -> bool:
-        return self._phase is Phase.OVER or (
-            child is self._lrmd and self._phase is Phase.EMPTYING and self._executor_empty
+        return self._phase is NodePhase.OVER or (
+            child is self._lrmd and self._phase is NodePhase.EMPTYING and self._executor_empty
         )
 
     def _respawn(self, child: _Child, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        if self._phase is Phase.OVER:
+        if self._phase is NodePhase.OVER:
             return
         if child is self._crmd and self._surrender_reason:
             child.state = ChildState.WAITING  # it is started when everything is stopped
@@ -333,7 +333,7 @@ class Supervisor:
     def _controller_down(self, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
         if len(_recent(self._crmd.deaths, now)) >= DEATHS_MAX:
             self._controller_gone(now, effects)
-        elif self._controller == "up" and not self._fencing and self._phase is Phase.EMPTYING:
+        elif self._controller == "up" and not self._fencing and self._phase is NodePhase.EMPTYING:
             self._controller = "emptying"
         elif self._controller == "up":
             self._controller = "restarting"
@@ -344,7 +344,7 @@ class Supervisor:
             return
         effects.append(CancelTimer(_BOUND_TIMER))
         self._controller = "gone"
-        if self._phase is Phase.MOVING:
+        if self._phase is NodePhase.MOVING:
             self._empty(now, effects)
         self._surrender("crmd is gone and nothing fences this node", now, effects)
 
@@ -353,9 +353,9 @@ class Supervisor:
 
         A node that is alone goes on as it is: nobody would take over, and crmd may come back.
         """
-        if self._fencing or self._phase is Phase.OVER or self._surrender_reason:
+        if self._fencing or self._phase is NodePhase.OVER or self._surrender_reason:
             return
-        if self._phase is Phase.EMPTYING:
+        if self._phase is NodePhase.EMPTYING:
             self._controller = "emptying"  # until it leaves, or its time to stop is over
             return
         if not self._accompanied:
@@ -365,7 +365,7 @@ class Supervisor:
         effects.append(_note("error", "node.surrender", f"Everything here is stopped: {reason}", self._crmd))
         effects.append(SetTimer(_SURRENDER_TIMER, Milliseconds(now + SURRENDER_MS_MAX)))
         if self._lrmd.state is ChildState.ATTACHED:
-            effects.append(ToExecutor(StopEverything(reason)))
+            effects.append(TellExecutor(StopEverything(reason)))
 
     def _surrendered(self, effects: list[SupervisorEffect]) -> None:
         """The peers may take over, and crmd begins anew."""
@@ -379,7 +379,7 @@ class Supervisor:
     # leaving
 
     def _stop_asked(self, reason: str, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        if self._phase is not Phase.RUNNING:
+        if self._phase is not NodePhase.RUNNING:
             return
         self._stop_reason = reason
         effects.append(Note("notice", "node.stopping", f"This node stops: {reason}"))
@@ -388,7 +388,7 @@ class Supervisor:
             effects.append(CancelTimer(_SURRENDER_TIMER))
             self._empty(now, effects)
             return
-        self._enter(Phase.MOVING, MOVING_MS_MAX, now, effects)
+        self._enter(NodePhase.MOVING, MOVING_MS_MAX, now, effects)
         if self._crmd.state is ChildState.ATTACHED:
             effects.append(ToController(StopRequested(reason)))
 
@@ -400,33 +400,33 @@ class Supervisor:
             effects.append(SetTimer(_MACHINE_TIMER, Milliseconds(now + within_ms)))
 
     def _controller_ready(self, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        if self._phase is Phase.RUNNING:
+        if self._phase is NodePhase.RUNNING:
             self._stop_reason = "the controller asks for it"
-        if self._phase in (Phase.RUNNING, Phase.MOVING):
+        if self._phase in (NodePhase.RUNNING, NodePhase.MOVING):
             self._empty(now, effects)
 
     def _empty(self, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
-        self._enter(Phase.EMPTYING, EMPTYING_MS_MAX, now, effects)
+        self._enter(NodePhase.EMPTYING, EMPTYING_MS_MAX, now, effects)
         if self._lrmd.state is ChildState.ATTACHED:
-            effects.append(ToExecutor(StopEverything(self._stop_reason, self.left_running)))
+            effects.append(TellExecutor(StopEverything(self._stop_reason, self.left_running)))
 
     def _leave(self, child: _Child, effects: list[SupervisorEffect]) -> None:
         """The safety of a goodbye: lrmd reported that it is empty, and has exited since, so nothing can start."""
-        if self._phase is Phase.OVER:
+        if self._phase is NodePhase.OVER:
             return
         assert child is self._lrmd
-        self._phase = Phase.OVER
+        self._phase = NodePhase.OVER
         effects.append(CancelTimer(_PHASE_TIMER))
-        effects.append(Leave(self._stop_reason))
+        effects.append(SayGoodbye(self._stop_reason))
 
     def _leave_without_goodbye(self, reason: str, effects: list[SupervisorEffect]) -> None:
         """Something may still be active here: the peers must take this node for lost, and fence it if they fence."""
-        self._phase = Phase.OVER
+        self._phase = NodePhase.OVER
         text = f"This node leaves without a goodbye, so that the others treat it as lost: {reason}"
         effects.append(Note("critical", "node.failed_stop", text))
-        effects.append(Exit(1, reason))
+        effects.append(EndHeartbeat(1, reason))
 
-    def _enter(self, phase: Phase, limit_ms: int, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
+    def _enter(self, phase: NodePhase, limit_ms: int, now: Milliseconds, effects: list[SupervisorEffect]) -> None:
         self._phase = phase
         effects.append(Note("info", "node.phase", f"This node is {phase.value}"))
         effects.append(SetTimer(_PHASE_TIMER, Milliseconds(now + limit_ms)))
@@ -465,20 +465,20 @@ class Supervisor:
             text = f"crmd has not turned for {HANG_MS} ms: it is killed and started again"
             effects.append(_note("error", "process.hangs", text, self._crmd))
             effects.append(KillProcess(self._crmd.name, self._crmd.pid))
-        elif name == _PHASE_TIMER and self._phase is Phase.MOVING and self._crmd.state is ChildState.ATTACHED:
+        elif name == _PHASE_TIMER and self._phase is NodePhase.MOVING and self._crmd.state is ChildState.ATTACHED:
             # It has its own bound (shutdown-escalation) and knows what is to be left alone; one that hangs is killed.
             effects.append(SetTimer(_PHASE_TIMER, Milliseconds(now + MOVING_MS_MAX)))
-        elif name == _PHASE_TIMER and self._phase is Phase.MOVING:
+        elif name == _PHASE_TIMER and self._phase is NodePhase.MOVING:
             text = "crmd did not move the resources away in time; lrmd stops them"
             effects.append(Note("error", "node.moving_timeout", text))
             self._empty(now, effects)
-        elif name == _PHASE_TIMER and self._phase is Phase.EMPTYING:
+        elif name == _PHASE_TIMER and self._phase is NodePhase.EMPTYING:
             self._leave_without_goodbye("lrmd did not stop all resources in time", effects)
-        elif name == _LAST_CALL_TIMER and self._phase is Phase.MOVING:
+        elif name == _LAST_CALL_TIMER and self._phase is NodePhase.MOVING:
             text = "The machine goes down before the resources have moved away; lrmd stops them"
             effects.append(Note("error", "node.moving_timeout", text))
             self._empty(now, effects)
-        elif name == _MACHINE_TIMER and self._phase is not Phase.OVER:
+        elif name == _MACHINE_TIMER and self._phase is not NodePhase.OVER:
             self._leave_without_goodbye("the machine goes down, and not all resources are stopped", effects)
 
 

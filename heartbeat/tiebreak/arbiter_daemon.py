@@ -13,13 +13,13 @@ from typing import TextIO
 import msgspec
 
 from heartbeat.authkeys import AuthKeys, read_authkeys
-from heartbeat.datagram_seal import SALT_BYTES, DatagramOpener, DatagramSealer, Refused
+from heartbeat.datagram_seal import SALT_BYTES, DatagramOpener, DatagramRefused, DatagramSealer
 from heartbeat.links_config import UDP_PORT_DEFAULT
 from heartbeat.lock_file import take_lock
 from heartbeat.messages import Member
 from heartbeat.realtime import boot_clock
 from heartbeat.refusals import Refusals
-from heartbeat.tiebreak.arbiter import Arbiter, Vote
+from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
 from heartbeat.tiebreak.messages import Ask
 from ipc.directories import NodeDirectories
 from ipc.note import Note, render
@@ -33,26 +33,26 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(Ask).decode
 
 
-class Kept(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class ArbiterState(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """What must survive a power cut, as JSON."""
 
     generation: int
     """Of this arbiter: it grows with each start."""
-    votes: dict[str, Vote] = {}
+    votes: dict[str, CastingVote] = {}
 
 
-def read_kept(path: Path) -> Kept:
+def read_kept(path: Path) -> ArbiterState:
     """What is on the disk. Raises OSError, or ValueError with what is wrong."""
     try:
-        return msgspec.json.decode(path.read_bytes(), type=Kept)
+        return msgspec.json.decode(path.read_bytes(), type=ArbiterState)
     except FileNotFoundError:
-        return Kept(int(time.time()))
+        return ArbiterState(int(time.time()))
     except msgspec.MsgspecError as error:
         text = f"{path}: {error}; expected what an arbiter wrote. Remove the file while both nodes hear each other"
         raise ValueError(text) from error
 
 
-def write_kept(path: Path, kept: Kept) -> None:
+def write_kept(path: Path, kept: ArbiterState) -> None:
     """When this returns, it is there. Raises OSError."""
     new = path.with_suffix(".new")
     with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600), "wb") as file:
@@ -74,7 +74,7 @@ class Served:
         """Raises OSError or ValueError when what is on the disk can't be used."""
         kept = read_kept(path)
         self._path = path
-        self._kept = Kept(kept.generation + 1, kept.votes)
+        self._kept = ArbiterState(kept.generation + 1, kept.votes)
         write_kept(path, self._kept)
         self._me = Member(name, self._kept.generation)
         self._arbiter = Arbiter(self._me, kept.votes, boot_clock())
@@ -99,22 +99,22 @@ class Served:
             opened = self._opener.open(data, "arbiter")
             ask = _decode(opened.payload)
             if ask.sender != opened.sender:
-                raise Refused(f"{opened.sender.name} speaks for {ask.sender.name}")
-        except (Refused, msgspec.MsgspecError) as error:
+                raise DatagramRefused(f"{opened.sender.name} speaks for {ask.sender.name}")
+        except (DatagramRefused, msgspec.MsgspecError) as error:
             note = self._refusals.count(source, str(error), boot_clock())
             if note is not None:
                 self.note(note)
             return None
         answer = self._arbiter.asked(ask, boot_clock())
         if self._arbiter.votes != self._kept.votes:
-            before, self._kept = self._kept, Kept(self._me.generation, dict(self._arbiter.votes))
+            before, self._kept = self._kept, ArbiterState(self._me.generation, dict(self._arbiter.votes))
             write_kept(self._path, self._kept)
             self._tell(before)
         return None if answer is None else self._sealer.seal(_encode(answer))
 
-    def _tell(self, before: Kept) -> None:
+    def _tell(self, before: ArbiterState) -> None:
         for pair, vote in self._kept.votes.items():
-            if vote.holder == before.votes.get(pair, Vote()).holder:
+            if vote.holder == before.votes.get(pair, CastingVote()).holder:
                 continue
             text = f"{vote.holder} has the vote of {pair}" if vote.holder else f"Both of {pair} are together again"
             self.note(Note("notice", "arbiter.vote", text, {"holder": vote.holder}))

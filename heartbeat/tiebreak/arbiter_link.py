@@ -8,16 +8,16 @@ from collections.abc import Callable
 import msgspec
 
 from heartbeat.authkeys import AuthKeys
-from heartbeat.datagram_seal import DatagramOpener, Refused
+from heartbeat.datagram_seal import DatagramOpener, DatagramRefused
 from heartbeat.links import LinkError, resolve
 from heartbeat.links_config import ArbiterPlace
-from heartbeat.tiebreak.messages import Answer
+from heartbeat.tiebreak.messages import ArbiterAnswer
 from ipc.note import Note
 
 _BYTES_MAX = 65_536
 _AT_ONCE = 16
 
-_decode = msgspec.msgpack.Decoder(Answer).decode
+_decode = msgspec.msgpack.Decoder(ArbiterAnswer).decode
 
 
 class ArbiterLink:
@@ -46,7 +46,7 @@ class ArbiterLink:
             note(Note("error", "arbiter.unreachable", f"The arbiter {place.name} is not asked: {error}"))
             self.close()
 
-    def begin(self, give: Callable[[Answer], None]) -> None:
+    def begin(self, give: Callable[[ArbiterAnswer], None]) -> None:
         """Listen from now on."""
         self._give = give
         if self._socket is not None:
@@ -74,8 +74,8 @@ class ArbiterLink:
                 opened = self._opener.open(data, "arbiter")
                 answer = _decode(opened.payload)
                 if answer.sender != opened.sender or source[:2] != self._target:
-                    raise Refused(f"{opened.sender.name} is not the arbiter {self._name}")
-            except (Refused, msgspec.MsgspecError) as error:
+                    raise DatagramRefused(f"{opened.sender.name} is not the arbiter {self._name}")
+            except (DatagramRefused, msgspec.MsgspecError) as error:
                 self._refused(f"{source[0]}:{source[1]}", str(error))
                 continue
             self._give(answer)

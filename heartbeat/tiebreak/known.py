@@ -11,7 +11,7 @@ VoteState = Literal["needless", "given", "open", "refused", "kept"]
 and was heard by the arbiter lately; the other node has it, and the arbiter does not hear it either."""
 
 
-class Ties(msgspec.Struct, frozen=True):
+class Tiebreakers(msgspec.Struct, frozen=True):
     """What ha.cf says about going on alone."""
 
     arbiter: str = ""
@@ -22,7 +22,7 @@ class Ties(msgspec.Struct, frozen=True):
     """A node that starts serves only once it was together with all nodes."""
 
 
-class Known(msgspec.Struct, frozen=True):
+class Evidence(msgspec.Struct, frozen=True):
     """As far as this node can tell."""
 
     down: tuple[str, ...] = ()
@@ -39,4 +39,4 @@ class Known(msgspec.Struct, frozen=True):
     """Since when one answers without a gap."""
 
 
-NOTHING = Known()
+NOTHING = Evidence()

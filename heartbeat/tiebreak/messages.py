@@ -27,7 +27,7 @@ class Ask(msgspec.Struct, frozen=True, tag="ask", array_like=True):
     """The other node is off for certain."""
 
 
-class Answer(msgspec.Struct, frozen=True, tag="answer", array_like=True):
+class ArbiterAnswer(msgspec.Struct, frozen=True, tag="answer", array_like=True):
     """Who has the vote. It was on the arbiter's disk before this was sent."""
 
     sender: Member

@@ -8,7 +8,7 @@ arbiter again takes its word back, and that counts once the other one has answer
 from heartbeat.messages import Member
 from heartbeat.packets import COUNTS_ON_ARBITER, NO_ARBITER, WITHOUT_ARBITER
 from heartbeat.tiebreak.known import VoteState
-from heartbeat.tiebreak.messages import Answer, Ask
+from heartbeat.tiebreak.messages import ArbiterAnswer, Ask
 from ipc.units import Milliseconds
 
 
@@ -116,7 +116,7 @@ class ArbitersVote:
         elif not self.is_silent(now):
             self.stance = COUNTS_ON_ARBITER
 
-    def answer(self, answer: Answer, me: str, now: Milliseconds) -> bool:
+    def answer(self, answer: ArbiterAnswer, me: str, now: Milliseconds) -> bool:
         """The arbiter's word. True: it is another life of it, which has to be asked again."""
         if answer.sender.generation < self._arbiter:
             return False
@@ -131,7 +131,7 @@ class ArbitersVote:
             self._state = self._judge(answer, me)
         return False
 
-    def _judge(self, answer: Answer, me: str) -> VoteState:
+    def _judge(self, answer: ArbiterAnswer, me: str) -> VoteState:
         if not answer.holder:
             return "given" if self._state == "given" else "open"
         if answer.holder == me:

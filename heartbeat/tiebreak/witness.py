@@ -8,7 +8,7 @@ restarted would stop a node that has just lost its partner.
 from ipc.units import Milliseconds
 
 
-class Witness:
+class PingNode:
     """Owns when an address has answered; one of several is enough."""
 
     def __init__(self, configured: bool, deadtime_ms: int) -> None:

@@ -9,7 +9,7 @@ from lab.console import is_installed
 from lab.demo.interrupts import Interrupts
 from lab.demo.report import as_json, as_text
 from lab.demo.stage import NamespaceStage
-from lab.demo.story import Stage, play
+from lab.demo.story import DemoSite, play
 from lab.loopback import LoopbackStage
 from lab.namespaces.lab import available
 from lab.namespaces.node import LabError
@@ -21,7 +21,7 @@ LOG_TAIL = 3000
 def main(interrupts: Interrupts) -> int:
     """Play the demo; 0 when everything happened, 130 after Ctrl-C, 1 otherwise."""
     options = _options()
-    stage: Stage | None = None
+    stage: DemoSite | None = None
     kept = False
     try:
         interrupts.check()
@@ -50,7 +50,7 @@ def main(interrupts: Interrupts) -> int:
     return 0
 
 
-def _console(stage: Stage) -> str:
+def _console(stage: DemoSite) -> str:
     """How to look at it with a browser, or why not."""
     if not is_installed():
         return "For its web console: pip install 'pacekeeper[console]'\n"
@@ -87,9 +87,9 @@ def _interrupted() -> int:
     return 130
 
 
-def _stage(options: argparse.Namespace, say: Callable[[str], None]) -> Stage:
+def _stage(options: argparse.Namespace, say: Callable[[str], None]) -> DemoSite:
     reason = "as asked" if options.loopback else available()
-    stage: Stage = LoopbackStage(options.example) if reason else NamespaceStage(options.example)
+    stage: DemoSite = LoopbackStage(options.example) if reason else NamespaceStage(options.example)
     if reason:
         why = reason if options.loopback else f"no network namespaces: {reason}"
         say(f"Playing on loopback addresses ({why}).")
@@ -100,7 +100,7 @@ def _stage(options: argparse.Namespace, say: Callable[[str], None]) -> Stage:
     return stage
 
 
-def _logs(stage: Stage) -> str:
+def _logs(stage: DemoSite) -> str:
     text = ""
     for node in stage.nodes:
         try:

@@ -2,10 +2,10 @@
 
 import msgspec
 
-from lab.demo.story import Story, short
+from lab.demo.story import Demo, short
 
 
-def as_text(story: Story) -> str:
+def as_text(story: Demo) -> str:
     """The three moments as crm_mon shows them, then the measured moves."""
     parts = []
     for moment in story.moments:
@@ -22,7 +22,7 @@ def as_text(story: Story) -> str:
     return "\n".join(parts) + "\n"
 
 
-def as_json(story: Story) -> str:
+def as_json(story: Demo) -> str:
     """One object: moves and moments."""
     return msgspec.json.encode(
         {

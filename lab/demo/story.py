@@ -7,7 +7,7 @@ from typing import Protocol
 import msgspec
 
 from ipc.directories import NodeDirectories
-from lab.observer import Observer, Sight
+from lab.observer import Observer, StatusSample
 from lab.outage import Kind, Recording, outage_after
 from lab.probe import boottime_ms
 
@@ -16,7 +16,7 @@ MOVE_S = 30.0
 SETTLE_MS = 400
 
 
-class Stage(Protocol):
+class DemoSite(Protocol):
     """Where the story plays: namespaces, or loopback addresses."""
 
     nodes: tuple[str, str]
@@ -38,7 +38,7 @@ class Stage(Protocol):
     def close(self) -> None: ...
 
 
-class Move(msgspec.Struct, frozen=True):
+class Takeover(msgspec.Struct, frozen=True):
     """The service moved. Milliseconds from the cause; outage as the client saw it."""
 
     cause: str
@@ -59,14 +59,14 @@ class Moment(msgspec.Struct, frozen=True):
     """What crm_mon printed; not part of the JSON report."""
 
 
-class Story(msgspec.Struct, frozen=True):
+class Demo(msgspec.Struct, frozen=True):
     """The whole demo."""
 
-    moves: tuple[Move, ...]
+    moves: tuple[Takeover, ...]
     moments: tuple[Moment, ...]
 
 
-def play(stage: Stage, say: Callable[[str], None], check: Callable[[], None] = lambda: None) -> Story:
+def play(stage: DemoSite, say: Callable[[str], None], check: Callable[[], None] = lambda: None) -> Demo:
     """Run the demo on a stage that is laid ready. Raises TimeoutError when something does not happen.
 
     `check` is called wherever the story may end early, by what it raises.
@@ -104,7 +104,7 @@ def play(stage: Stage, say: Callable[[str], None], check: Callable[[], None] = l
         moments.append(_moment(stage, f"back on {short(first)}", second, returned))
         failback = _move("node1 returned", second, first, cause, returned, probe, observer, dead=None)
         say(f"{short(first)} has its services back: the client waited {failback.outage_ms} ms.")
-        return Story((takeover, failback), tuple(moments))
+        return Demo((takeover, failback), tuple(moments))
     finally:
         observer.close()
         probe.close()
@@ -115,11 +115,11 @@ def short(node: str) -> str:
     return node.partition(".")[0]
 
 
-def _all_on(node: str) -> Callable[[Sight], bool]:
+def _all_on(node: str) -> Callable[[StatusSample], bool]:
     return lambda sight: sight.idle and bool(sight.placements) and set(sight.placements.values()) == {node}
 
 
-def _everything_on(node: str, resources: set[str]) -> Callable[[Sight], bool]:
+def _everything_on(node: str, resources: set[str]) -> Callable[[StatusSample], bool]:
     return lambda sight: (
         set(sight.placements) >= resources and all(sight.placements[name] == node for name in resources)
     )
@@ -135,7 +135,7 @@ def _wait_answering(probe: Recording, since: int, check: Callable[[], None]) -> 
     time.sleep(SETTLE_MS / 1000)
 
 
-def _moment(stage: Stage, name: str, node: str, sight: Sight) -> Moment:
+def _moment(stage: DemoSite, name: str, node: str, sight: StatusSample) -> Moment:
     return Moment(name, dict(sorted(sight.placements.items())), stage.command(node, "crm_mon", "-1"))
 
 
@@ -144,19 +144,19 @@ def _move(
     source: str,
     target: str,
     cause: int,
-    done: Sight,
+    done: StatusSample,
     probe: Recording,
     observer: Observer,
     *,
     dead: str | None,
-) -> Move:
+) -> Takeover:
     samples = probe.samples()
     page, address = outage_after(samples, "page", cause), outage_after(samples, _address_kind(probe), cause)
     declared = next(
         (sight.at - cause for sight in observer.sights() if dead and sight.at >= cause and dead not in sight.members),
         None,
     )
-    return Move(
+    return Takeover(
         cause=name,
         from_node=source,
         to=target,

@@ -8,7 +8,7 @@ from pathlib import Path
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class JournalLine:
     """One line: seconds since boot of the machine, node, resource (`-` for the node itself), what happened."""
 
     at: float
@@ -17,16 +17,16 @@ class Entry:
     what: str
 
 
-def read(path: Path) -> list[Entry]:
+def read(path: Path) -> list[JournalLine]:
     """All entries in the order in which they were written."""
     entries = []
     for line in path.read_text().splitlines():
         at, node, resource, what = line.split()
-        entries.append(Entry(float(at), node, resource, what))
+        entries.append(JournalLine(float(at), node, resource, what))
     return entries
 
 
-def double_starts(entries: list[Entry]) -> list[str]:
+def double_starts(entries: list[JournalLine]) -> list[str]:
     """A sentence for each time that a resource was started where another node still had it."""
     holders: dict[str, list[str]] = {}
     found = []
@@ -49,6 +49,6 @@ def double_starts(entries: list[Entry]) -> list[str]:
     return found
 
 
-def starts(entries: list[Entry], resource: str) -> list[str]:
+def starts(entries: list[JournalLine], resource: str) -> list[str]:
     """The nodes on which a resource was started, in order."""
     return [entry.node for entry in entries if entry.resource == resource and entry.what == "start-end"]

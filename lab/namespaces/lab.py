@@ -29,7 +29,7 @@ from lab import console
 from lab.namespaces.fencing import NoAnswer, PowerSwitch
 from lab.namespaces.last_words import last_words
 from lab.namespaces.lifeline import Lifeline
-from lab.namespaces.network import Switch
+from lab.namespaces.network import Bridge
 from lab.namespaces.node import HANGS_S, INTERFACE, LabError, Node
 
 NETWORK = "172.16.20."
@@ -82,7 +82,7 @@ class Lab:
         (directory / "faults").mkdir(exist_ok=True)
         self._lifeline = Lifeline()
         self._switch_pid = kept.switch_pid if kept else _start_switch(self._lifeline)
-        self._switch = Switch(self._switch_pid, create=kept is None)
+        self._switch = Bridge(self._switch_pid, create=kept is None)
         self.nodes: dict[str, Node] = {}
         self.devices: list[str] = []
         self.fencings: list[tuple[float, str, str]] = []

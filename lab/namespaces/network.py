@@ -20,7 +20,7 @@ def hardware_address(address: str) -> str:
     return ":".join(f"{byte:02x}" for byte in (0x02, 0x00, *ip_interface(address).ip.packed))
 
 
-class Switch:
+class Bridge:
     """A bridge inside the network namespace of process `holder_pid`.
 
     Nothing is created in the machine's own namespace. A port is named after the node's number. Several threads may
@@ -37,9 +37,9 @@ class Switch:
         self._bridge = self._netlink.link_lookup(ifname=bridge)[0]
         self._netlink.link("set", index=self._bridge, state="up")
 
-    def second(self, *, create: bool) -> "Switch":
+    def second(self, *, create: bool) -> "Bridge":
         """Another network beside this one."""
-        return Switch(self._holder_pid, create=create, bridge="switch1")
+        return Bridge(self._holder_pid, create=create, bridge="switch1")
 
     def connect(self, port: str, node_pid: int, interface: str, address: str, prefix: int) -> None:
         """Plug a cable in: `interface` in the network namespace of process `node_pid`, with an address, up."""

@@ -17,7 +17,7 @@ import msgspec
 
 from ipc.directories import NodeDirectories
 from lab.namespaces.lifeline import Lifeline
-from lab.namespaces.network import Switch
+from lab.namespaces.network import Bridge
 from lab.namespaces.root import HOME, RootPlan
 
 HANGS_S = 600.0
@@ -48,7 +48,7 @@ class CommandFailed(LabError):
 class Node:
     """A machine of the lab. It is off until `boot`; its files survive `kill`, its processes and mounts do not."""
 
-    def __init__(self, name: str, address: str, directory: Path, switch: Switch, port: str) -> None:
+    def __init__(self, name: str, address: str, directory: Path, switch: Bridge, port: str) -> None:
         """`port`: the switch's name for the node's cable."""
         self.name = name
         self.address = address

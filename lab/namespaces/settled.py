@@ -24,7 +24,7 @@ ALARMS = re.compile(r"Traceback|AssertionError|critical: .*(defect|mistake)|ende
 
 
 @dataclass(frozen=True, slots=True)
-class Replica:
+class NodeReport:
     """What one node says of itself."""
 
     state: ClusterState
@@ -99,12 +99,12 @@ class Judge:
             time.sleep(POLL_S)
         return time.monotonic() - begun
 
-    def _replicas(self) -> dict[str, Replica]:
+    def _replicas(self) -> dict[str, NodeReport]:
         found = {}
         for name, node in self._lab.nodes.items():
             with Client.connect(node.directories()) as client:
                 state = client.state()
-                found[name] = Replica(state, client.query())
+                found[name] = NodeReport(state, client.query())
         return found
 
     def _cluster_trouble(self) -> str:

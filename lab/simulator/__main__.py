@@ -16,7 +16,7 @@ from pathlib import Path
 
 import msgspec
 
-from lab.simulator.runner import MUST_BE_REACHED, Result, run_seed
+from lab.simulator.runner import MUST_BE_REACHED, SeedResult, run_seed
 from lab.simulator.scenario import SEEDS
 
 PROGRESS_S = 300
@@ -49,23 +49,23 @@ def fresh(count: int) -> list[int]:
     return [random.SystemRandom().randrange(SEEDS) for _ in range(count)]
 
 
-def recorded(record: Path) -> list[Result]:
+def recorded(record: Path) -> list[SeedResult]:
     """What earlier runs have kept, a line for each seed."""
     rows = msgspec.json.Decoder().decode_lines(record.read_bytes()) if record.exists() else []
-    return [Result(**{**row, "reached": Counter(row["reached"])}) for row in rows]
+    return [SeedResult(**{**row, "reached": Counter(row["reached"])}) for row in rows]
 
 
-def run_many(seeds: Iterable[int], jobs: int, seconds: float | None, record: Path | None = None) -> list[Result]:
+def run_many(seeds: Iterable[int], jobs: int, seconds: float | None, record: Path | None = None) -> list[SeedResult]:
     """Run seeds in several processes; stops early when the time is over.
 
     Thousands of them take hours: a broken promise is told on standard error at once, and now and then how far it is.
     """
     deadline = time.monotonic() + seconds if seconds is not None else None
     next_word = time.monotonic() + PROGRESS_S
-    results: list[Result] = []
+    results: list[SeedResult] = []
     waiting = iter(seeds)
     with ProcessPoolExecutor(jobs, get_context("fork"), collect_seldom) as pool:
-        running: set[Future[Result]] = set()
+        running: set[Future[SeedResult]] = set()
         while True:
             while len(running) < jobs and (deadline is None or time.monotonic() < deadline):
                 seed = next(waiting, None)
@@ -94,18 +94,18 @@ def collect_seldom() -> None:
     gc.set_threshold(50_000, 20, 50)
 
 
-def failures(results: list[Result]) -> list[Result]:
+def failures(results: list[SeedResult]) -> list[SeedResult]:
     """The seeds that broke a promise."""
     return [result for result in results if result.broken]
 
 
-def unreached(results: list[Result]) -> list[str]:
+def unreached(results: list[SeedResult]) -> list[str]:
     """What no seed reached although a good run does."""
     total: Counter[str] = sum((result.reached for result in results), Counter())
     return [name for name in MUST_BE_REACHED if not total[name]]
 
 
-def summary(results: list[Result]) -> str:
+def summary(results: list[SeedResult]) -> str:
     """What was run, what was reached, what failed and how to see it again."""
     total: Counter[str] = sum((result.reached for result in results), Counter())
     minutes = sum(result.virtual_ms for result in results) / 60_000
@@ -115,7 +115,7 @@ def summary(results: list[Result]) -> str:
     return "\n".join(lines) + "\n" + "".join(map(told, failures(results)))
 
 
-def told(broken: Result) -> str:
+def told(broken: SeedResult) -> str:
     """What broke, and how to see it again."""
     again = f".venv/bin/python -m lab.simulator --seed {broken.seed} --verbose"
     return f"seed {broken.seed}: {broken.broken}\n  see it again: {again}\n"

@@ -18,7 +18,7 @@ from lrmd.messages import OcfExit, Operation, OperationStatus
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from lab.simulator.machine import Machine
+    from lab.simulator.machine import SimulatedMachine
     from lab.simulator.promises.resources import ResourceWatch
     from lrmd.messages import AgentTraits
 
@@ -28,7 +28,7 @@ FENCE_ACTIONS = ("off", "reboot", "on", "status", "list", "metadata", "meta-data
 
 
 @dataclass
-class Fault:
+class AgentFault:
     """What goes wrong with an operation of a resource on this machine, and how often."""
 
     kind: str
@@ -43,7 +43,7 @@ class Fault:
 
 
 @dataclass(eq=False)
-class Execution:
+class AgentRun:
     """An agent's process."""
 
     run_id: int
@@ -53,15 +53,15 @@ class Execution:
     """To the lrmd that started it; None when that one died."""
     gone: Callable[[], None] | None = None
     """To a later lrmd that waits for it."""
-    fault: Fault | None = None
+    fault: AgentFault | None = None
     transfer: Transfer | None = None
     over: bool = False
 
 
-class Resources:
+class SimulatedResources:
     """The resources of one machine and the agents that work on them."""
 
-    def __init__(self, machine: Machine) -> None:
+    def __init__(self, machine: SimulatedMachine) -> None:
         self._machine = machine
         self._world = machine.world
         self.active: dict[str, str] = {}
@@ -74,9 +74,9 @@ class Resources:
         """Still active in truth, after a stop that said that all is well."""
         self.traits: AgentTraits | None = None
         """What the meta-data of all agents says."""
-        self.executions: dict[int, Execution] = {}
-        self.faults: dict[tuple[str, str], Fault] = {}
-        self._frozen: list[Execution] = []
+        self.executions: dict[int, AgentRun] = {}
+        self.faults: dict[tuple[str, str], AgentFault] = {}
+        self._frozen: list[AgentRun] = []
 
     # -- life of the machine ---------------------------------------------------------------------------------------
 
@@ -139,7 +139,7 @@ class Resources:
 
     def spawn(self, run_id: int, operation: Operation, report: Callable[[AgentExited | AgentNotRun], None]) -> None:
         """Start an agent."""
-        execution = Execution(run_id, operation, self._world.now, report)
+        execution = AgentRun(run_id, operation, self._world.now, report)
         running = [other.operation.resource for other in self.executions.values() if not other.over]
         self._watch.began(self._machine.name, operation, running)
         cluster = self._machine.cluster
@@ -154,7 +154,7 @@ class Resources:
         fault = self._machine.cluster.fault_of(self._machine.name, operation) or self._fault(operation)
         if operation.action == "start":
             if self._machine.cut_off:
-                fault = Fault("fail", 1, OcfExit.NOT_INSTALLED)
+                fault = AgentFault("fail", 1, OcfExit.NOT_INSTALLED)
             else:
                 self._activate(operation)
         tempo = self._machine.cluster.tempo
@@ -170,7 +170,7 @@ class Resources:
         execution.fault = fault
         self._world.after(duration, lambda: self._end(execution))
 
-    def _fault(self, operation: Operation) -> Fault | None:
+    def _fault(self, operation: Operation) -> AgentFault | None:
         fault = self.faults.get((operation.resource, operation.action))
         if fault is None or (operation.action == "monitor" and operation.interval_ms == 0):
             return None
@@ -181,11 +181,11 @@ class Resources:
             del self.faults[(operation.resource, operation.action)]
         return fault
 
-    def _fenced(self, execution: Execution, code: int, output: str) -> None:
+    def _fenced(self, execution: AgentRun, code: int, output: str) -> None:
         if not execution.over:
             self._exit(execution, code, output=output)
 
-    def _end(self, execution: Execution) -> None:
+    def _end(self, execution: AgentRun) -> None:
         if execution.over:
             return
         if self._machine.paused:
@@ -197,7 +197,7 @@ class Resources:
         else:
             self._exit(execution, execution.transfer.end("" if fault is None or fault.kind == "slow" else fault.kind))
 
-    def _perform(self, operation: Operation, fault: Fault | None) -> int:
+    def _perform(self, operation: Operation, fault: AgentFault | None) -> int:
         if fault is not None and fault.kind == "fail":
             return self._fail(operation, fault.code)
         if fault is not None and fault.kind == "lost":
@@ -242,7 +242,7 @@ class Resources:
         if execution is not None:
             self._world.after(self._world.delay(*self._machine.cluster.tempo.signal), lambda: self._killed(execution))
 
-    def _killed(self, execution: Execution) -> None:
+    def _killed(self, execution: AgentRun) -> None:
         if execution.over:
             return
         if self._machine.paused:
@@ -254,7 +254,7 @@ class Resources:
             execution.transfer.end(ON_BOTH)
         self._exit(execution, 0, signal=15)
 
-    def _exit(self, execution: Execution, code: int, *, signal: int = 0, output: str = "") -> None:
+    def _exit(self, execution: AgentRun, code: int, *, signal: int = 0, output: str = "") -> None:
         execution.over = True
         self._watch.ended(self._machine.name, execution.operation)
         self.executions.pop(execution.run_id, None)

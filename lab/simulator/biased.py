@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 
-from heartbeat.tiebreak.arbiter import Arbiter, Vote
+from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
 from heartbeat.tiebreak.messages import Ask
 from heartbeat.tiebreak.vote import ArbitersVote
 from ipc.units import Milliseconds
@@ -18,8 +18,8 @@ from lab.simulator.replacing import replaced
 def an_arbiter_agrees_with_everybody() -> AbstractContextManager[None]:
     """Whoever asks gets the vote, whoever has it."""
 
-    def judge(_arbiter: Arbiter, _vote: Vote, ask: Ask, _now: Milliseconds, *, known: bool) -> Vote:
-        return Vote(ask.sender.name, ask.view)
+    def judge(_arbiter: Arbiter, _vote: CastingVote, ask: Ask, _now: Milliseconds, *, known: bool) -> CastingVote:
+        return CastingVote(ask.sender.name, ask.view)
 
     return replaced((Arbiter, "_judge", judge))
 

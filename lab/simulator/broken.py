@@ -17,20 +17,20 @@ import pengine.worker
 from cib.replica import Effect, Replica
 from cib.replica_messages import Announce, Update
 from cib.replication.history import HistoryPoint
-from cib.replication.keeper import Keeper, KeeperEffect
-from cib.replication.parts import Parts
+from cib.replication.keeper import KeeperEffect, Persister
+from cib.replication.parts import ConfigurationParts
 from cib.requests import Request
 from cib.values.version import CibVersion
 from crmd.dc.fencing_orders import FencingOrders
 from crmd.dc.join import JoinMember
 from crmd.dc.transition import Transition
-from crmd.member.allegiance import Allegiance
+from crmd.member.allegiance import AcceptedDc
 from crmd.member.open_orders import OpenOrders
 from crmd.member.recorder import Recorder
 from crmd.recorded.cib_view import CibView
 from heartbeat.events import Persist
 from heartbeat.messages import Quorum
-from heartbeat.promises import Promises
+from heartbeat.promises import DurablePromises
 from heartbeat.quorum import QuorumCore
 from ipc.units import Milliseconds
 from lab.simulator.replacing import replaced
@@ -72,9 +72,9 @@ def a_silent_node_counts_as_down() -> AbstractContextManager[None]:
 
 def acknowledge_before_fsync() -> AbstractContextManager[None]:
     """What is being written counts as kept, and is announced as such before the disk has it."""
-    real = Keeper._write  # noqa: SLF001
+    real = Persister._write  # noqa: SLF001
 
-    def write(keeper: Keeper, parts: Parts, point: HistoryPoint) -> list[KeeperEffect]:
+    def write(keeper: Persister, parts: ConfigurationParts, point: HistoryPoint) -> list[KeeperEffect]:
         effects = real(keeper, parts, point)
         keeper.kept = keeper._writing  # noqa: SLF001
         return effects
@@ -84,29 +84,29 @@ def acknowledge_before_fsync() -> AbstractContextManager[None]:
     def updated(replica: Replica, message: Update, now: Milliseconds) -> list[Effect]:
         return [*real_updated(replica, message, now), *replica._disk_changed(now)]  # noqa: SLF001
 
-    return replaced((Keeper, "_write", write), (Replica, "_updated", updated))
+    return replaced((Persister, "_write", write), (Replica, "_updated", updated))
 
 
 def reused_generation() -> AbstractContextManager[None]:
     """A new life has the generation of the one before."""
 
-    def begin(promises: Promises) -> Persist:
+    def begin(promises: DurablePromises) -> Persist:
         asked = promises.asked
         again = replace(asked, generation=max(1, asked.generation), voted=asked.voted + 16)
         return promises._save(again)  # noqa: SLF001
 
-    return replaced((Promises, "begin_life", begin))
+    return replaced((DurablePromises, "begin_life", begin))
 
 
 def vote_before_fsync() -> AbstractContextManager[None]:
     """A vote counts before it is on disk, so that a crash lets the node vote again for the same number."""
-    return replaced((Promises, "covers", lambda _promises, _number: True))
+    return replaced((DurablePromises, "covers", lambda _promises, _number: True))
 
 
 def stale_orders_accepted() -> AbstractContextManager[None]:
     """Neither the member nor its executor looks at who orders, and when that was."""
     return replaced(
-        (Allegiance, "obeys", lambda _allegiance, _term: True),
+        (AcceptedDc, "obeys", lambda _allegiance, _term: True),
         (OrderGate, "refusal", lambda _gate, _stamp, *, stops: None),
     )
 

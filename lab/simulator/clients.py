@@ -12,15 +12,15 @@ from lab.simulator.scenario import MOVABLE, movable
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from lab.simulator.cluster import Cluster
+    from lab.simulator.cluster import SimulatedCluster
 
 MARK = "mark-"
 
 
-class Clients:
+class Administrators:
     """Asks controllers at random, as tools on that node would; remembers what was acknowledged."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
         self._world = cluster.world
         self._requests = 0

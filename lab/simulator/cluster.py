@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING
 
 from cib.configuration import resources
 from cib.typed.status_view import node_states
-from lab.simulator.clients import Clients
+from lab.simulator.clients import Administrators
 from lab.simulator.faults import Injector
 from lab.simulator.invariants import Invariants
-from lab.simulator.machine import Machine
+from lab.simulator.machine import SimulatedMachine
 from lab.simulator.messaging import MessagingProcess
 from lab.simulator.network import Network
 from lab.simulator.power import Power
@@ -21,10 +21,10 @@ if TYPE_CHECKING:
     from crmd.events import Scheduled
     from crmd.messages import ClientReply
     from ipc.note import Note
-    from lab.simulator.agents import Fault
-    from lab.simulator.process import Process
+    from lab.simulator.agents import AgentFault
+    from lab.simulator.process import SimulatedProcess
     from lab.simulator.scenario import Scenario
-    from lab.simulator.supervisor import Supervisor
+    from lab.simulator.supervisor import SimulatedSupervisor
     from lab.simulator.world import World
     from lrmd.messages import Operation
 
@@ -33,7 +33,7 @@ CHECK_REST_MS = 1_000
 """How often a cluster that says that it is idle is looked at."""
 
 
-class Cluster:
+class SimulatedCluster:
     """Made from a scenario; `start` begins it."""
 
     def __init__(self, world: World, scenario: Scenario, content: bytes = b"", tempo: Tempo | None = None) -> None:
@@ -44,10 +44,10 @@ class Cluster:
         self.network = Network(world)
         self.invariants = Invariants(world, scenario, content)
         self.power = Power(self)
-        self.machines = {name: Machine(name, self) for name in scenario.nodes}
+        self.machines = {name: SimulatedMachine(name, self) for name in scenario.nodes}
         self.arbiter = ArbiterMachine(self)
         self.router = Router(self)
-        self.clients = Clients(self)
+        self.clients = Administrators(self)
         self.injector = Injector(self)
         content = content or configuration(scenario)
         for machine in self.machines.values():
@@ -71,7 +71,7 @@ class Cluster:
 
     # -- what a cluster that is played does otherwise ----------------------------------------------------------------
 
-    def make_messaging(self, machine: Machine) -> Supervisor:
+    def make_messaging(self, machine: SimulatedMachine) -> SimulatedSupervisor:
         """The messaging layer of a node that starts it."""
         return MessagingProcess(machine)
 
@@ -95,12 +95,12 @@ class Cluster:
             if not execution.over
         ]
 
-    def _served_by(self, machine: Machine) -> tuple[int, str] | None:
+    def _served_by(self, machine: SimulatedMachine) -> tuple[int, str] | None:
         """The view and its DC; None without one."""
         state = machine.controller_state()
         return (state.view, state.dc) if state is not None and state.dc else None
 
-    def fault_of(self, _node: str, _operation: Operation) -> Fault | None:
+    def fault_of(self, _node: str, _operation: Operation) -> AgentFault | None:
         """What is wrong with an agent from outside of its machine."""
         return None
 
@@ -111,7 +111,7 @@ class Cluster:
     def decided(self, node: str, answer: Scheduled) -> None:
         """The policy engine of a node has made a graph."""
 
-    def noted(self, process: Process, note: Note) -> None:
+    def noted(self, process: SimulatedProcess, note: Note) -> None:
         """A core says what it decided."""
 
     def trusts_reset(self, name: str, life: int) -> None:
@@ -128,7 +128,7 @@ class Cluster:
         self.invariants.rest.check(self)
         self.world.after(CHECK_REST_MS, self._check_rest)
 
-    def boot_later(self, machine: Machine, delay_ms: int) -> None:
+    def boot_later(self, machine: SimulatedMachine, delay_ms: int) -> None:
         """Power comes back after the delay, unless it did meanwhile."""
 
         def boot() -> None:
@@ -137,7 +137,7 @@ class Cluster:
 
         self.world.after(delay_ms, boot)
 
-    def dc(self) -> Machine | None:
+    def dc(self) -> SimulatedMachine | None:
         """The machine whose controller acts as DC (the first, where two partitions have one each)."""
         for machine in self.machines.values():
             if machine.controller is not None and machine.controller.is_dc():

@@ -10,7 +10,6 @@ from cib.replication.events import Diverged, Persist, Persisted, PersistFailed
 from cib.typed.status_view import resource_history
 from crmd.controller import Controller
 from crmd.events import (
-    Answer,
     CibPatched,
     CibReplaced,
     ClientAsked,
@@ -27,13 +26,14 @@ from crmd.events import (
     HeartbeatGone,
     KeepInput,
     Paused,
-    Schedule,
     Scheduled,
     ScheduleFailed,
     StateChanged,
     StopWorker,
+    ToClient,
     ToExecutor,
     ToHeartbeat,
+    ToPolicyEngine,
     ToStore,
     WallClock,
     WorkApart,
@@ -45,7 +45,7 @@ from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer
 from lab.simulator.clients import MARK
 from lab.simulator.policy import PolicyProcess
-from lab.simulator.process import Connection, Process
+from lab.simulator.process import SimulatedProcess, SimulatedSocket
 from lab.simulator.promises.private import AGENT
 from lab.simulator.world import BOOT_OFFSET_MS
 from lrmd.messages import Cancel, Execute, Forget
@@ -57,7 +57,7 @@ from stonith.messages import WATCHDOG
 if TYPE_CHECKING:
     from crmd.messages import ClientRequest, ClusterState
     from crmd.peer_messages import Term
-    from lab.simulator.machine import Machine
+    from lab.simulator.machine import SimulatedMachine
 
 SLOW_FSYNC_MS = (200, 3000)
 STILL_HERE_MS = 1000
@@ -65,18 +65,18 @@ DIGEST_EVERY = 8
 """Of so many versions of a replica's document the digest of one is compared; that of every configuration version."""
 
 
-class ControllerProcess(Process):
+class ControllerProcess(SimulatedProcess):
     """crmd."""
 
     name = "crmd"
 
-    def __init__(self, machine: Machine) -> None:
+    def __init__(self, machine: SimulatedMachine) -> None:
         super().__init__(machine)
         self.state: ClusterState | None = None
         self.idle_since: int | None = None
         """Since when it says that nothing is left to do."""
-        self._messaging: Connection | None = None
-        self._executor: Connection | None = None
+        self._messaging: SimulatedSocket | None = None
+        self._executor: SimulatedSocket | None = None
         self._store_until = 0
         self._apart_until = 0
         self._leaving = False
@@ -132,7 +132,7 @@ class ControllerProcess(Process):
 
     # -- connections -----------------------------------------------------------------------------------------------
 
-    def attach_supervisor(self, connection: Connection) -> None:
+    def attach_supervisor(self, connection: SimulatedSocket) -> None:
         """The socket to heartbeat stands; Attach was sent, Welcome follows."""
         self._messaging = connection
         connection.handlers[self] = _FromMessaging(self)
@@ -143,12 +143,12 @@ class ControllerProcess(Process):
             self._messaging.send(self, StillHere(self.core.fencing, self.core.counts_on_watchdogs, self.core.dc))
             self.later(STILL_HERE_MS, self._say_that_it_turns)
 
-    def attach_executor(self, connection: Connection) -> None:
+    def attach_executor(self, connection: SimulatedSocket) -> None:
         """The socket to lrmd stands; a process that stalls sees that only after the end of the one before."""
         connection.handlers[self] = _FromExecutor(self)
         self.later(0, lambda: self._executor_connected(connection))
 
-    def _executor_connected(self, connection: Connection) -> None:
+    def _executor_connected(self, connection: SimulatedSocket) -> None:
         self._executor = connection
         self.dispatch(ExecutorConnected())
 
@@ -218,11 +218,11 @@ class ControllerProcess(Process):
             case CibReplaced():
                 self._policy.replaced()
                 self._document_changed(effect.version, replaced=True)
-            case Schedule():
+            case ToPolicyEngine():
                 self._schedule(effect)
-            case Answer(client, reply) if client == AGENT:
+            case ToClient(client, reply) if client == AGENT:
                 self.machine.cluster.invariants.private.answered(self, reply)
-            case Answer():
+            case ToClient():
                 self.machine.cluster.answered(self.machine.name, effect.client, effect.reply)
             case StateChanged():
                 self._state_changed(effect.state)
@@ -299,7 +299,7 @@ class ControllerProcess(Process):
 
     # -- policy engine ---------------------------------------------------------------------------------------------
 
-    def _schedule(self, effect: Schedule) -> None:
+    def _schedule(self, effect: ToPolicyEngine) -> None:
         delay = self.world.delay(*self.machine.cluster.tempo.schedule)
         if self.machine.worker_deaths > 0:
             self.machine.worker_deaths -= 1

@@ -10,11 +10,11 @@ from cib.document import Document
 from cib.replica import Replica, ReplicaSettings
 from cib.replication.history import HistoryPoint, start
 from heartbeat.events import DurableState
-from lrmd.events import Leftover, NoteOperation, SavedHead, SavedResource
+from lrmd.events import NoteOperation, SavedHead, SavedResource, UnfinishedOperation
 
 
 @dataclass
-class RunDirectory:
+class SimulatedRunDirectory:
     """lrmd's records in the run directory: they survive the process, not the power cut."""
 
     head: SavedHead | None = None
@@ -23,7 +23,7 @@ class RunDirectory:
     """When the record of a resource was written last."""
     active_order: tuple[str, ...] = ()
     notes: dict[int, NoteOperation] = field(default_factory=dict)
-    settled: list[Leftover] = field(default_factory=list)
+    settled: list[UnfinishedOperation] = field(default_factory=list)
 
 
 @dataclass
@@ -31,7 +31,7 @@ class Disk:
     """Durable state of one machine."""
 
     heartbeat: DurableState = field(default_factory=DurableState)
-    run: RunDirectory = field(default_factory=RunDirectory)
+    run: SimulatedRunDirectory = field(default_factory=SimulatedRunDirectory)
     cib: tuple[bytes, HistoryPoint | None] = (b"", None)
     """cib.xml and its sidecar, as synced."""
     full: bool = False
@@ -61,4 +61,4 @@ class Disk:
 
     def power_cut(self) -> None:
         """What is left afterwards: synced state; the run directory is empty after a boot."""
-        self.run = RunDirectory()
+        self.run = SimulatedRunDirectory()

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from crmd.controller import Controller
 from crmd.dc.private_changes import PrivateChanges
-from crmd.member.member_side import MemberSide
+from crmd.member.member_side import Follower
 from crmd.peer_messages import (
     NO_TERM,
     FilesAnswer,
@@ -30,10 +30,10 @@ _SINCE = (FilesOrder, FilesAnswer, ResetYourself, PrivateChanged)
 
 def earlier_members(*names: str) -> AbstractContextManager[None]:
     """Let these nodes be such members while the context lasts. A message that they could not read is an error."""
-    request, heard = MemberSide.request, Controller._peer_message  # noqa: SLF001  (the door of all peers)
+    request, heard = Follower.request, Controller._peer_message  # noqa: SLF001  (the door of all peers)
     gather, recorded = PrivateChanges.gather, PrivateChanges.recorded
 
-    def ask_as_before(side: MemberSide, term: Term, table: ResourceTable | None, stopping: bool) -> JoinRequest:
+    def ask_as_before(side: Follower, term: Term, table: ResourceTable | None, stopping: bool) -> JoinRequest:
         asked = request(side, term, table, stopping)
         before = replace(asked, knows=(), fencing=None, served=NO_TERM, private=(), recorded=())
         return before if side._me in names else asked  # noqa: SLF001
@@ -55,7 +55,7 @@ def earlier_members(*names: str) -> AbstractContextManager[None]:
             recorded(changes)
 
     return replaced(
-        (MemberSide, "request", ask_as_before),
+        (Follower, "request", ask_as_before),
         (Controller, "_peer_message", hear_as_before),
         (PrivateChanges, "gather", gather_as_before),
         (PrivateChanges, "recorded", record_as_before),

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from ipc.note import Note
 from ipc.supervision import StopEverything, ViewState
 from ipc.timers import CancelTimer, SetTimer
-from lab.simulator.process import Connection, Process
+from lab.simulator.process import SimulatedProcess, SimulatedSocket
 from lrmd.events import (
     AgentsFound,
     ClearNote,
@@ -16,15 +16,14 @@ from lrmd.events import (
     CrmdMessage,
     DropResource,
     Effect,
+    EndExecutor,
     Event,
-    Exit,
     FindAgents,
-    Leftover,
     LeftoverGone,
     NoteOperation,
     RebootNode,
     Recovered,
-    Report,
+    ReportResult,
     SaveHead,
     SaveOrder,
     SaveResource,
@@ -33,27 +32,28 @@ from lrmd.events import (
     SupervisorConnected,
     SupervisorGone,
     ToSupervisor,
+    UnfinishedOperation,
     ViewChanged,
 )
 from lrmd.executor import Executor
 from lrmd.messages import Cancel, Execute, Forget, Refused
 
 if TYPE_CHECKING:
-    from lab.simulator.machine import Machine
+    from lab.simulator.machine import SimulatedMachine
 
 
-class ExecutorProcess(Process):
+class ExecutorProcess(SimulatedProcess):
     """lrmd."""
 
     name = "lrmd"
 
-    def __init__(self, machine: Machine) -> None:
+    def __init__(self, machine: SimulatedMachine) -> None:
         super().__init__(machine)
         self.core = Executor()
         self.listening = False
         self._told_view = 0
-        self._supervisor: Connection | None = None
-        self._crmd: Connection | None = None
+        self._supervisor: SimulatedSocket | None = None
+        self._crmd: SimulatedSocket | None = None
         self.later(machine.world.delay(*machine.cluster.tempo.executor_start), self._begin)
 
     def _begin(self) -> None:
@@ -63,7 +63,9 @@ class ExecutorProcess(Process):
         for run_id, note in sorted(run.notes.items()):
             alive = executions.get(run_id)
             leftovers.append(
-                Leftover(run_id, note.call_id, note.operation, 1000 + run_id, note.started, alive is not None)
+                UnfinishedOperation(
+                    run_id, note.call_id, note.operation, 1000 + run_id, note.started, alive is not None
+                )
             )
             if alive is not None:
                 alive.report = None
@@ -79,13 +81,13 @@ class ExecutorProcess(Process):
 
     # -- connections -----------------------------------------------------------------------------------------------
 
-    def attach_supervisor(self, connection: Connection) -> None:
+    def attach_supervisor(self, connection: SimulatedSocket) -> None:
         """The socket to heartbeat stands; Attach was sent."""
         self._supervisor = connection
         connection.handlers[self] = _FromSupervisor(self)
         self.post(SupervisorConnected())
 
-    def attach_crmd(self, connection: Connection) -> None:
+    def attach_crmd(self, connection: SimulatedSocket) -> None:
         """crmd connected."""
         self._crmd = connection
         connection.handlers[self] = _FromCrmd(self, connection)
@@ -97,7 +99,7 @@ class ExecutorProcess(Process):
         self._told_view = 0
         self.dispatch(SupervisorGone())
 
-    def crmd_gone(self, connection: Connection) -> None:
+    def crmd_gone(self, connection: SimulatedSocket) -> None:
         """A controller's end of the socket closed; a newer one may be connected already."""
         if connection is self._crmd:
             self._crmd = None
@@ -116,7 +118,7 @@ class ExecutorProcess(Process):
                 return
 
     def _judge_order(self, order: Execute | Cancel | Forget, effects: list[Effect]) -> None:
-        answers = [effect.message for effect in effects if isinstance(effect, Report)]
+        answers = [effect.message for effect in effects if isinstance(effect, ReportResult)]
         refused = any(isinstance(answer, Refused) and answer.request == order.request for answer in answers)
         if not refused:
             self.machine.cluster.invariants.orders.taken(self.machine.name, order, self._told_view)
@@ -132,7 +134,7 @@ class ExecutorProcess(Process):
                 self._spawn(effect)
             case SignalGroup():
                 self.machine.resources.signal(effect.run_id)
-            case Report():
+            case ReportResult():
                 if self._crmd is not None:
                     self._crmd.send(self, effect.message)
             case SaveResource():
@@ -157,7 +159,7 @@ class ExecutorProcess(Process):
                     self._supervisor.send(self, effect.message)
             case RebootNode():
                 self.machine.reboot(effect.reason)
-            case Exit():
+            case EndExecutor():
                 self.die(f"exit {effect.code}: {effect.reason}")
 
     def _spawn(self, effect: SpawnAgent) -> None:
@@ -186,7 +188,7 @@ class _FromSupervisor:
 
 
 class _FromCrmd:
-    def __init__(self, process: ExecutorProcess, connection: Connection) -> None:
+    def __init__(self, process: ExecutorProcess, connection: SimulatedSocket) -> None:
         self._process = process
         self._connection = connection
 

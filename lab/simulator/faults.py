@@ -6,7 +6,7 @@ import random
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from lab.simulator.agents import Fault as AgentFault
+from lab.simulator.agents import AgentFault as AgentFault
 from lab.simulator.journeys import journey
 from lab.simulator.maintenance import start_by_hand, update_software
 from lab.simulator.network import Weather
@@ -17,9 +17,9 @@ from lab.simulator.third_party import ARBITER, ROUTER
 from lrmd.messages import OcfExit
 
 if TYPE_CHECKING:
-    from lab.simulator.cluster import Cluster
-    from lab.simulator.machine import Machine
-    from lab.simulator.process import Process
+    from lab.simulator.cluster import SimulatedCluster
+    from lab.simulator.machine import SimulatedMachine
+    from lab.simulator.process import SimulatedProcess
 
 FAILURE_CODES = tuple(code for code in OcfExit if OcfExit.OK < code < OcfExit.DEGRADED and code != OcfExit.NOT_RUNNING)
 
@@ -33,7 +33,7 @@ AMID_LOOK_MS = 10
 class Injector:
     """Carries out faults on a cluster."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
         self._world = cluster.world
 
@@ -46,7 +46,7 @@ class Injector:
         self._world.reached["faults"] += 1
         self._world.reached[f"fault {fault.kind}"] += 1
 
-    def _machine(self, rng: random.Random) -> Machine:
+    def _machine(self, rng: random.Random) -> SimulatedMachine:
         return self._cluster.machines[rng.choice(self._cluster.scenario.nodes)]
 
     def _pair(self, rng: random.Random) -> tuple[str, str]:
@@ -126,20 +126,20 @@ class Injector:
         """A node that starts or stops something, or the DC, loses its power."""
         of_dc, back_ms = rng.random() < 0.5, rng.randint(1_500, 25_000)
 
-        def cut(machine: Machine) -> None:
+        def cut(machine: SimulatedMachine) -> None:
             victim = (self._cluster.dc() or machine) if of_dc else machine
             victim.power_off("power cut")
             self._cluster.boot_later(victim, back_ms)
 
         return self._amid(rng, cut)
 
-    def _amid(self, rng: random.Random, strike: Callable[[Machine], None]) -> str:
+    def _amid(self, rng: random.Random, strike: Callable[[SimulatedMachine], None]) -> str:
         """A resource crashes, and when some operation for its recovery runs, this happens."""
         what = self.resource_crash(rng)
         self._strike_when_busy(strike, self._world.now + AMID_MS, rng.randint(0, 400))
         return what
 
-    def _strike_when_busy(self, strike: Callable[[Machine], None], until: int, delay_ms: int) -> None:
+    def _strike_when_busy(self, strike: Callable[[SimulatedMachine], None], until: int, delay_ms: int) -> None:
         machines = self._cluster.machines.values()
         busy = next((machine for machine in machines if machine.powered and machine.resources.is_changing()), None)
         if busy is not None:
@@ -177,7 +177,7 @@ class Injector:
         machine = self._machine(rng)
         return self._stall(machine, machine.executor, rng.randint(200, 9_000))
 
-    def _stall(self, machine: Machine, process: Process | None, duration_ms: int) -> str:
+    def _stall(self, machine: SimulatedMachine, process: SimulatedProcess | None, duration_ms: int) -> str:
         if process is not None:
             process.stall()
             self._world.after(duration_ms, process.go_on)
@@ -441,6 +441,6 @@ class Injector:
         return machine.name
 
 
-def _die(process: Process | None) -> None:
+def _die(process: SimulatedProcess | None) -> None:
     if process is not None:
         process.die("SIGKILL")

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from lrmd.messages import OcfExit
 
 if TYPE_CHECKING:
-    from lab.simulator.machine import Machine
+    from lab.simulator.machine import SimulatedMachine
     from lrmd.messages import Operation
 
 STAYS, ARRIVES, ON_BOTH = "stays", "arrives", "on both"
@@ -20,7 +20,7 @@ STAYS, ARRIVES, ON_BOTH = "stays", "arrives", "on both"
 class Transfer:
     """A guest on its way, from the begin of `migrate_to`."""
 
-    def __init__(self, source: Machine, operation: Operation) -> None:
+    def __init__(self, source: SimulatedMachine, operation: Operation) -> None:
         self._guest = operation.resource
         self._source = source
         self._target = source.cluster.machines[operation.meta["CRM_meta_migrate_target"]]

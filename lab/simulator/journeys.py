@@ -7,20 +7,20 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from lab.simulator.agents import Fault
+from lab.simulator.agents import AgentFault
 from lab.simulator.hypervisor import ARRIVES, ON_BOTH, STAYS
 from lab.simulator.scenario import GUESTS
 
 if TYPE_CHECKING:
-    from lab.simulator.cluster import Cluster
-    from lab.simulator.machine import Machine
+    from lab.simulator.cluster import SimulatedCluster
+    from lab.simulator.machine import SimulatedMachine
 
 LOOK_MS = 10
 BEGINS_WITHIN_MS = 4_000
 MISHAP_WITHIN_MS = (50, 1_000, 3_300)
 
 
-def journey(cluster: Cluster, rng: random.Random) -> str:
+def journey(cluster: SimulatedCluster, rng: random.Random) -> str:
     """Move a guest to another node. Four in ten are left alone: they are the earlier journeys of those that follow."""
     guest = rng.choice(GUESTS)
     machines = list(cluster.machines.values())
@@ -34,9 +34,9 @@ def journey(cluster: Cluster, rng: random.Random) -> str:
     mishaps = rng.choices(trip.mishaps(), k=rng.choices((0, 1, 2, 3), (4, 3, 2, 1))[0])
     fails = rng.choice(("migrate_to", "migrate_to", "migrate_from")) if mishaps and rng.random() < 0.3 else ""
     if fails == "migrate_to":
-        source.resources.faults[(guest, fails)] = Fault(rng.choice((STAYS, ARRIVES, ON_BOTH, "hang")), 1)
+        source.resources.faults[(guest, fails)] = AgentFault(rng.choice((STAYS, ARRIVES, ON_BOTH, "hang")), 1)
     elif fails:
-        target.resources.faults[(guest, fails)] = Fault("fail", 1)
+        target.resources.faults[(guest, fails)] = AgentFault("fail", 1)
     cluster.clients.prefer(guest, target.name)
     trip.when_it_begins([mishap for _, mishap in mishaps], cluster.world.now + BEGINS_WITHIN_MS)
     names = [name for name, _ in mishaps] + [f"{fails} fails"] * bool(fails)
@@ -44,7 +44,14 @@ def journey(cluster: Cluster, rng: random.Random) -> str:
 
 
 class _Journey:
-    def __init__(self, cluster: Cluster, guest: str, source: Machine, target: Machine, rng: random.Random) -> None:
+    def __init__(
+        self,
+        cluster: SimulatedCluster,
+        guest: str,
+        source: SimulatedMachine,
+        target: SimulatedMachine,
+        rng: random.Random,
+    ) -> None:
         self._cluster = cluster
         self._world = cluster.world
         self._guest = guest
@@ -91,18 +98,18 @@ class _Journey:
         self._cluster.clients.ban(self._guest, self._target.name)
         self._later(partial(self._cluster.clients.end_ban, self._guest))
 
-    def _standby(self, machine: Machine) -> None:
+    def _standby(self, machine: SimulatedMachine) -> None:
         self._cluster.clients.set_standby(machine.name, on=True)
         self._later(partial(self._cluster.clients.set_standby, machine.name, on=False))
 
     def _dc_dies(self) -> None:
         _kill(self._cluster.dc() or self._source, "controller")
 
-    def _power_cut(self, machine: Machine) -> None:
+    def _power_cut(self, machine: SimulatedMachine) -> None:
         machine.power_off("power cut")
         self._cluster.boot_later(machine, self._rng.randint(1_500, 12_000))
 
-    def _isolate(self, machine: Machine) -> None:
+    def _isolate(self, machine: SimulatedMachine) -> None:
         network = self._cluster.network
         for other in self._cluster.machines:
             if other != machine.name:
@@ -110,12 +117,12 @@ class _Journey:
                 network.cut(other, machine.name)
         self._later(network.heal)
 
-    def _stop(self, machine: Machine) -> None:
+    def _stop(self, machine: SimulatedMachine) -> None:
         machine.stop_messaging()
         self._later(machine.start_messaging)
 
 
-def _kill(machine: Machine, daemon: str) -> None:
+def _kill(machine: SimulatedMachine, daemon: str) -> None:
     process = getattr(machine, daemon)
     if process is not None:
         process.die("SIGKILL")

@@ -12,13 +12,13 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from heartbeat.messages import Member
-    from lab.simulator.machine import Machine
+    from lab.simulator.machine import SimulatedMachine
 
 
 class LastWords:
     """Speaks until the executor of the dead life has ended; a pause of the machine silences it too."""
 
-    def __init__(self, machine: Machine, life: Member, send: Callable[[LastWord], None]) -> None:
+    def __init__(self, machine: SimulatedMachine, life: Member, send: Callable[[LastWord], None]) -> None:
         self._machine = machine
         self._boot = machine.boots
         self._life = life

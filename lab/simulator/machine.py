@@ -6,18 +6,18 @@ from typing import TYPE_CHECKING
 
 from heartbeat.supervision.events import StopNodeAsked
 from ipc.note import Note, render
-from lab.simulator.agents import Resources
+from lab.simulator.agents import SimulatedResources
 from lab.simulator.controller import ControllerProcess
 from lab.simulator.disk import Disk
 from lab.simulator.executor import ExecutorProcess
-from lab.simulator.process import Connection, Process
-from lab.simulator.watchdog import Watchdog
+from lab.simulator.process import SimulatedProcess, SimulatedSocket
+from lab.simulator.watchdog import SimulatedWatchdog
 from lab.simulator.world import BOOT_OFFSET_MS
 
 if TYPE_CHECKING:
     from crmd.messages import ClusterState
-    from lab.simulator.cluster import Cluster
-    from lab.simulator.supervisor import Supervisor
+    from lab.simulator.cluster import SimulatedCluster
+    from lab.simulator.supervisor import SimulatedSupervisor
 
 RECONNECT_MS = 100
 WELCOME_MS = 20_000
@@ -48,15 +48,15 @@ INIT_RESTART_MS = (500, 4000)
 """How long init takes to start a messaging layer again that died."""
 
 
-class Machine:
+class SimulatedMachine:
     """A node; off until `power_on`."""
 
-    def __init__(self, name: str, cluster: Cluster) -> None:
+    def __init__(self, name: str, cluster: SimulatedCluster) -> None:
         self.name = name
         self.cluster = cluster
         self.world = cluster.world
         self.disk = Disk()
-        self.resources = Resources(self)
+        self.resources = SimulatedResources(self)
         self.powered = False
         self.paused = False
         self.cut_off = False
@@ -65,10 +65,10 @@ class Machine:
         self.booted_at = 0
         self.wanted = False
         """Whether init keeps the messaging layer running."""
-        self.messaging: Supervisor | None = None
+        self.messaging: SimulatedSupervisor | None = None
         self.controller: ControllerProcess | None = None
         self.executor: ExecutorProcess | None = None
-        self.watchdog = Watchdog(self)
+        self.watchdog = SimulatedWatchdog(self)
         self.lives: dict[int, int] = {}
         """The lives of the messaging layer, each with the boot that it belongs to."""
         self.ended_empty: set[int] = set()
@@ -78,7 +78,7 @@ class Machine:
         """How many of the policy engine's next answers are lost with its worker."""
         self._pids = 0
         self._paused_at = 0
-        self._connections: list[Connection] = []
+        self._connections: list[SimulatedSocket] = []
 
     def next_pid(self) -> int:
         """A process number that this machine has not used since it was made."""
@@ -165,7 +165,7 @@ class Machine:
         """What the machine's clock shows at a time."""
         return (at + BOOT_OFFSET_MS + self.clock_error_ms) // 1000
 
-    def note(self, process: Process, note: Note) -> None:
+    def note(self, process: SimulatedProcess, note: Note) -> None:
         """A core says what it decided."""
         self.world.trace(str(process), render(note))
         self.cluster.noted(process, note)
@@ -173,13 +173,13 @@ class Machine:
         if name is not None:
             self.world.reached[name] += 1
 
-    def processes(self) -> list[Process]:
+    def processes(self) -> list[SimulatedProcess]:
         """Those that run now."""
         return [process for process in (self.messaging, self.controller, self.executor) if process is not None]
 
     # -- processes -------------------------------------------------------------------------------------------------
 
-    def process_died(self, process: Process, reason: str) -> None:
+    def process_died(self, process: SimulatedProcess, reason: str) -> None:
         """End its connections; tell its parent."""
         for connection in list(self._connections):
             if process in connection.ends:
@@ -203,7 +203,7 @@ class Machine:
         if self.powered and self.wanted and self.messaging is None:
             self.start_messaging()
 
-    def spawn(self, kind: str) -> Process | None:
+    def spawn(self, kind: str) -> SimulatedProcess | None:
         """Start lrmd or crmd, unless one of an earlier life still holds the lock."""
         if kind == "crmd" and self.controller is None:
             self.controller = ControllerProcess(self)
@@ -243,9 +243,9 @@ class Machine:
             return
         messaging.attached(child)
 
-    def connect(self, first: Process, second: Process) -> Connection:
+    def connect(self, first: SimulatedProcess, second: SimulatedProcess) -> SimulatedSocket:
         """A socket between two processes of this machine."""
-        connection = Connection(first, second)
+        connection = SimulatedSocket(first, second)
         self._connections.append(connection)
         return connection
 

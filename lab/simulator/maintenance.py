@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from lab.simulator.scenario import PRIMITIVES
 
 if TYPE_CHECKING:
-    from lab.simulator.cluster import Cluster
+    from lab.simulator.cluster import SimulatedCluster
 
 SET_MS = (1_000, 3_000)
 """How long they wait after the property was set, before they stop a node."""
@@ -17,7 +17,7 @@ ENDED_MS = (1_000, 30_000)
 """When after the stop maintenance ends: before the node is back as often as after that."""
 
 
-def update_software(cluster: Cluster, rng: random.Random) -> str:
+def update_software(cluster: SimulatedCluster, rng: random.Random) -> str:
     """Stop one node's software in maintenance, or all nodes' one after the other, and start it again."""
     world = cluster.world
     names = list(cluster.scenario.nodes)
@@ -36,7 +36,7 @@ def update_software(cluster: Cluster, rng: random.Random) -> str:
     return f"{' '.join(chosen)}, until {end} ms"
 
 
-def start_by_hand(cluster: Cluster, rng: random.Random) -> str:
+def start_by_hand(cluster: SimulatedCluster, rng: random.Random) -> str:
     """Stop one node's software, and start a service there before it is started again, as a package's update does.
 
     That it runs twice then is not the cluster's doing; that it still does in the end would be.

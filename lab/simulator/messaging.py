@@ -23,26 +23,26 @@ from heartbeat.node import HeartbeatNode
 from heartbeat.packets import Heartbeat, LastWord
 from heartbeat.session_messages import CloseLink, PeerLinkDown, PeerLinkUp, SegmentReceived, SendSegment
 from heartbeat.supervision.events import (
-    Exit,
+    EndHeartbeat,
     KillProcess,
     StartProcess,
+    TellExecutor,
     ToController,
-    ToExecutor,
 )
-from heartbeat.tiebreak.known import Ties
+from heartbeat.tiebreak.known import Tiebreakers
 from heartbeat.timing import Timing
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer
 from ipc.units import Milliseconds
 from lab.simulator.last_words import LastWords
 from lab.simulator.network import Stream
-from lab.simulator.supervisor import Supervisor
+from lab.simulator.supervisor import SimulatedSupervisor
 from lab.simulator.third_party import ARBITER, PING_MS
 from lab.simulator.watchdog import TIME_MS
 
 if TYPE_CHECKING:
     from heartbeat.packets import Packet
-    from lab.simulator.machine import Machine
+    from lab.simulator.machine import SimulatedMachine
 
 FSYNC_MS = (1, 30)
 SLOW_FSYNC_MS = (50, 600)
@@ -51,10 +51,10 @@ FEED_MS = 500
 """How often the daemon feeds its watchdog."""
 
 
-class MessagingProcess(Supervisor):
+class MessagingProcess(SimulatedSupervisor):
     """heartbeat."""
 
-    def __init__(self, machine: Machine) -> None:
+    def __init__(self, machine: SimulatedMachine) -> None:
         super().__init__(machine)
         scenario = machine.cluster.scenario
         timing = Timing(
@@ -65,7 +65,7 @@ class MessagingProcess(Supervisor):
         )
         settings = ClusterSettings(scenario.deadtime_ms, stop_grace_ms=scenario.stop_grace_ms)
         third = scenario.third_party
-        ties = Ties(ARBITER if third == "arbiter" else "", third == "ping", scenario.wait_for_all)
+        ties = Tiebreakers(ARBITER if third == "arbiter" else "", third == "ping", scenario.wait_for_all)
         self.core = HeartbeatNode(machine.name, scenario.nodes, timing, settings, machine.disk.heartbeat, ties=ties)
         self._worth: object = None
         self._streams: dict[tuple[Member, int], Stream] = {}
@@ -137,7 +137,7 @@ class MessagingProcess(Supervisor):
                 if isinstance(effect.message, ViewInstalled):
                     self.machine.cluster.invariants.membership.installed(self.machine.name, effect.message.view)
                 self.tell("crmd", effect.message)
-            case ToExecutor():
+            case TellExecutor():
                 self.tell("lrmd", effect.message)
             case StartProcess():
                 self.start_child(effect.process)
@@ -153,7 +153,7 @@ class MessagingProcess(Supervisor):
                 self.cancel_timer(effect.name)
             case Note():
                 self.machine.note(self, effect)
-            case Exit():
+            case EndHeartbeat():
                 self.machine.wanted = effect.code != 0 or self.machine.wanted
                 self._left = effect.code == 0
                 if self._left and not self.core.keeps_watchdog:
@@ -279,12 +279,12 @@ def _event(event: object) -> Event:
     return event
 
 
-def _hand_over(machine: Machine, packet: Packet) -> None:
+def _hand_over(machine: SimulatedMachine, packet: Packet) -> None:
     messaging = _messaging(machine)
     if messaging is not None:
         messaging.datagram(packet)
 
 
-def _messaging(machine: Machine) -> MessagingProcess | None:
+def _messaging(machine: SimulatedMachine) -> MessagingProcess | None:
     assert machine.messaging is None or isinstance(machine.messaging, MessagingProcess)
     return machine.messaging

@@ -31,19 +31,19 @@ from heartbeat.messages import (
 from heartbeat.supervision.events import ChildAttached, ProcessExited
 from ipc.supervision import ViewState
 from ipc.units import Milliseconds
-from lab.simulator.supervisor import Supervisor
+from lab.simulator.supervisor import SimulatedSupervisor
 
 if TYPE_CHECKING:
-    from lab.simulator.machine import Machine
+    from lab.simulator.machine import SimulatedMachine
     from lab.simulator.stage import Stage
 
 MESSAGE_MS = 1
 
 
-class PlayedMessaging(Supervisor):
+class PlayedMessaging(SimulatedSupervisor):
     """heartbeat, as far as crmd and lrmd know it."""
 
-    def __init__(self, machine: Machine, stage: Stage) -> None:
+    def __init__(self, machine: SimulatedMachine, stage: Stage) -> None:
         super().__init__(machine)
         self._stage = stage
         self.view: View | None = None

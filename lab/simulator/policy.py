@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmd.events import Schedule, Scheduled, ScheduleFailed
+from crmd.events import Scheduled, ScheduleFailed, ToPolicyEngine
 from pengine.wire import ApplyPatch, LoadDocument, Outcome, Refused, WorkerRequest, decode_reply, encode_request
 from pengine.wire import Schedule as Question
 from pengine.worker import Worker
@@ -37,7 +37,7 @@ class PolicyProcess:
         """The controller's document is another one, or the worker died: the next one loads it."""
         self._worker = None
 
-    def schedule(self, wanted: Schedule) -> Scheduled | ScheduleFailed:
+    def schedule(self, wanted: ToPolicyEngine) -> Scheduled | ScheduleFailed:
         """Ask for a decision."""
         if self._worker is None:
             self._worker = Worker(as_run=True)

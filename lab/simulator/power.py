@@ -13,8 +13,8 @@ from lrmd.messages import Operation
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from lab.simulator.cluster import Cluster
-    from lab.simulator.machine import Machine
+    from lab.simulator.cluster import SimulatedCluster
+    from lab.simulator.machine import SimulatedMachine
 
 _METADATA = """<?xml version="1.0" ?>
 <resource-agent name="fence_sim" shortdesc="simulated power switch">
@@ -40,7 +40,7 @@ BOOT_MS = (4000, 15000)
 class Power:
     """Cuts machines off when a fence agent asks for it, and says so only afterwards."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
         self.failures_left = 0
         self.hangs = False
@@ -64,7 +64,7 @@ class Power:
             if not self.has_power(node):
                 devices.clear()
 
-    def ask(self, asking: Machine, operation: Operation, done: Callable[[int, str], None]) -> None:
+    def ask(self, asking: SimulatedMachine, operation: Operation, done: Callable[[int, str], None]) -> None:
         """A fence agent runs on `asking`; `done(exit code, output)` ends it."""
         world = self._cluster.world
         action = operation.action
@@ -91,7 +91,7 @@ class Power:
             )
 
     def _perform(
-        self, asking: Machine, device: str, action: str, target: str, done: Callable[[int, str], None]
+        self, asking: SimulatedMachine, device: str, action: str, target: str, done: Callable[[int, str], None]
     ) -> None:
         world = self._cluster.world
         if not asking.powered:
@@ -113,7 +113,7 @@ class Power:
             world.reached["fencings"] += is_down
             world.after(world.delay(*self.report_ms), lambda: self._report(asking, machine, done, is_down=is_down))
 
-    def _switch(self, machine: Machine, device: str, action: str, reason: str) -> bool:
+    def _switch(self, machine: SimulatedMachine, device: str, action: str, reason: str) -> bool:
         """Do it; whether this made sure that the node does nothing any more."""
         if self._cluster.scenario.devices == "fabric":
             (machine.get_disks_back if action == "on" else machine.lose_disks)()
@@ -129,7 +129,9 @@ class Power:
             self._cluster.boot_later(machine, self._cluster.world.delay(*BOOT_MS))
         return was_cut
 
-    def _report(self, asking: Machine, target: Machine, done: Callable[[int, str], None], *, is_down: bool) -> None:
+    def _report(
+        self, asking: SimulatedMachine, target: SimulatedMachine, done: Callable[[int, str], None], *, is_down: bool
+    ) -> None:
         self._cluster.invariants.fencing.ended(asking, target, ok=is_down)
         if is_down:
             self._cluster.invariants.resources.down(target.name)

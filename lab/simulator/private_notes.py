@@ -11,14 +11,14 @@ from crmd.messages import UpdateAttribute
 from lab.simulator.promises.private import AGENT, POSITION
 
 if TYPE_CHECKING:
-    from lab.simulator.cluster import Cluster
-    from lab.simulator.machine import Machine
+    from lab.simulator.cluster import SimulatedCluster
+    from lab.simulator.machine import SimulatedMachine
 
 LASTS_MS = (5_000, 25_000)
 PAUSE_MS = (50, 1_500)
 
 
-def private_notes(cluster: Cluster, rng: random.Random) -> str:
+def private_notes(cluster: SimulatedCluster, rng: random.Random) -> str:
     """For a while an agent on each node notes the time, which only grows."""
     lasts = rng.randint(*LASTS_MS)
     for machine in cluster.machines.values():
@@ -28,7 +28,7 @@ def private_notes(cluster: Cluster, rng: random.Random) -> str:
     return f"for {lasts} ms"
 
 
-def _note(machine: Machine) -> None:
+def _note(machine: SimulatedMachine) -> None:
     if machine.controller is not None:
         now = machine.world.now
         request = UpdateAttribute(now, "", POSITION, str(now), "reboot", private=True)

@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING, Protocol
 from ipc.timers import TimerFired
 
 if TYPE_CHECKING:
-    from lab.simulator.machine import Machine
+    from lab.simulator.machine import SimulatedMachine
     from lab.simulator.world import World
 
 
-class Process:
+class SimulatedProcess:
     """Base of the three daemons' shells. Subclasses implement `dispatch` (an event for the core)."""
 
     name = "process"
 
-    def __init__(self, machine: Machine) -> None:
+    def __init__(self, machine: SimulatedMachine) -> None:
         self.machine = machine
         self.world: World = machine.world
         self.pid = machine.next_pid()
@@ -123,16 +123,16 @@ class EndPoint(Protocol):
         """The other side is gone."""
 
 
-class Connection:
+class SimulatedSocket:
     """A Unix socket between two processes of one machine: ordered, reliable, ended by a death."""
 
-    def __init__(self, first: Process, second: Process) -> None:
+    def __init__(self, first: SimulatedProcess, second: SimulatedProcess) -> None:
         self.ends = (first, second)
         self.open = True
         self._busy_until = [0, 0]
-        self.handlers: dict[Process, EndPoint] = {}
+        self.handlers: dict[SimulatedProcess, EndPoint] = {}
 
-    def send(self, sender: Process, message: object) -> None:
+    def send(self, sender: SimulatedProcess, message: object) -> None:
         """Queue a message for the other side; lost when the other side is dead."""
         if not self.open:
             return
@@ -142,11 +142,11 @@ class Connection:
         self._busy_until[side] = at
         receiver.later(at - sender.world.now, lambda: self._deliver(receiver, message))
 
-    def _deliver(self, receiver: Process, message: object) -> None:
+    def _deliver(self, receiver: SimulatedProcess, message: object) -> None:
         if receiver in self.handlers:
             self.handlers[receiver].received(message)
 
-    def end(self, dead: Process) -> None:
+    def end(self, dead: SimulatedProcess) -> None:
         """`dead` is gone: the other side reads what is left, then the end."""
         if not self.open:
             return
@@ -158,12 +158,12 @@ class Connection:
         )
         survivor.later(at - survivor.world.now, lambda: self._finish(survivor))
 
-    def _finish(self, survivor: Process) -> None:
+    def _finish(self, survivor: SimulatedProcess) -> None:
         handler = self.handlers.pop(survivor, None)
         if handler is not None:
             handler.closed()
 
 
-def _next_read(process: Process) -> int:
+def _next_read(process: SimulatedProcess) -> int:
     """When the other side reads what is said now."""
     return process.world.now + process.world.delay(*process.machine.cluster.tempo.socket)

@@ -6,7 +6,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from lab.simulator.clients import MARK
-from lab.simulator.cluster import Cluster
+from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.promises.broken import InvariantBroken
 from lab.simulator.scenario import FAULTS_END_MS, SETTLE_MS, make
 from lab.simulator.world import World
@@ -32,7 +32,7 @@ MUST_BE_REACHED = (
 
 
 @dataclass
-class Result:
+class SeedResult:
     """What came of one seed."""
 
     seed: int
@@ -46,10 +46,10 @@ class Result:
     """The number of the promise that was broken; 0 for none, and where a core failed by itself."""
 
 
-def run_seed(seed: int, *, verbose: bool = False) -> Result:
+def run_seed(seed: int, *, verbose: bool = False) -> SeedResult:
     """Run one seed to its end; never raises for a broken promise, but says so."""
     world = World(seed, verbose=verbose)
-    cluster = Cluster(world, make(seed))
+    cluster = SimulatedCluster(world, make(seed))
     broken, promise = "", 0
     try:
         cluster.start()
@@ -63,10 +63,10 @@ def run_seed(seed: int, *, verbose: bool = False) -> Result:
         if verbose:
             raise
     world.reached["seeds"] += 1
-    return Result(seed, broken, world.digest(), world.now, world.reached, world.lines, promise)
+    return SeedResult(seed, broken, world.digest(), world.now, world.reached, world.lines, promise)
 
 
-def _settle(cluster: Cluster) -> None:
+def _settle(cluster: SimulatedCluster) -> None:
     """After the healing the cluster has to become idle with everything running, and to stay so."""
     world = cluster.world
     cluster.heal()
@@ -90,7 +90,7 @@ def _settle(cluster: Cluster) -> None:
     cluster.invariants.rest.fail(7, f"{SETTLE_MS // 1000} s after the last fault: {reason}")
 
 
-def _check_end(cluster: Cluster) -> None:
+def _check_end(cluster: SimulatedCluster) -> None:
     for machine in cluster.machines.values():
         controller = machine.controller
         assert controller is not None

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     import random
 
-    from lab.simulator.cluster import Cluster
+    from lab.simulator.cluster import SimulatedCluster
 
 LASTS_MS = 40_000
 LOOK_MS = 200
 
 
-def slow_device(cluster: Cluster, rng: random.Random) -> str:
+def slow_device(cluster: SimulatedCluster, rng: random.Random) -> str:
     """A node loses its power. For a while nodes boot fast, and the device is slow to act or to answer."""
     machine = cluster.machines[rng.choice(cluster.scenario.nodes)]
     slow = (rng.randint(3_000, 6_000), rng.randint(6_000, 14_000))

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING
 from crmd.events import ClientAsked
 from heartbeat.messages import ClusterSettings, Member, PeerState, Quorum, Transmit, View
 from ipc.supervision import ViewState
-from lab.simulator.agents import Fault
-from lab.simulator.cluster import Cluster
-from lab.simulator.disk import RunDirectory
+from lab.simulator.agents import AgentFault
+from lab.simulator.cluster import SimulatedCluster
+from lab.simulator.disk import SimulatedRunDirectory
 from lab.simulator.played import MESSAGE_MS, PlayedMessaging
 from lab.simulator.power import Power
 from lab.simulator.scenario import Scenario
@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from crmd.messages import ClientReply, ClientRequest, ClusterState
     from heartbeat.file_changes import FilesTaken, TakeFiles
     from ipc.note import Note
-    from lab.simulator.machine import Machine
-    from lab.simulator.process import Process
+    from lab.simulator.machine import SimulatedMachine
+    from lab.simulator.process import SimulatedProcess
     from lrmd.executor import Executor
     from pengine.graph import Graph
 
@@ -43,7 +43,7 @@ DEVICE = "fence"
 _AGENT = re.compile(r"(\S+) (\S+) \[(\d+)\]")
 
 
-class Stage(Cluster):
+class Stage(SimulatedCluster):
     """All nodes and the clock. `trace` tells what happened, for tests and for people who look at a failure."""
 
     def __init__(
@@ -119,7 +119,7 @@ class Stage(Cluster):
 
     # -- nodes -----------------------------------------------------------------------------------------------------
 
-    def live(self) -> list[Machine]:
+    def live(self) -> list[SimulatedMachine]:
         """Nodes with power."""
         return [machine for machine in self.machines.values() if machine.powered]
 
@@ -173,7 +173,7 @@ class Stage(Cluster):
         machine = self.machines[name]
         assert machine.executor is not None
         machine.executor.die("SIGKILL")
-        machine.disk.run = RunDirectory()
+        machine.disk.run = SimulatedRunDirectory()
         machine.resources.active.pop(DEVICE, None)  # a device is known only where an executor knows it
         self.run(0)
 
@@ -308,20 +308,20 @@ class Stage(Cluster):
 
     # -- what a played cluster does otherwise ------------------------------------------------------------------------
 
-    def make_messaging(self, machine: Machine) -> PlayedMessaging:
+    def make_messaging(self, machine: SimulatedMachine) -> PlayedMessaging:
         """Nothing is agreed on."""
         return PlayedMessaging(machine, self)
 
-    def boot_later(self, machine: Machine, delay_ms: int) -> None:
+    def boot_later(self, machine: SimulatedMachine, delay_ms: int) -> None:
         """Nodes come back when they are booted."""
 
-    def fault_of(self, node: str, operation: Operation) -> Fault | None:
+    def fault_of(self, node: str, operation: Operation) -> AgentFault | None:
         """As `results` has it."""
         code, lasts_ms = self.results.get((node, operation.resource, operation.action), (0, 0))
         if not lasts_ms:
             return None
         kind = "slow" if code < 0 else "lost" if code == OcfExit.UNKNOWN else "fail"
-        return Fault(kind, 1, code, lasts_ms=lasts_ms)
+        return AgentFault(kind, 1, code, lasts_ms=lasts_ms)
 
     def answered(self, node: str, client: int, reply: ClientReply) -> None:
         """Keep it."""
@@ -334,7 +334,7 @@ class Stage(Cluster):
         keys = [f"{each.task_key}@{each.node_name}" for each in actions if each.kind != "pseudo_event"]
         self.log(f"{node} schedule {answer.request}: {' '.join(keys)}")
 
-    def noted(self, process: Process, note: Note) -> None:
+    def noted(self, process: SimulatedProcess, note: Note) -> None:
         """Keep it, and trace what people would see."""
         name = process.machine.name if process.name == "crmd" else str(process)
         self.notes.append((self.world.now, name, note))
@@ -412,7 +412,7 @@ class _PlayedPower(Power):
         super().__init__(stage)
         self._stage = stage
 
-    def ask(self, asking: Machine, operation: Operation, done: Callable[[int, str], None]) -> None:
+    def ask(self, asking: SimulatedMachine, operation: Operation, done: Callable[[int, str], None]) -> None:
         self.delay_ms = (self._stage.fence_ms, self._stage.fence_ms)
         if operation.action in ("off", "reboot"):
             target = operation.parameters.get("port", operation.parameters.get("nodename", ""))
@@ -420,7 +420,7 @@ class _PlayedPower(Power):
         super().ask(asking, operation, done)
 
     def _perform(
-        self, asking: Machine, device: str, action: str, target: str, done: Callable[[int, str], None]
+        self, asking: SimulatedMachine, device: str, action: str, target: str, done: Callable[[int, str], None]
     ) -> None:
         self.report_ms = (self._stage.fence_report_ms, self._stage.fence_report_ms)
         if action in ("off", "reboot"):
@@ -431,7 +431,7 @@ class _PlayedPower(Power):
         else:
             super()._perform(asking, device, action, target, done)
 
-    def _switch(self, machine: Machine, device: str, action: str, _reason: str) -> bool:
+    def _switch(self, machine: SimulatedMachine, device: str, action: str, _reason: str) -> bool:
         if action == "on":
             self._stage.log(f"{device} lets {machine.name} in")
             return False

@@ -13,26 +13,26 @@ from heartbeat.supervision.events import (
     ProcessStarted,
 )
 from ipc.supervision import ExecutorState
-from lab.simulator.process import Connection, Process
+from lab.simulator.process import SimulatedProcess, SimulatedSocket
 
 if TYPE_CHECKING:
     from lab.simulator.controller import ControllerProcess
     from lab.simulator.executor import ExecutorProcess
-    from lab.simulator.machine import Machine
+    from lab.simulator.machine import SimulatedMachine
 
 TAKES_THE_LOCK_MS = (10, 100)
 
 
-class Supervisor(Process):
+class SimulatedSupervisor(SimulatedProcess):
     """Base of what stands for heartbeat. Subclasses decide, in `dispatch`, about what their children do and say."""
 
     name = "heartbeat"
 
-    def __init__(self, machine: Machine) -> None:
+    def __init__(self, machine: SimulatedMachine) -> None:
         super().__init__(machine)
         self.children: set[int] = set()
         """Processes that this one started."""
-        self._sockets: dict[str, Connection] = {}
+        self._sockets: dict[str, SimulatedSocket] = {}
         self._waiting: list[str] = []
 
     def boot(self) -> None:
@@ -56,7 +56,7 @@ class Supervisor(Process):
         child.attach_supervisor(connection)
         self.post(ChildAttached(child.name, child.pid))  # type: ignore[arg-type]
 
-    def child_died(self, child: Process, reason: str) -> None:
+    def child_died(self, child: SimulatedProcess, reason: str) -> None:
         """The kernel tells the parent; a process that waited for the lock may start."""
         if child.pid in self.children:
             self.post(ProcessExited(child.name, child.pid, reason), 1)  # type: ignore[arg-type]
@@ -72,7 +72,7 @@ class Supervisor(Process):
 
 
 class _FromChild:
-    def __init__(self, process: Supervisor, child: Process) -> None:
+    def __init__(self, process: SimulatedSupervisor, child: SimulatedProcess) -> None:
         self._process = process
         self._child = child
 

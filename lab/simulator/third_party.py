@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING
 
 from heartbeat.events import ArbiterSaid
 from heartbeat.messages import Member
-from heartbeat.tiebreak.arbiter import Arbiter, Vote
+from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from heartbeat.tiebreak.messages import Ask
     from ipc.units import Milliseconds
-    from lab.simulator.cluster import Cluster
+    from lab.simulator.cluster import SimulatedCluster
 
 ARBITER, ROUTER = "arbiter", "router"
 """Their places in the network."""
@@ -25,9 +25,9 @@ PING_MS = 200
 class ArbiterMachine:
     """The arbiter's daemon over the real core: one question after the other, the disk before the answer."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
-        self._disk: dict[str, Vote] = {}
+        self._disk: dict[str, CastingVote] = {}
         self._life = 0
         self._core: Arbiter | None = None
         self._waiting: deque[tuple[str, Ask]] = deque()
@@ -75,7 +75,7 @@ class ArbiterMachine:
 class Router:
     """An address of `ping`."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
         self.answers = True
 

@@ -12,23 +12,25 @@ import lrmd.as_started
 import lrmd.results
 import stonith.plan
 import stonith.topology
-from lab.simulator.agents import Resources
+from lab.simulator.agents import SimulatedResources
 from lab.simulator.replacing import replaced
-from lrmd.as_started import Step
+from lrmd.as_started import ExecutionStep
 from lrmd.events import AgentExited, AgentNotRun, AsStarted
 from lrmd.messages import OcfExit, Operation
-from lrmd.outcome import Outcome
-from lrmd.runs import Run
+from lrmd.outcome import ExecutionOutcome
+from lrmd.runs import ProcessRun
 from stonith.device import Device
-from stonith.metadata import Metadata
+from stonith.metadata import FenceAgentMetadata
 
 
 def what_was_cut_off_is_let_in_again() -> AbstractContextManager[None]:
     """A device without reboot is switched off and then on, though its `on` is unfencing."""
 
-    def sequence(devices: list[Device], action: str, _metadata: Mapping[str, Metadata]) -> stonith.plan.Alternative:
+    def sequence(
+        devices: list[Device], action: str, _metadata: Mapping[str, FenceAgentMetadata]
+    ) -> stonith.plan.Alternative:
         steps = ("off", "on") if action == "reboot" else (action,)
-        return tuple(stonith.plan.Step(device, step) for step in steps for device in devices)  # type: ignore[arg-type]
+        return tuple(stonith.plan.DeviceStep(device, step) for step in steps for device in devices)  # type: ignore[arg-type]
 
     return replaced((stonith.plan, "_sequence", sequence))
 
@@ -41,8 +43,8 @@ def levels_know_nodes_by_exact_case() -> AbstractContextManager[None]:
 def stops_speak_to_what_is_configured_now() -> AbstractContextManager[None]:
     """A stop gets today's parameters, or none where the resource was deleted."""
 
-    def first_step(_operation: Operation, _started: AsStarted | None) -> Step:
-        return Step.ORDERED
+    def first_step(_operation: Operation, _started: AsStarted | None) -> ExecutionStep:
+        return ExecutionStep.ORDERED
 
     return replaced((lrmd.as_started, "first_step", first_step))
 
@@ -51,7 +53,7 @@ def an_odd_exit_code_is_no_result() -> AbstractContextManager[None]:
     """What an agent says by a code that means "unknown" inside is taken for a lost result."""
     real = lrmd.results.outcome_of
 
-    def outcome_of(event: AgentExited | AgentNotRun, run: Run) -> Outcome:
+    def outcome_of(event: AgentExited | AgentNotRun, run: ProcessRun) -> ExecutionOutcome:
         outcome = real(event, run)
         unknown = isinstance(event, AgentExited) and event.exit_code == OcfExit.UNKNOWN
         return outcome._replace(is_known=False) if unknown else outcome
@@ -61,7 +63,7 @@ def an_odd_exit_code_is_no_result() -> AbstractContextManager[None]:
 
 def stops_look_at_their_own_mount_alone() -> AbstractContextManager[None]:
     """An agent says that a resource is stopped while something else still holds it."""
-    return replaced((Resources, "_sees_what_holds", lambda _resources, _resource: False))
+    return replaced((SimulatedResources, "_sees_what_holds", lambda _resources, _resource: False))
 
 
 CORES: dict[str, Callable[[], AbstractContextManager[None]]] = {

@@ -5,17 +5,17 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from lab.simulator.machine import Machine
+    from lab.simulator.machine import SimulatedMachine
 
 TIME_MS = 2_000
 LATE_MS = (0, 200)
 """How much later than its time a device may strike."""
 
 
-class Watchdog:
+class SimulatedWatchdog:
     """Armed by the first food."""
 
-    def __init__(self, machine: Machine) -> None:
+    def __init__(self, machine: SimulatedMachine) -> None:
         self._machine = machine
         self._food = 0
         """Counts what it was given."""

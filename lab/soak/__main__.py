@@ -15,7 +15,7 @@ NOT_HERE = 3
 
 
 def main() -> int:
-    """0: all is well; 1: the result is not good (`report.Result`); 130: Ctrl-C."""
+    """0: all is well; 1: the result is not good (`report.SoakResult`); 130: Ctrl-C."""
     options = _options()
     if reason := lacking():
         sys.stderr.write(f"soak: it can't run here: {reason}\n")

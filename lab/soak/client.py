@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 
 from lab.namespaces.lab import boottime
-from lab.soak.postgres import Connection, Refused
+from lab.soak.postgres import PostgresError, PostgresSession
 
 PAUSE_S = 0.03
 PATIENCE_S = 2.0
@@ -25,7 +25,10 @@ def insert(host: str, acknowledged: Path) -> None:
     number = 0
     with acknowledged.open("a", buffering=1) as notes:
         while True:
-            with contextlib.suppress(OSError, Refused), contextlib.closing(Connection(host, PATIENCE_S)) as connection:
+            with (
+                contextlib.suppress(OSError, PostgresError),
+                contextlib.closing(PostgresSession(host, PATIENCE_S)) as connection,
+            ):
                 connection.query("create table if not exists rows (number bigint primary key)")
                 while True:
                     number += 1
@@ -47,10 +50,10 @@ def missing(host: str, acknowledged: Path) -> list[int]:
     deadline = time.monotonic() + CHECK_S
     while True:
         try:
-            with contextlib.closing(Connection(host, CHECK_S)) as connection:
+            with contextlib.closing(PostgresSession(host, CHECK_S)) as connection:
                 kept = {int(row[0]) for row in connection.query("select number from rows")}
             return sorted(wanted - kept)
-        except (OSError, Refused):
+        except (OSError, PostgresError):
             if time.monotonic() > deadline:
                 raise
             time.sleep(PAUSE_S)
@@ -63,7 +66,7 @@ def main() -> int:
         insert(host, Path(path))
     try:
         sys.stdout.write("".join(f"{number}\n" for number in missing(host, Path(path))))
-    except (OSError, Refused) as error:
+    except (OSError, PostgresError) as error:
         sys.stderr.write(f"the database does not answer: {error}\n")
         return 1
     return 0

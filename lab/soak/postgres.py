@@ -8,11 +8,11 @@ _PROTOCOL = 196608
 _ROW, _ERROR, _READY = b"D", b"E", b"Z"
 
 
-class Refused(Exception):
+class PostgresError(Exception):
     """The server answered with an error; the connection goes on."""
 
 
-class Connection:
+class PostgresSession:
     """One session. Everything raises OSError when the server does not answer in time, or ends the session."""
 
     def __init__(self, host: str, timeout_s: float) -> None:
@@ -27,7 +27,7 @@ class Connection:
             raise
 
     def query(self, statement: str) -> list[list[str]]:
-        """The rows of a statement, values as text. Once it returns, the server has committed. Raises Refused."""
+        """The rows of a statement, values as text. Once it returns, the server has committed. Raises PostgresError."""
         text = statement.encode() + b"\0"
         self._socket.sendall(b"Q" + struct.pack("!i", len(text) + 4) + text)
         return self._until_ready()
@@ -52,7 +52,7 @@ class Connection:
                 rows.append(_values(body))
             elif kind == _READY:
                 if error:
-                    raise Refused(error)
+                    raise PostgresError(error)
                 return rows
 
 

@@ -17,7 +17,7 @@ class RoundResult(msgspec.Struct, frozen=True):
     fencings: int
 
 
-class Result(msgspec.Struct):
+class SoakResult(msgspec.Struct):
     """Everything; it is good when nothing is lost, nothing ran twice, the cluster came to rest each time, and no daemon
     failed by itself."""
 
@@ -51,14 +51,14 @@ class Result(msgspec.Struct):
 SHOWN = 5
 
 
-def as_json(result: Result) -> str:
+def as_json(result: SoakResult) -> str:
     """One object, with everything."""
     worst = result.worst
     fields = msgspec.to_builtins(result) | {"good": result.good, "worst": worst and msgspec.to_builtins(worst)}
     return msgspec.json.encode(fields).decode()
 
 
-def as_text(result: Result) -> str:
+def as_text(result: SoakResult) -> str:
     """For people, what matters most at the end."""
     outages = sorted(one.outage_s for one in result.rounds)
     lines = [

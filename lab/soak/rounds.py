@@ -33,7 +33,7 @@ APART_S = 3.0
 
 
 @dataclass(frozen=True, slots=True)
-class Fault:
+class SoakFault:
     """One thing that goes wrong. `on_active`: where the database is served; else on another node."""
 
     kind: str
@@ -52,14 +52,14 @@ class Round:
     device_s: float
     """How long a slow device waits before it acts, and a late one before it says that it did."""
     boot_s: float
-    faults: tuple[Fault, ...]
+    faults: tuple[SoakFault, ...]
 
     def __str__(self) -> str:
         device = f"{self.device} device" + (f" ({self.device_s:.0f} s)" if self.device_s else "")
         return f"{' and '.join(map(describe, self.faults))}; {device}, boot in {self.boot_s:.0f} s"
 
 
-def describe(fault: Fault) -> str:
+def describe(fault: SoakFault) -> str:
     """For people."""
     where = "the active node" if fault.on_active else "another node"
     seconds = f"{fault.lasts_s:.1f} s"
@@ -82,7 +82,7 @@ def draw(seed: int, number: int) -> Round:
     rng = random.Random(f"{seed}, round {number}")
     device = weighted(rng, DEVICES)
     faults = tuple(
-        Fault(
+        SoakFault(
             kind=weighted(rng, FAULTS),
             on_active=rng.random() < 0.7,
             after_s=rng.uniform(0, APART_S),
@@ -113,14 +113,14 @@ class Harm:
         for fault in self._round.faults:
             self._undo.wait(fault.after_s)
             with contextlib.suppress(*GONE):
-                act: Callable[[Fault, Node, Node], None] = getattr(self, f"_{fault.kind}")
+                act: Callable[[SoakFault, Node, Node], None] = getattr(self, f"_{fault.kind}")
                 act(fault, *self._nodes(fault))
         self._undo.wait_for_all()
         for command in self._commands:
             command.communicate()  # what it does is part of the round
         self._site.kept_down.clear()
 
-    def _later(self, fault: Fault, undo: Callable[[], object]) -> None:
+    def _later(self, fault: SoakFault, undo: Callable[[], object]) -> None:
         self._undo.after(fault.lasts_s, undo)
 
     def end(self) -> None:
@@ -129,7 +129,7 @@ class Harm:
         with contextlib.suppress(LabError, subprocess.TimeoutExpired):  # where it did not come to rest
             next(iter(self._lab.nodes.values())).run(["crm", "resource", "clear", "service"], check=False)
 
-    def _nodes(self, fault: Fault) -> tuple[Node, Node]:
+    def _nodes(self, fault: SoakFault) -> tuple[Node, Node]:
         """The node that is meant, and another one."""
         active = self._site.active() or next(iter(self._lab.nodes))
         others = [node for name, node in self._lab.nodes.items() if name != active]
@@ -139,31 +139,31 @@ class Harm:
 
     # -- the kinds -------------------------------------------------------------------------------------------------
 
-    def _power(self, _fault: Fault, node: Node, _other: Node) -> None:
+    def _power(self, _fault: SoakFault, node: Node, _other: Node) -> None:
         self._lab.power_cut(node.name)
 
-    def _pause(self, fault: Fault, node: Node, _other: Node) -> None:
+    def _pause(self, fault: SoakFault, node: Node, _other: Node) -> None:
         self._later(fault, node.resume)
         node.pause()
 
-    def _cut(self, fault: Fault, node: Node, other: Node) -> None:
+    def _cut(self, fault: SoakFault, node: Node, other: Node) -> None:
         self._later(fault, self._lab.heal)
         self._lab.cut(node.name, other.name)
 
-    def _cut_one_way(self, fault: Fault, node: Node, other: Node) -> None:
+    def _cut_one_way(self, fault: SoakFault, node: Node, other: Node) -> None:
         self._later(fault, self._lab.heal)
         self._lab.cut(node.name, other.name, both=False)
 
-    def _isolate(self, fault: Fault, node: Node, _other: Node) -> None:
+    def _isolate(self, fault: SoakFault, node: Node, _other: Node) -> None:
         self._later(fault, self._lab.heal)
         for name, other in self._lab.nodes.items():
             if name != node.name and other.is_on:
                 self._lab.cut(node.name, name)
 
-    def _daemon(self, fault: Fault, node: Node, _other: Node) -> None:
+    def _daemon(self, fault: SoakFault, node: Node, _other: Node) -> None:
         node.kill_daemon(fault.daemon)
 
-    def _failing_stop(self, fault: Fault, _node: Node, _other: Node) -> None:
+    def _failing_stop(self, fault: SoakFault, _node: Node, _other: Node) -> None:
         active = self._site.active()
         if not active:  # an earlier fault of this round has stopped it already
             return
@@ -173,17 +173,17 @@ class Harm:
         self._later(fault, lambda: told.unlink(missing_ok=True))
         self._commands.append(self._lab[active].spawn(["timeout", ASKS_S, "crm", "resource", "move", "service", to]))
 
-    def _database(self, _fault: Fault, _node: Node, _other: Node) -> None:
+    def _database(self, _fault: SoakFault, _node: Node, _other: Node) -> None:
         active = self._site.active()
         for pid, command in self._lab[active].processes() if active else ():
             if command and command[0].endswith("/postgres"):
                 os.kill(pid, signal.SIGKILL)
                 return
 
-    def _restart(self, _fault: Fault, node: Node, _other: Node) -> None:
+    def _restart(self, _fault: SoakFault, node: Node, _other: Node) -> None:
         self._commands.append(node.spawn(["timeout", ASKS_S, "heartbeat", "stop"]))
 
-    def _by_hand(self, _fault: Fault, node: Node, _other: Node) -> None:
+    def _by_hand(self, _fault: SoakFault, node: Node, _other: Node) -> None:
         self._site.kept_down.add(node.name)
         script = f"timeout {ASKS_S} heartbeat stop && touch /run/Logged-{MARKERS[0]}"
         self._commands.append(node.spawn(["sh", "-c", script]))

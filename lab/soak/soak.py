@@ -10,7 +10,7 @@ from lab.namespaces.lab import boottime
 from lab.namespaces.node import LabError
 from lab.namespaces.settled import LOG, Judge, NotSettled
 from lab.soak.bounds import compare, outages_in
-from lab.soak.report import Result, RoundResult
+from lab.soak.report import RoundResult, SoakResult
 from lab.soak.rounds import Harm, Round, draw
 from lab.soak.site import MARKERS, SERVICE, Site
 
@@ -28,7 +28,7 @@ class Soak:
         self._say = say
         self._judge = Judge(site.lab, MARKERS, lambda: None)
         self._begun = boottime()
-        self.result = Result(seed=seed, nodes=len(site.lab.nodes), rounds=[])
+        self.result = SoakResult(seed=seed, nodes=len(site.lab.nodes), rounds=[])
 
     def run(self, minutes: float) -> None:
         """Go on for so long, or until the cluster does not come to rest."""

@@ -35,7 +35,7 @@ class Launch:
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class ImmediateResult:
     """An operation that needs no process."""
 
     exit_code: int
@@ -48,7 +48,7 @@ class AgentClass(Protocol):
     def find(self, provider: str, /) -> Iterator[AgentName]:
         """Give the agents that are installed, in any order, and perhaps twice; at least those of a provider."""
 
-    def prepare(self, operation: Operation) -> Launch | Answer:
+    def prepare(self, operation: Operation) -> Launch | ImmediateResult:
         """How to run it, or its answer; `meta-data` included. Raises AgentNotFound."""
 
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from lrmd.agent_environment import device_parameters
-from lrmd.classes.agent_class import AgentNotFound, Answer, Launch, entries, executable, executables, is_name
+from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch, entries, executable, executables, is_name
 from lrmd.messages import AgentName, OcfExit, Operation
 
 DIRECTORY = Path("/usr/lib/stonith/plugins")
@@ -54,7 +54,7 @@ class ClassicPlugins:
             if file.suffix == ".so" and file.stem not in _NO_DEVICES:
                 yield AgentName("stonith", "", file.stem)
 
-    def prepare(self, operation: Operation, action: str) -> Launch | Answer:
+    def prepare(self, operation: Operation, action: str) -> Launch | ImmediateResult:
         """How to have one do what fence agents call `action`. Raises AgentNotFound."""
         agent, parameters = operation.agent, device_parameters(operation.parameters)
         command = self._command(agent)
@@ -65,10 +65,10 @@ class ClassicPlugins:
         elif action in _SWITCHES:
             node = parameters.pop("plug", "") or parameters.get("nodename", "")
             if not node:
-                return Answer(OcfExit.ARGS)
+                return ImmediateResult(OcfExit.ARGS)
             what = ["-T", _SWITCHES[action], node]
         else:
-            return Answer(OcfExit.UNIMPLEMENTED)
+            return ImmediateResult(OcfExit.UNIMPLEMENTED)
         given = {name: value for name, value in parameters.items() if "=" not in name}
         return Launch((command, "-t", agent.type, "-E", *what), {**self._base, **_TELLS_WHY, **given})
 

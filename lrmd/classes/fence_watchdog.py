@@ -4,7 +4,7 @@ It answers here, since there is nothing to talk to. Whether nodes reset themselv
 (`stonith.own_resets`).
 """
 
-from lrmd.classes.agent_class import Answer
+from lrmd.classes.agent_class import ImmediateResult
 from lrmd.messages import OcfExit, Operation
 
 NAME = "fence_watchdog"
@@ -19,10 +19,12 @@ all may. The option fencing-watchdog-timeout switches that on.</longdesc>
 _HARMLESS = ("start", "stop", "monitor", "validate-all")
 
 
-def answer(operation: Operation) -> Answer:
+def answer(operation: Operation) -> ImmediateResult:
     """What it says to an operation."""
     if operation.action in ("metadata", "meta-data"):
-        return Answer(OcfExit.OK, _METADATA)
+        return ImmediateResult(OcfExit.OK, _METADATA)
     if operation.action in _HARMLESS:
-        return Answer(OcfExit.OK)
-    return Answer(OcfExit.GENERIC, f"{NAME} can't be told to {operation.action} a node: nodes reset themselves")
+        return ImmediateResult(OcfExit.OK)
+    return ImmediateResult(
+        OcfExit.GENERIC, f"{NAME} can't be told to {operation.action} a node: nodes reset themselves"
+    )

@@ -17,7 +17,7 @@ INIT_D = (Path("/etc/init.d"), Path("/etc/rc.d/init.d"))
 """Only scripts that lie here are handed over, by whatever link they are called."""
 
 
-class Library(NamedTuple):
+class InitFunctions(NamedTuple):
     """Shell functions that hand a script's service over."""
 
     read_as: str
@@ -29,13 +29,13 @@ class Library(NamedTuple):
 
 
 LIBRARIES = (
-    Library(
+    InitFunctions(
         r"/lsb/init-functions\b|/init-d-script\b",
         Path("/lib/lsb/init-functions.d/40-systemd"),
         "SYSTEMCTL_SKIP_REDIRECT",
     ),
-    Library(r"/init\.d/functions\b", Path("/etc/rc.d/init.d/functions"), "SYSTEMCTL_SKIP_REDIRECT"),
-    Library(r"/etc/rc\.status\b", Path("/etc/rc.status"), "SYSTEMD_NO_WRAP"),
+    InitFunctions(r"/init\.d/functions\b", Path("/etc/rc.d/init.d/functions"), "SYSTEMCTL_SKIP_REDIRECT"),
+    InitFunctions(r"/etc/rc\.status\b", Path("/etc/rc.status"), "SYSTEMD_NO_WRAP"),
 )
 BY_ITSELF = {each.unless: "1" for each in LIBRARIES}
 """The environment in which a script does what it says."""

@@ -4,12 +4,12 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from lrmd.agent_environment import positional_arguments
-from lrmd.classes.agent_class import Answer, Launch, executables
+from lrmd.classes.agent_class import ImmediateResult, Launch, executables
 from lrmd.classes.lsb import Scripts, init_directories
 from lrmd.messages import AgentName, Operation
 
 
-class Heartbeat(Scripts):
+class HeartbeatClass(Scripts):
     """Scripts that are called with their parameters, named 1, 2 …, and the action."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str], configuration: Path) -> None:
@@ -20,6 +20,6 @@ class Heartbeat(Scripts):
         """Give those that are no init scripts."""
         yield from (AgentName("heartbeat", "", each) for each in executables(self._directories[0]))
 
-    def prepare(self, operation: Operation) -> Launch | Answer:
+    def prepare(self, operation: Operation) -> Launch | ImmediateResult:
         """How to run it, or its answer. Raises AgentNotFound."""
         return self.run(operation, positional_arguments(operation.parameters))

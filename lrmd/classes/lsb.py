@@ -3,10 +3,19 @@
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
-from lrmd.classes.agent_class import AgentNotFound, Answer, Launch, executable, executables, is_name, paths, read_text
+from lrmd.classes.agent_class import (
+    AgentNotFound,
+    ImmediateResult,
+    Launch,
+    executable,
+    executables,
+    is_name,
+    paths,
+    read_text,
+)
 from lrmd.classes.handover import BY_ITSELF, DESPITE_MASK, Handover, handover, unit_of
 from lrmd.classes.lsb_header import metadata
-from lrmd.classes.systemd import GENERATED, Systemd
+from lrmd.classes.systemd import GENERATED, SystemdClass
 from lrmd.messages import AgentName, OcfExit, Operation
 from lrmd.systemd import drop_in
 
@@ -29,7 +38,7 @@ class Scripts:
         """`base`: the environment of every agent; `environ`: our own."""
         self._directories = directories
         self._base = base
-        self._units = Systemd(base, environ)
+        self._units = SystemdClass(base, environ)
 
     def has(self, name: str) -> bool:
         """Whether there is a script of this name."""
@@ -44,7 +53,7 @@ class Scripts:
         unit = self._units.file(unit_of(name))
         return unit is not None and not unit.parent.name.startswith(GENERATED) and self.hands_over(name)
 
-    def run(self, operation: Operation, arguments: Sequence[str] = ()) -> Launch | Answer:
+    def run(self, operation: Operation, arguments: Sequence[str] = ()) -> Launch | ImmediateResult:
         """How to run an operation; the script is called with `arguments` and the action. Raises AgentNotFound."""
         agent = operation.agent
         path, unit = self._script(agent.type), unit_of(agent.type)
@@ -54,13 +63,13 @@ class Scripts:
                 return self._units.launch(_OF_UNITS[action], unit)  # an update has taken the script of what runs
             raise AgentNotFound(agent, f"not found in {', '.join(str(each) for each in self._directories)}")
         if action == "meta-data":
-            return Answer(OcfExit.OK, metadata(agent.type, read_text(path), agent.standard))
+            return ImmediateResult(OcfExit.OK, metadata(agent.type, read_text(path), agent.standard))
         if action not in (*_OF_UNITS, "reload", "restart"):
-            return Answer(OcfExit.UNIMPLEMENTED)
+            return ImmediateResult(OcfExit.UNIMPLEMENTED)
         script, found = executable(agent, path), self._handover(path)
         if found.asks and self._units.is_masked_by_package(unit):
             # Debian's nfs-common, which stands in many a haresources: its group has to run without it.
-            return Answer(OcfExit.UNIMPLEMENTED if action == "status" else OcfExit.OK)
+            return ImmediateResult(OcfExit.UNIMPLEMENTED if action == "status" else OcfExit.OK)
         hands_over = found.hands_over and not arguments  # the libraries take the first argument for the action
         if hands_over and action in _OF_UNITS and has_bus():
             return self._units.launch(_OF_UNITS[action], unit, script)
@@ -83,7 +92,7 @@ class Scripts:
         return next(found, None)
 
 
-class Lsb(Scripts):
+class LsbClass(Scripts):
     """Scripts that know no parameters, and are called with the action."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str]) -> None:
@@ -95,7 +104,7 @@ class Lsb(Scripts):
         for directory in self._directories:
             yield from (AgentName("lsb", "", each) for each in executables(directory))
 
-    def prepare(self, operation: Operation) -> Launch | Answer:
+    def prepare(self, operation: Operation) -> Launch | ImmediateResult:
         """How to run it, or its answer. Raises AgentNotFound."""
         return self.run(operation)
 

@@ -18,7 +18,7 @@ PREFER_SHIPPED_VARIABLE = "PACEKEEPER_PREFER_SHIPPED"
 OWN_PROVIDER = "pacekeeper"
 
 
-class Ocf:
+class OcfClass:
     """OCF agents: parameters in the environment, the action as the argument."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str]) -> None:

@@ -7,17 +7,17 @@ from collections.abc import Iterator
 
 import msgspec
 
-from lrmd.classes.agent_class import AgentClass, AgentNotFound, Answer, Launch
-from lrmd.classes.lsb import Lsb
-from lrmd.classes.systemd import Systemd, unit_name
+from lrmd.classes.agent_class import AgentClass, AgentNotFound, ImmediateResult, Launch
+from lrmd.classes.lsb import LsbClass
+from lrmd.classes.systemd import SystemdClass, unit_name
 from lrmd.messages import AgentName, Operation
 from lrmd.systemd import drop_in
 
 
-class Service:
+class ServiceClass:
     """An alias, looked up for each operation."""
 
-    def __init__(self, lsb: Lsb, systemd: Systemd) -> None:
+    def __init__(self, lsb: LsbClass, systemd: SystemdClass) -> None:
         """Take the two classes that it stands for."""
         self._lsb = lsb
         self._systemd = systemd
@@ -27,7 +27,7 @@ class Service:
         for each in (self._lsb, self._systemd):
             yield from (AgentName("service", "", found.type) for found in each.find())
 
-    def prepare(self, operation: Operation) -> Launch | Answer:
+    def prepare(self, operation: Operation) -> Launch | ImmediateResult:
         """How to run it, or its answer. Raises AgentNotFound."""
         standard, found = self._resolve(operation.agent)
         agent = msgspec.structs.replace(operation.agent, standard=standard)

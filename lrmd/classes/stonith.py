@@ -6,7 +6,7 @@ from pathlib import Path
 
 from lrmd.agent_environment import device_input
 from lrmd.classes import fence_watchdog
-from lrmd.classes.agent_class import AgentNotFound, Answer, Launch, executable, executables, is_name, paths
+from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch, executable, executables, is_name, paths
 from lrmd.classes.classic_plugins import ClassicPlugins
 from lrmd.messages import AgentName, OcfExit, Operation
 
@@ -15,7 +15,7 @@ _PREFIX = "fence_"
 _ACTIONS = {"start": "monitor", "meta-data": "metadata"}
 
 
-class Stonith:
+class StonithClass:
     """Programs that read the action and the options from their standard input."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str]) -> None:
@@ -31,7 +31,7 @@ class Stonith:
         yield from self._classic.find()
         yield AgentName("stonith", "", fence_watchdog.NAME)
 
-    def prepare(self, operation: Operation) -> Launch | Answer:
+    def prepare(self, operation: Operation) -> Launch | ImmediateResult:
         """How to run it, or its answer. Raises AgentNotFound."""
         agent = operation.agent
         if agent.type == fence_watchdog.NAME:
@@ -41,12 +41,12 @@ class Stonith:
         action = _ACTIONS.get(operation.action, operation.action)
         if not agent.type.startswith(_PREFIX):
             how = self._classic.prepare(operation, action)
-            return Answer(OcfExit.OK) if needs_none else how
+            return ImmediateResult(OcfExit.OK) if needs_none else how
         places = self._directories if is_name(agent.type) else []
         found = [each / agent.type for each in places if (each / agent.type).is_file()]
         if not found:
             raise AgentNotFound(agent, f"not found in {', '.join(str(each) for each in self._directories)}")
         if needs_none:
-            return Answer(OcfExit.OK)
+            return ImmediateResult(OcfExit.OK)
         given = device_input(action, operation.parameters)
         return Launch((executable(agent, found[0]),), dict(self._base), standard_input=given)

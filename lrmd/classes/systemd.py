@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from ipc.markup import in_quotes, in_text
-from lrmd.classes.agent_class import AgentNotFound, Answer, Launch, entries, is_name, paths, read_text
+from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch, entries, is_name, paths, read_text
 from lrmd.messages import AgentName, OcfExit, Operation
 from lrmd.systemd import drop_in
 
@@ -49,7 +49,7 @@ _METADATA = """\
 """systemd itself gives a service 90 seconds to start or stop."""
 
 
-class Systemd:
+class SystemdClass:
     """Units, which know no parameters."""
 
     def __init__(self, base: Mapping[str, str], environ: Mapping[str, str]) -> None:
@@ -82,19 +82,19 @@ class Systemd:
         path = self.file(unit_name(name))
         return path is not None and _is_masked(path) and path.parent.match(_OF_PACKAGES)
 
-    def prepare(self, operation: Operation) -> Launch | Answer:
+    def prepare(self, operation: Operation) -> Launch | ImmediateResult:
         """How to run it, or its answer. Raises AgentNotFound."""
         agent, action = operation.agent, "monitor" if operation.action == "status" else operation.action
         unit = unit_name(agent.type)
         if action == "meta-data":
-            return Answer(OcfExit.OK, self._metadata(agent, unit))
+            return ImmediateResult(OcfExit.OK, self._metadata(agent, unit))
         if action not in ("start", "stop", "monitor"):
-            return Answer(OcfExit.UNIMPLEMENTED)
+            return ImmediateResult(OcfExit.UNIMPLEMENTED)
         if not is_name(unit):
             raise AgentNotFound(agent, "this is not the name of a unit")
         if not drop_in.UNITS.is_dir():  # the test of sd_booted(3)
             if action == "stop":
-                return Answer(OcfExit.OK)  # none of its units runs
+                return ImmediateResult(OcfExit.OK)  # none of its units runs
             raise AgentNotFound(agent, f"systemd does not run on this node, where process 1 is {_process_1()}")
         return self.launch(action, unit)
 

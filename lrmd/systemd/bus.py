@@ -34,7 +34,7 @@ class BusAway(ConnectionError):
     """systemd can't be asked now; that may pass."""
 
 
-class Refused(Exception):
+class SystemdRefusal(Exception):
     """systemd does not do it; `name` is that of the error, such as `NoSuchUnit`."""
 
     def __init__(self, name: str, text: str) -> None:
@@ -203,6 +203,6 @@ def _as_away() -> Iterator[None]:
         text = str(error.data[0]) if error.data else error.name
         if error.name.removeprefix(_ERRORS) in _AWAY:
             raise BusAway(text) from None
-        raise Refused(error.name.rpartition(".")[2], text) from None
+        raise SystemdRefusal(error.name.rpartition(".")[2], text) from None
     except OSError as error:  # TimeoutError is one
         raise BusAway(str(error)) from None

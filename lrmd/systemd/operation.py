@@ -18,11 +18,11 @@ from typing import NoReturn
 
 from lrmd.classes.handover import INIT_D
 from lrmd.systemd import drop_in, init_script, journal
-from lrmd.systemd.bus import BusAway, Refused, Systemd
+from lrmd.systemd.bus import BusAway, Systemd, SystemdRefusal
 from lrmd.systemd.states import (
     Said,
     UnitState,
-    Verdict,
+    UnitVerdict,
     by_script,
     monitored,
     parts_monitored,
@@ -83,7 +83,7 @@ class _Operation:
         self.waits_for = "systemd has not answered"
         """What to say when the time is over."""
 
-    def run(self, action: str) -> Verdict:
+    def run(self, action: str) -> UnitVerdict:
         """Carry it out, however long that takes."""
         do = {"start": self._start, "stop": self._stop, "monitor": self._monitor}[action]
         while True:
@@ -93,15 +93,15 @@ class _Operation:
             except BusAway as error:
                 self.waits_for = f"the system bus can't be reached, over which systemd is asked: {error}"
                 time.sleep(_AGAIN_S)
-            except Refused as error:
+            except SystemdRefusal as error:
                 if error.name in _NOT_THERE:
-                    return Verdict(Exit.OK) if action == "stop" else Verdict(Exit.NOT_INSTALLED, str(error))
-                return Verdict(Exit.GENERIC, str(error))
+                    return UnitVerdict(Exit.OK) if action == "stop" else UnitVerdict(Exit.NOT_INSTALLED, str(error))
+                return UnitVerdict(Exit.GENERIC, str(error))
 
-    def with_journal(self, verdict: Verdict) -> Verdict:
+    def with_journal(self, verdict: UnitVerdict) -> UnitVerdict:
         """A start that has failed, with what its units have said."""
         said = journal.said_by(*self._ordered) if verdict.exit_code != Exit.OK and self._job else ""
-        return Verdict(verdict.exit_code, f"{verdict.reason}; its journal: {said}") if said else verdict
+        return UnitVerdict(verdict.exit_code, f"{verdict.reason}; its journal: {said}") if said else verdict
 
     def _service(self, systemd: Systemd) -> _Service:
         first, *noted = drop_in.noted(self._name) or [self._name]
@@ -116,7 +116,7 @@ class _Operation:
         needed = systemd.lasting(path, parts) if parts else []
         return _Service(unit, path, load_state, parts, needed, source if is_script else self._script, is_script)
 
-    def _monitor(self, systemd: Systemd, service: _Service) -> Verdict:
+    def _monitor(self, systemd: Systemd, service: _Service) -> UnitVerdict:
         follows = False
         while (verdict := self._look(systemd, service)) is None:
             if follows:
@@ -125,14 +125,14 @@ class _Operation:
                 _follow(systemd, service)  # and look once more: it may have changed before
                 follows = True
         if verdict.exit_code == Exit.OK:
-            with contextlib.suppress(OSError, Refused):  # it runs all the same
+            with contextlib.suppress(OSError, SystemdRefusal):  # it runs all the same
                 if not drop_in.is_ours(service.unit):
                     is_enabled = systemd.is_enabled(service.path)
-                    verdict = Verdict(Exit.OK, "it is enabled in systemd" if is_enabled else _NOT_BY_US)
+                    verdict = UnitVerdict(Exit.OK, "it is enabled in systemd" if is_enabled else _NOT_BY_US)
                 self._take_found(systemd, service)
         return verdict
 
-    def _look(self, systemd: Systemd, service: _Service) -> Verdict | None:
+    def _look(self, systemd: Systemd, service: _Service) -> UnitVerdict | None:
         """Whether it runs; None while the state does not last."""
         if service.needed:
             return parts_monitored(self._states(systemd, service.needed))
@@ -153,14 +153,14 @@ class _Operation:
             drop_in.provide_for_found(unit)
         _have_read(systemd, units)
 
-    def _start(self, systemd: Systemd, service: _Service) -> Verdict:
+    def _start(self, systemd: Systemd, service: _Service) -> UnitVerdict:
         if service.load_state == "not-found" and self._script:
-            with drop_in.one_at_a_time(), contextlib.suppress(Refused):
+            with drop_in.one_at_a_time(), contextlib.suppress(SystemdRefusal):
                 systemd.reload()  # which makes a unit of a script that is new
             service = self._service(systemd)
-        runs = self._look(systemd, service) == Verdict(Exit.OK)
+        runs = self._look(systemd, service) == UnitVerdict(Exit.OK)
         if (refusal := _unusable(service)) is not None:
-            return Verdict(Exit.OK) if runs else refusal
+            return UnitVerdict(Exit.OK) if runs else refusal
         self._take(systemd, service)
         # Reading its files has run the generators, which may find parts on a disk that was not there before.
         service = self._service(systemd)
@@ -186,28 +186,28 @@ class _Operation:
             drop_in.provide(unit)
         _have_read(systemd, units)
 
-    def _started(self, systemd: Systemd, service: _Service) -> Verdict | None:
+    def _started(self, systemd: Systemd, service: _Service) -> UnitVerdict | None:
         verdict = started(self._state(systemd, service), systemd.job_result(self._job))
-        if verdict != Verdict(Exit.OK) or not service.needed:
+        if verdict != UnitVerdict(Exit.OK) or not service.needed:
             return verdict
         return parts_started(self._states(systemd, service.needed))
 
-    def _confirmed(self, systemd: Systemd, service: _Service) -> Verdict:
+    def _confirmed(self, systemd: Systemd, service: _Service) -> UnitVerdict:
         """Wait until the script, too, says that it runs: a daemon may write its pid file after the start has ended."""
         ended_at = time.monotonic()
         while True:
             state = self._state(systemd, service)
             if not state.is_running:
-                return started(state, "") or Verdict(Exit.GENERIC, f"the unit is {state}")
+                return started(state, "") or UnitVerdict(Exit.GENERIC, f"the unit is {state}")
             denial = by_script(state, service.script, service.ask_script(state))
             if denial is None:
-                return Verdict(Exit.OK)
+                return UnitVerdict(Exit.OK)
             if state.is_empty and time.monotonic() - ended_at > _PID_FILE_S:
-                return Verdict(Exit.GENERIC, denial.reason)
+                return UnitVerdict(Exit.GENERIC, denial.reason)
             self.waits_for = denial.reason
             systemd.wait()
 
-    def _stop(self, systemd: Systemd, service: _Service) -> Verdict:
+    def _stop(self, systemd: Systemd, service: _Service) -> UnitVerdict:
         units = list(dict.fromkeys([service.unit, *service.parts, *drop_in.noted(self._name)[1:]]))
         for unit in (self._name, *drop_in.noted(self._name), *units):
             drop_in.remove(unit)
@@ -232,9 +232,9 @@ class _Operation:
         if service.ask_script(UnitState("inactive")) is Said.RUNS:  # outside of its unit
             self.waits_for = f"the unit has stopped, but by `{service.script} status` the service runs"
             if not init_script.stop(service.script, is_masked=service.load_state == "masked"):
-                return Verdict(Exit.GENERIC, f"{self.waits_for}, and its `stop` has failed")
+                return UnitVerdict(Exit.GENERIC, f"{self.waits_for}, and its `stop` has failed")
         drop_in.note(self._name, ())
-        return Verdict(Exit.OK)
+        return UnitVerdict(Exit.OK)
 
     def _state(self, systemd: Systemd, service: _Service) -> UnitState:
         state = systemd.state(service.path, service.unit)
@@ -256,21 +256,21 @@ def _follow(systemd: Systemd, service: _Service) -> None:
 def _order_stop(systemd: Systemd, unit: str) -> None:
     try:
         systemd.order("StopUnit", unit)
-    except Refused as error:
+    except SystemdRefusal as error:
         if error.name != "NoSuchUnit":  # it has ended meanwhile, and others may be left
             raise
 
 
-def _unusable(service: _Service) -> Verdict | None:
+def _unusable(service: _Service) -> UnitVerdict | None:
     match service.load_state:
         case "loaded":
             return None
         case "not-found":
-            return Verdict(Exit.NOT_INSTALLED, f"there is no unit {service.unit} on this node")
+            return UnitVerdict(Exit.NOT_INSTALLED, f"there is no unit {service.unit} on this node")
         case "masked":
-            return Verdict(Exit.GENERIC, f"the unit is masked: `systemctl unmask {service.unit}` permits its start")
+            return UnitVerdict(Exit.GENERIC, f"the unit is masked: `systemctl unmask {service.unit}` permits its start")
         case other:
-            return Verdict(Exit.GENERIC, f"systemd can't use the unit's file ({other}): see `systemctl status`")
+            return UnitVerdict(Exit.GENERIC, f"systemd can't use the unit's file ({other}): see `systemctl status`")
 
 
 def _have_read(systemd: Systemd, units: Sequence[str]) -> None:
@@ -279,7 +279,7 @@ def _have_read(systemd: Systemd, units: Sequence[str]) -> None:
     systemd may refuse it, because it has done so too often or /run is full. That is no reason not to start or stop.
     """
     if not all(_has_read(systemd, unit) for unit in units):
-        with drop_in.one_at_a_time(), contextlib.suppress(Refused):
+        with drop_in.one_at_a_time(), contextlib.suppress(SystemdRefusal):
             if not all(_has_read(systemd, unit) for unit in units):
                 systemd.reload()
 
@@ -303,9 +303,9 @@ def main(argv: Sequence[str]) -> int:
     try:
         verdict = operation.with_journal(operation.run(action))
     except _TimeIsOver:
-        verdict = Verdict(Exit.GENERIC, f"{action} did not end in time: {operation.waits_for}")
+        verdict = UnitVerdict(Exit.GENERIC, f"{action} did not end in time: {operation.waits_for}")
     except OSError as error:
-        verdict = Verdict(Exit.GENERIC, str(error))
+        verdict = UnitVerdict(Exit.GENERIC, str(error))
     if verdict.reason:
         sys.stderr.write(f"ocf-exit-reason:{unit}: {verdict.reason}\n")
     return verdict.exit_code

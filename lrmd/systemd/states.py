@@ -71,68 +71,68 @@ class Said(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Verdict:
+class UnitVerdict:
     """How an operation ends."""
 
     exit_code: Exit
     reason: str = ""
 
 
-def monitored(state: UnitState) -> Verdict | None:
+def monitored(state: UnitState) -> UnitVerdict | None:
     """What a monitor says; None while the state does not last."""
     if state.is_changing:
         return None
     if state.is_remnant:
-        return Verdict(Exit.NOT_RUNNING, f"the unit is {state}, but nothing of it runs")
+        return UnitVerdict(Exit.NOT_RUNNING, f"the unit is {state}, but nothing of it runs")
     if state.is_running:
-        return Verdict(Exit.OK)
-    return Verdict(Exit.NOT_RUNNING, f"the unit has failed{_how(state)}" if state.active == "failed" else "")
+        return UnitVerdict(Exit.OK)
+    return UnitVerdict(Exit.NOT_RUNNING, f"the unit has failed{_how(state)}" if state.active == "failed" else "")
 
 
-def started(state: UnitState, job_result: str) -> Verdict | None:
+def started(state: UnitState, job_result: str) -> UnitVerdict | None:
     """What came of a start; None while nothing has."""
     if state.has_job or state.is_changing:
         return None
     if state.is_running:
-        return Verdict(Exit.OK)
-    return Verdict(Exit.GENERIC, _why_not_started(state, job_result))
+        return UnitVerdict(Exit.OK)
+    return UnitVerdict(Exit.GENERIC, _why_not_started(state, job_result))
 
 
-def stopped(state: UnitState) -> Verdict | None:
+def stopped(state: UnitState) -> UnitVerdict | None:
     """What came of a stop; None while nothing has, or when something has started the unit again."""
     if state.has_job or state.is_changing or state.is_running:
         return None
-    return Verdict(Exit.OK)
+    return UnitVerdict(Exit.OK)
 
 
-def parts_monitored(parts: Mapping[str, UnitState]) -> Verdict | None:
+def parts_monitored(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
     """What a monitor says of a unit that only stands for these; None while a state does not last."""
     if any(state.is_changing for state in parts.values()):
         return None
     down = _down(parts)
     if not down:
-        return Verdict(Exit.OK)
+        return UnitVerdict(Exit.OK)
     failed = [f"{unit} has failed{_how(state)}" for unit, state in down.items() if state.active == "failed"]
     if any(state.is_running for state in parts.values()):
-        return Verdict(Exit.GENERIC, ", ".join(failed) or f"not running: {', '.join(down)}")
-    return Verdict(Exit.NOT_RUNNING, ", ".join(failed))
+        return UnitVerdict(Exit.GENERIC, ", ".join(failed) or f"not running: {', '.join(down)}")
+    return UnitVerdict(Exit.NOT_RUNNING, ", ".join(failed))
 
 
-def parts_started(parts: Mapping[str, UnitState]) -> Verdict | None:
+def parts_started(parts: Mapping[str, UnitState]) -> UnitVerdict | None:
     """What came of the start of a unit that only stands for these; None while nothing has."""
     if any(state.has_job or state.is_changing for state in parts.values()):
         return None
     reasons = [f"{unit}: {_why_not_started(state, '')}" for unit, state in _down(parts).items()]
-    return Verdict(Exit.GENERIC if reasons else Exit.OK, "; ".join(reasons))
+    return UnitVerdict(Exit.GENERIC if reasons else Exit.OK, "; ".join(reasons))
 
 
-def by_script(state: UnitState, script: str, said: Said) -> Verdict | None:
+def by_script(state: UnitState, script: str, said: Said) -> UnitVerdict | None:
     """What a monitor says where the script contradicts its unit; None where it does not."""
     if not state.is_running:
-        return Verdict(Exit.OK) if said is Said.RUNS else None
+        return UnitVerdict(Exit.OK) if said is Said.RUNS else None
     if said is Said.STOPPED or (said is Said.REMOVED and state.is_empty):
         reason = f"the unit is {state}, but by `{script} status` the service {said.value}"
-        return Verdict(Exit.NOT_RUNNING if state.is_empty else Exit.GENERIC, reason)
+        return UnitVerdict(Exit.NOT_RUNNING if state.is_empty else Exit.GENERIC, reason)
     return None
 
 

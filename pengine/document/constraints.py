@@ -9,7 +9,7 @@ from cib.values.element import Element
 from cib.values.rules import NodeCondition, Rule
 from cib.values.scalars import score_or
 from pengine.document.parts import reader
-from pengine.document.reuse import Changes
+from pengine.document.reuse import ElementChanges
 from pengine.document.sets import SetReader
 from pengine.document.state import (
     ColocationDefinition,
@@ -17,7 +17,7 @@ from pengine.document.state import (
     LocationDefinition,
     NodeDefinition,
     OrderDefinition,
-    ResourceSet,
+    SetDefinition,
     TicketDefinition,
 )
 
@@ -29,7 +29,7 @@ class ConstraintReader:
 
     __slots__ = ("_constraints", "_resolver", "_sections")
 
-    def __init__(self, changes: Changes | None, resolver: SetReader) -> None:
+    def __init__(self, changes: ElementChanges | None, resolver: SetReader) -> None:
         self._resolver = resolver
         self._constraints: Callable[[Element], Constraints] = reader(changes, self._read_constraint)
         self._sections: Callable[[Element], Constraints] = reader(changes, self._read_section)
@@ -159,14 +159,14 @@ def _ticket(element: Element, resolver: SetReader) -> TicketDefinition:
     )
 
 
-def _sets(element: Element, resolver: SetReader) -> tuple[ResourceSet, ...]:
-    sets: list[ResourceSet] = []
+def _sets(element: Element, resolver: SetReader) -> tuple[SetDefinition, ...]:
+    sets: list[SetDefinition] = []
     for child in element:
         if child.tag != "resource_set":
             continue
         target = resolver.resolve(child)
         sets.append(
-            ResourceSet(
+            SetDefinition(
                 id=target.get("id") or "",
                 members=tuple(reference.get("id") or "" for reference in target if reference.tag == "resource_ref"),
                 sequential=target.get("sequential"),

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from cib.values.element import Element
 from cib.values.scalars import score_or
 from pengine.document.parts import reader
-from pengine.document.reuse import Changes
+from pengine.document.reuse import ElementChanges
 from pengine.document.sets import SetReader
 from pengine.document.state import NodeDefinition
 
@@ -20,7 +20,7 @@ class NodeReader:
 
     __slots__ = ("_nodes", "_sections", "_sets")
 
-    def __init__(self, changes: Changes | None, sets: SetReader) -> None:
+    def __init__(self, changes: ElementChanges | None, sets: SetReader) -> None:
         self._sets = sets
         self._nodes: Callable[[Element], NodeDefinition] = reader(changes, self._read_node)
         self._sections: Callable[[Element], Nodes] = reader(changes, self._read_section)

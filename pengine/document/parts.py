@@ -10,16 +10,16 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from cib.values.element import Element
-from pengine.document.reuse import Changes, Parts
+from pengine.document.reuse import ElementChanges, PartCache
 
 T = TypeVar("T")
 
 
-def reader(changes: Changes | None, read: Callable[[Element], T]) -> Callable[[Element], T]:
+def reader(changes: ElementChanges | None, read: Callable[[Element], T]) -> Callable[[Element], T]:
     """Return what reads the parts of one kind, for which `read` makes the value.
 
     Without `changes` that is `read` itself, since no change will follow.
     """
     if changes is None:
         return read
-    return Parts(changes, read).of
+    return PartCache(changes, read).of

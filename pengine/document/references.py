@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from cib.values.element import Element
-from pengine.document.reuse import Changes
+from pengine.document.reuse import ElementChanges
 
 
 class References:
@@ -13,7 +13,7 @@ class References:
 
     __slots__ = ("_all", "_changes", "_sections")
 
-    def __init__(self, sections: Iterable[Element], changes: Changes | None) -> None:
+    def __init__(self, sections: Iterable[Element], changes: ElementChanges | None) -> None:
         """`sections` is gone through for each reference: a `cib` element always has its present children."""
         self._all = sections
         self._changes = changes

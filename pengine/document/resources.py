@@ -12,7 +12,7 @@ from cib.values.scalars import interval_ms_or, is_false
 from ipc.agent_classes import REMOVED
 from pengine.document.bundle import unpack_bundle
 from pengine.document.parts import reader
-from pengine.document.reuse import Changes
+from pengine.document.reuse import ElementChanges
 from pengine.document.sets import SetReader, attributes_of
 from pengine.document.state import NameValueBlock, OperationDefinition, ResourceDefinition
 
@@ -24,7 +24,7 @@ Derived = tuple[tuple[str, str], ...]
 Templates = dict[str, Element]
 
 
-class Resources(msgspec.Struct):
+class ResourceSection(msgspec.Struct):
     """What the resources section says."""
 
     definitions: tuple[ResourceDefinition, ...]
@@ -47,7 +47,7 @@ class ResourceReader:
         "_unfencing_at",
     )
 
-    def __init__(self, changes: Changes | None, sets: SetReader, as_run: bool) -> None:
+    def __init__(self, changes: ElementChanges | None, sets: SetReader, as_run: bool) -> None:
         """`as_run`: see `ClusterState`."""
         self._as_run = as_run
         self._changes = changes
@@ -57,13 +57,13 @@ class ResourceReader:
         self._resources: Callable[[Element], tuple[ResourceDefinition | None, Derived]] = reader(
             changes, self._read_resource
         )
-        self._sections: Callable[[Element], Resources] = reader(changes, self._read_section)
+        self._sections: Callable[[Element], ResourceSection] = reader(changes, self._read_section)
         self._unfencing: Callable[[Element], bool] = reader(changes, self._unfencing_in)
         self._unfencing_at: Callable[[Element], bool] = reader(changes, _mentions_unfencing)
 
-    def resources(self, section: Element | None) -> Resources:
+    def resources(self, section: Element | None) -> ResourceSection:
         """Return what the section says; nothing where there is none."""
-        return self._sections(section) if section is not None else Resources((), {})
+        return self._sections(section) if section is not None else ResourceSection((), {})
 
     def any_unfencing(self, section: Element | None, defaults: Element | None) -> bool:
         """Say whether any resource or default requires or provides unfencing."""
@@ -72,7 +72,7 @@ class ResourceReader:
     def _unfencing_in(self, section: Element) -> bool:
         return any(self._unfencing_at(element) for element in section)
 
-    def _read_section(self, section: Element) -> Resources:
+    def _read_section(self, section: Element) -> ResourceSection:
         self._section = section
         self._templates = {child.get("id") or "": child for child in section if child.tag == "template"}
         definitions: list[ResourceDefinition] = []
@@ -85,7 +85,7 @@ class ResourceReader:
                 definitions.append(definition)
             for template, identifier in made_of:
                 derived.setdefault(template, []).append(identifier)
-        return Resources(tuple(definitions), {name: tuple(made) for name, made in derived.items()})
+        return ResourceSection(tuple(definitions), {name: tuple(made) for name, made in derived.items()})
 
     def _read_resource(self, element: Element) -> tuple[ResourceDefinition | None, Derived]:
         derived: list[tuple[str, str]] = []

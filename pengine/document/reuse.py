@@ -23,7 +23,7 @@ from cib.values.element import Element
 T = TypeVar("T")
 
 
-class Part(Generic[T]):
+class CachedPart(Generic[T]):
     """A value, when it was read, and what it depends on besides its own element."""
 
     __slots__ = ("contents", "listings", "read_at", "value")
@@ -37,7 +37,7 @@ class Part(Generic[T]):
         """Elements of which it depends on which children they have (names and ids)."""
 
 
-class Changes:
+class ElementChanges:
     """Which elements have changed, and when; what the part that is being read looks at.
 
     Invariant: `changed` has every element at or below which something changed since it was first seen (unless it left
@@ -127,7 +127,7 @@ class Changes:
         """Return when something last changed at or below an element; 0: never."""
         return self._changed.get(element, 0)
 
-    def holds(self, element: Element, part: Part[T]) -> bool:
+    def holds(self, element: Element, part: CachedPart[T]) -> bool:
         """Say whether a part would be read as it was."""
         since = part.read_at
         if self.replaced > since or self._changed.get(element, 0) > since:
@@ -139,16 +139,16 @@ class Changes:
         )
 
 
-class Parts(Generic[T]):
+class PartCache(Generic[T]):
     """The parts of one kind, by the element that they are read from."""
 
     __slots__ = ("_changes", "_parts", "_read")
 
-    def __init__(self, changes: Changes | None, read: Callable[[Element], T]) -> None:
+    def __init__(self, changes: ElementChanges | None, read: Callable[[Element], T]) -> None:
         """`read` makes the value; without `changes` nothing is kept, since no change will follow."""
         self._changes = changes
         self._read = read
-        self._parts: dict[Element, Part[T]] = {}
+        self._parts: dict[Element, CachedPart[T]] = {}
         if changes is not None:
             changes.on_forget(self._forget, self._close)
 
@@ -166,7 +166,7 @@ class Parts(Generic[T]):
             changes.listings.update(dict.fromkeys(part.listings))
         return part.value
 
-    def _read_part(self, changes: Changes, element: Element, before: Part[T] | None) -> Part[T]:
+    def _read_part(self, changes: ElementChanges, element: Element, before: CachedPart[T] | None) -> CachedPart[T]:
         changes.readings += 1
         contents, listings = changes.contents, changes.listings
         changes.contents, changes.listings = {}, {}
@@ -174,7 +174,7 @@ class Parts(Generic[T]):
             value = self._read(element)
             if before is not None and before.value == value:
                 value = before.value
-            return Part(value, changes.now, tuple(changes.contents), tuple(changes.listings))
+            return CachedPart(value, changes.now, tuple(changes.contents), tuple(changes.listings))
         finally:
             changes.contents, changes.listings = contents, listings
 

@@ -121,7 +121,7 @@ class ResourceDefinition(msgspec.Struct):
     run."""
 
 
-class ResourceSet(msgspec.Struct):
+class SetDefinition(msgspec.Struct):
     """A `resource_set` of a constraint; texts as they stand."""
 
     id: str
@@ -146,7 +146,7 @@ class LocationDefinition(msgspec.Struct):
     role: str | None
     discovery: str | None
     rule: Rule | None
-    sets: tuple[ResourceSet, ...]
+    sets: tuple[SetDefinition, ...]
 
 
 class ColocationDefinition(msgspec.Struct):
@@ -160,7 +160,7 @@ class ColocationDefinition(msgspec.Struct):
     primary_role: str | None
     node_attribute: str | None
     influence: str | None
-    sets: tuple[ResourceSet, ...]
+    sets: tuple[SetDefinition, ...]
 
 
 class OrderDefinition(msgspec.Struct):
@@ -175,7 +175,7 @@ class OrderDefinition(msgspec.Struct):
     then: str | None
     first_action: str | None
     then_action: str | None
-    sets: tuple[ResourceSet, ...]
+    sets: tuple[SetDefinition, ...]
 
 
 class TicketDefinition(msgspec.Struct):
@@ -186,7 +186,7 @@ class TicketDefinition(msgspec.Struct):
     loss_policy: str | None
     resource: str | None
     role: str | None
-    sets: tuple[ResourceSet, ...]
+    sets: tuple[SetDefinition, ...]
 
 
 ConstraintDefinition = LocationDefinition | ColocationDefinition | OrderDefinition | TicketDefinition

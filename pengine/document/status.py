@@ -8,19 +8,19 @@ from cib.values.element import Element
 from cib.values.scalars import is_true
 from pengine.document.histories import read_history
 from pengine.document.parts import reader
-from pengine.document.reuse import Changes
+from pengine.document.reuse import ElementChanges
 from pengine.document.sets import SetReader, attributes_of
 from pengine.document.state import EMPTY_BLOCK, NameValueBlock, NodeStatus, ResourceHistory, TicketStatus
 
 _NO_BLOCKS = (EMPTY_BLOCK, EMPTY_BLOCK)
 
 
-class StatusReader:
+class StatusSectionReader:
     """Reads the parts of the status, each history by itself."""
 
     __slots__ = ("_histories", "_node_states", "_sets", "_tickets", "_transient")
 
-    def __init__(self, changes: Changes | None, sets: SetReader) -> None:
+    def __init__(self, changes: ElementChanges | None, sets: SetReader) -> None:
         self._sets = sets
         self._histories: Callable[[Element], ResourceHistory] = reader(changes, read_history)
         self._transient: Callable[[Element], tuple[NameValueBlock, NameValueBlock]] = reader(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pengine.explain.obstacles import is_fenced, left_alone, node_state
-from pengine.explain.values import ActionView, Reason, Wait
+from pengine.explain.values import ActionView, ActionWait, Reason
 from pengine.placement.colocations import with_this_colocations
 from pengine.run.working import Action, Cluster, Resource
 from pengine.transition.effective_flags import BEGUN_BY
@@ -207,9 +207,9 @@ def _colocation_between(cause: Action, action: Action) -> str:
     return ""
 
 
-def _wait(cluster: Cluster, action: Action, first: Action, marks: int) -> Wait:
+def _wait(cluster: Cluster, action: Action, first: Action, marks: int) -> ActionWait:
     resource = first.resource
-    return Wait(
+    return ActionWait(
         _relation(cluster, action, first, marks),
         first.task if resource is not None or first.task == "stonith" else first.key,
         resource.id if resource is not None else None,

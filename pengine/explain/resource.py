@@ -19,7 +19,7 @@ from pengine.explain.obstacles import (
     why_not_run,
     withheld_promotion,
 )
-from pengine.explain.values import ActionView, Explanation, NodeView, PartView, Reason
+from pengine.explain.values import ActionView, Explanation, NodeScore, PartView, Reason
 from pengine.run.actions import first_action
 from pengine.run.ledger import Contribution
 from pengine.run.working import Cluster, Node, Resource
@@ -138,12 +138,12 @@ class _Explainer:
             list(dict.fromkeys(ignored)),
         )
 
-    def _is_told(self, view: NodeView) -> bool:
+    def _is_told(self, view: NodeScore) -> bool:
         if self._node is not None:
             return view.node == self._node.name
         return view.chosen or view.current or not any(reason.kind in STRUCTURAL for reason in view.obstacles)
 
-    def _node_views(self, resource: Resource) -> list[NodeView]:
+    def _node_views(self, resource: Resource) -> list[NodeScore]:
         cluster = self._cluster
         withheld = withheld_promotion(cluster, resource)
         rows = self._rows[resource.id]
@@ -155,7 +155,7 @@ class _Explainer:
                 # said after the places were chosen, and of the promotion alone
                 mine = [row for row in mine if row.constraint != withheld.id]
                 score = mine[-1].result if mine else node.score
-            view = NodeView(
+            view = NodeScore(
                 node.name,
                 None if score == ABSENT else score,
                 node is resource.placement.assigned,
@@ -171,7 +171,7 @@ class _Explainer:
                     view.against = self._against(resource, chosen, view)
         return views
 
-    def _against(self, resource: Resource, chosen: NodeView, other: NodeView) -> Reason:
+    def _against(self, resource: Resource, chosen: NodeScore, other: NodeScore) -> Reason:
         """Say why a node that could be used lost against the one that was chosen."""
         best, mine = chosen.score or 0, other.score or 0
         if not resource.managed:
@@ -235,7 +235,7 @@ class _Explainer:
 
     # Why
 
-    def _causes(self, resource: Resource, verdict: str, views: list[NodeView]) -> list[Reason]:
+    def _causes(self, resource: Resource, verdict: str, views: list[NodeScore]) -> list[Reason]:
         if verdict == "kept":
             return self._why_kept(resource)
         if verdict in ("stopped", "stops"):
@@ -254,7 +254,7 @@ class _Explainer:
                     causes += [reason for reason in view.obstacles if not reason.kind.startswith("with-")]
         return causes + here
 
-    def _why_here(self, resource: Resource, chosen: NodeView, views: list[NodeView]) -> list[Reason]:
+    def _why_here(self, resource: Resource, chosen: NodeScore, views: list[NodeScore]) -> list[Reason]:
         rivals = [
             view
             for view in views
@@ -287,7 +287,7 @@ class _Explainer:
         reason.node = best.node
         return [reason]
 
-    def _bound(self, resource: Resource, chosen: NodeView) -> Reason | None:
+    def _bound(self, resource: Resource, chosen: NodeScore) -> Reason | None:
         """Return what a resource has to follow to its node, if it has no choice of its own."""
         parent = resource.parent
         if parent is not None and parent.kind == GROUP and parent.settings.collocated:
@@ -345,7 +345,7 @@ class _Explainer:
             return [Reason("no-fence-device")]
         return [Reason("is-managed", left_alone(resource))]
 
-    def _why_stopped(self, resource: Resource, views: list[NodeView]) -> list[Reason]:
+    def _why_stopped(self, resource: Resource, views: list[NodeScore]) -> list[Reason]:
         cluster = self._cluster
         if resource.removed:
             return [Reason("removed", resource.id)]

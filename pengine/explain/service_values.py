@@ -14,7 +14,7 @@ STATES: tuple[State, ...] = ("runs", "troubled", "changing", "waits", "down", "u
 _TIMED_OUT, _NOT_RUNNING = 2, 7
 
 
-class Part(Struct, frozen=True, array_like=True):
+class ServicePart(Struct, frozen=True, array_like=True):
     """A primitive that a service needs, with the nodes where it is as the service needs it."""
 
     name: str
@@ -38,7 +38,7 @@ class Service(Struct, frozen=True):
     """What follows its name in a sentence: `is down, and is being started on n2`."""
     resources: tuple[str, ...]
     """The outermost ones that it is made of."""
-    parts: tuple[Part, ...] = ()
+    parts: tuple[ServicePart, ...] = ()
     cause: str = ""
     """Why it is not plainly running, as far as the status tells."""
     since: int = 0

@@ -17,7 +17,7 @@ from cib.values.other_manager_mark import OTHER_MANAGER
 from cib.values.scalars import INFINITY, score_or
 from pengine.document.state import ColocationDefinition, HistoryEntry
 from pengine.explain.obstacles import is_blocked_by_copies, tickets_of
-from pengine.explain.service_values import Part, Service, failure_words
+from pengine.explain.service_values import Service, ServicePart, failure_words
 from pengine.graph import Graph
 from pengine.run.operations import find_operation, operation_meta
 from pengine.run.relations import FailedOperation
@@ -147,12 +147,12 @@ class _Found:
         broken = {_instance(each).id for each in self._wanted if each.id not in well}
         return [(each, node) for each, node in places if _instance(each).id not in broken]
 
-    def _parts(self) -> tuple[Part, ...]:
+    def _parts(self) -> tuple[ServicePart, ...]:
         nodes: dict[str, list[str]] = {}
         for each, node in self._sound:
             nodes.setdefault(each.base_id, []).append(node.name)
         return tuple(
-            Part(name, _once(nodes.get(name, ())), _needs_promotion(each), each.id == name, _interval_ms(each))
+            ServicePart(name, _once(nodes.get(name, ())), _needs_promotion(each), each.id == name, _interval_ms(each))
             for name, each in {each.base_id: each for each in self._wanted}.items()
         )
 

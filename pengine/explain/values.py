@@ -29,7 +29,7 @@ class Reason(msgspec.Struct):
     """What an agent said."""
 
 
-class NodeView(msgspec.Struct):
+class NodeScore(msgspec.Struct):
     """A resource seen from one node: what its score is made of, and what keeps it from there.
 
     `score` is None where the resource has no entry for the node at all. With `obstacles` the node can't be used.
@@ -46,7 +46,7 @@ class NodeView(msgspec.Struct):
     """For a node that could be used and is not: why another one was chosen."""
 
 
-class Wait(msgspec.Struct):
+class ActionWait(msgspec.Struct):
     """What an action waits for: another action, and the relation that makes it wait."""
 
     relation: Reason
@@ -64,7 +64,7 @@ class ActionView(msgspec.Struct):
     node: str | None
     interval_ms: int
     why: Reason
-    waits: list[Wait] = []
+    waits: list[ActionWait] = []
     impossible: list[Reason] = []
     """From the action itself to what is at the bottom of it; empty where it is done."""
 
@@ -83,7 +83,7 @@ class PartView(msgspec.Struct):
     target: str | None
     role: str
     causes: list[Reason]
-    nodes: list[NodeView]
+    nodes: list[NodeScore]
     actions: list[ActionView]
     promotion: Reason | None = None
     ignored: list[str] = []

@@ -14,7 +14,7 @@ from pengine.placement.primitive_assignment import assign_primitive
 from pengine.placement.utilization import sort_resources
 from pengine.run.ledger import set_score
 from pengine.run.left_out import LeftOut
-from pengine.run.printed_text import ORIGINAL, REMAINING, Capacity, say
+from pengine.run.printed_text import ORIGINAL, REMAINING, FreeCapacity, say
 from pengine.run.relations import (
     Colocation,
 )
@@ -99,7 +99,7 @@ def _assign_among(cluster: Cluster, assigner: ClusterAssigner, left_out: LeftOut
 def _tell_capacities(cluster: Cluster, comment: str) -> None:
     for node in cluster.nodes:
         if not node.is_guest:  # what guests can hold is that of their hosts
-            say(cluster, Capacity(comment, node.name, dict(node.utilization)))
+            say(cluster, FreeCapacity(comment, node.name, dict(node.utilization)))
 
 
 def add_internal_colocations(cluster: Cluster) -> None:

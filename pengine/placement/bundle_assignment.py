@@ -9,7 +9,7 @@ from pengine.placement.instances import distribute_instances, sort_instances
 from pengine.placement.primitive_assignment import print_scores_below
 from pengine.run.ledger import set_score
 from pengine.run.relations import Colocation
-from pengine.run.working import Cluster, Replica, Resource
+from pengine.run.working import BundleReplica, Cluster, Resource
 from pengine.status.failcounts import reaches_threshold
 from pengine.vocabulary import ABSENT
 
@@ -34,7 +34,7 @@ def assign_bundle(cluster: Cluster, assigner: Assigner, bundle: Resource) -> Non
     bundle.placement.unassigned = False
 
 
-def _assign_replica(cluster: Cluster, assigner: Assigner, bundle: Resource, replica: Replica) -> None:
+def _assign_replica(cluster: Cluster, assigner: Assigner, bundle: Resource, replica: BundleReplica) -> None:
     if replica.ip is not None:
         assigner.assign(replica.ip, None, False)
     host = replica.container.placement.assigned

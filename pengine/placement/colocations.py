@@ -8,7 +8,7 @@ Source: Pacemaker Explained, "Colocation".
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY, boolean_or, is_false, score_or
-from pengine.document.state import ColocationDefinition, ResourceSet
+from pengine.document.state import ColocationDefinition, SetDefinition
 from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_members, set_of
 from pengine.run.relations import (
     Colocation,
@@ -83,8 +83,10 @@ def _role(text: str | None) -> int:
     return UNKNOWN if role is None or role == STARTED else role
 
 
-def _unpack_sets(cluster: Cluster, definition: ColocationDefinition, sets: tuple[ResourceSet, ...], score: int) -> None:
-    previous: ResourceSet | None = None
+def _unpack_sets(
+    cluster: Cluster, definition: ColocationDefinition, sets: tuple[SetDefinition, ...], score: int
+) -> None:
+    previous: SetDefinition | None = None
     for item in sets:
         if set_members(cluster, definition.id, item) is None:
             return
@@ -94,7 +96,7 @@ def _unpack_sets(cluster: Cluster, definition: ColocationDefinition, sets: tuple
         previous = item
 
 
-def _colocate_within(cluster: Cluster, definition: ColocationDefinition, item: ResourceSet, default: int) -> None:
+def _colocate_within(cluster: Cluster, definition: ColocationDefinition, item: SetDefinition, default: int) -> None:
     score = default if item.score is None else score_or(item.score)
     if score == 0 or is_false(item.sequential):
         return
@@ -119,8 +121,8 @@ def _colocate_within(cluster: Cluster, definition: ColocationDefinition, item: R
 def _colocate_between(
     cluster: Cluster,
     definition: ColocationDefinition,
-    left: ResourceSet,
-    right: ResourceSet,
+    left: SetDefinition,
+    right: SetDefinition,
     score: int,
 ) -> None:
     dependents = set_members(cluster, definition.id, left) or []

@@ -22,7 +22,7 @@ from pengine.document.state import (
 from pengine.run.ledger import set_score
 from pengine.run.nodes import add_node
 from pengine.run.resources import build_resource, connection_operation
-from pengine.run.working import Cluster, Node, Replica, Resource
+from pengine.run.working import BundleReplica, Cluster, Node, Resource
 from pengine.vocabulary import ABSENT, PROBE_EXCLUSIVE, PROBE_NEVER
 
 _REMOTE_PORT = "3121"
@@ -58,7 +58,7 @@ def build_bundle(cluster: Cluster, bundle: Resource) -> bool:
             return False
     for offset in range(definition.replicas):
         child = clone.children[offset] if clone is not None and offset < len(clone.children) else None
-        replica = Replica(offset, addresses[offset] if addresses else None, child)
+        replica = BundleReplica(offset, addresses[offset] if addresses else None, child)
         if child is not None:
             child.placement.exclusive_discovery = True
         _build_replica(cluster, bundle, definition, replica, addresses)
@@ -143,7 +143,7 @@ def _address_id(bundle: Resource, address: str) -> str:
 
 
 def _build_replica(
-    cluster: Cluster, bundle: Resource, definition: BundleDefinition, replica: Replica, addresses: list[str]
+    cluster: Cluster, bundle: Resource, definition: BundleDefinition, replica: BundleReplica, addresses: list[str]
 ) -> None:
     container = _build_primitive(
         cluster,
@@ -196,7 +196,7 @@ def _build_primitive(
 
 
 def _container_parameters(
-    bundle: Resource, definition: BundleDefinition, replica: Replica, addresses: list[str]
+    bundle: Resource, definition: BundleDefinition, replica: BundleReplica, addresses: list[str]
 ) -> list[tuple[str, str]]:
     name = f"{bundle.id}-{replica.offset}"
     has_child = replica.child is not None
@@ -249,7 +249,7 @@ def _container_parameters(
 
 
 def _build_connection(
-    cluster: Cluster, bundle: Resource, definition: BundleDefinition, replica: Replica, child: Resource
+    cluster: Cluster, bundle: Resource, definition: BundleDefinition, replica: BundleReplica, child: Resource
 ) -> None:
     name = f"{bundle.id}-{replica.offset}"
     identifier = name

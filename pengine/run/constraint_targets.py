@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pengine.document.state import ResourceSet
+from pengine.document.state import SetDefinition
 from pengine.run.working import Cluster, Resource
 
 
@@ -47,11 +47,11 @@ def is_tag(cluster: Cluster, identifier: str | None) -> bool:
     return identifier is not None and find_resource(cluster, identifier) is None and identifier in cluster.state.tags
 
 
-def expand_tags(cluster: Cluster, sets: tuple[ResourceSet, ...]) -> tuple[ResourceSet, ...]:
+def expand_tags(cluster: Cluster, sets: tuple[SetDefinition, ...]) -> tuple[SetDefinition, ...]:
     """Return the sets with tags and templates among their members replaced by what they stand for."""
     if not any(is_tag(cluster, member) for item in sets for member in item.members):
         return sets
-    expanded: list[ResourceSet] = []
+    expanded: list[SetDefinition] = []
     for item in sets:
         members: list[str] = []
         for member in item.members:
@@ -60,7 +60,7 @@ def expand_tags(cluster: Cluster, sets: tuple[ResourceSet, ...]) -> tuple[Resour
             else:
                 members.append(member)
         expanded.append(
-            ResourceSet(
+            SetDefinition(
                 item.id,
                 tuple(members),
                 item.sequential,
@@ -75,14 +75,14 @@ def expand_tags(cluster: Cluster, sets: tuple[ResourceSet, ...]) -> tuple[Resour
     return tuple(expanded)
 
 
-def set_of(cluster: Cluster, identifier: str, *, role: str | None = None, action: str | None = None) -> ResourceSet:
+def set_of(cluster: Cluster, identifier: str, *, role: str | None = None, action: str | None = None) -> SetDefinition:
     """Return one side of a constraint as a set: of a tag's members, or of a single resource."""
     if is_tag(cluster, identifier):
-        return ResourceSet(identifier, cluster.state.tags[identifier], sequential="false", role=role, action=action)
-    return ResourceSet(identifier, (identifier,), role=role, action=action)
+        return SetDefinition(identifier, cluster.state.tags[identifier], sequential="false", role=role, action=action)
+    return SetDefinition(identifier, (identifier,), role=role, action=action)
 
 
-def set_members(cluster: Cluster, constraint: str, item: ResourceSet) -> list[Resource] | None:
+def set_members(cluster: Cluster, constraint: str, item: SetDefinition) -> list[Resource] | None:
     """Return the resources of a set; None where one of them is unknown."""
     members: list[Resource] = []
     for identifier in item.members:

@@ -32,7 +32,7 @@ class Contribution(msgspec.Struct):
     result: int
 
 
-class Choice(msgspec.Struct):
+class NodeChoice(msgspec.Struct):
     """How a primitive got its node.
 
     `rule` is "score" (the best node, with `tied` the first of several that are as good), "present" (it stays, being as
@@ -76,16 +76,16 @@ class Ledger:
         self._rows.append((resource, -1, source, constraint, MINUS_INFINITY, MINUS_INFINITY))
 
     def choose(self, resource: str, index: int, rule: str, tied: tuple[tuple[int, int], ...]) -> None:
-        """Note how a primitive got its node (see `Choice`); the last choice counts."""
+        """Note how a primitive got its node (see `NodeChoice`); the last choice counts."""
         self._choices[resource] = (index, rule, tied)
 
-    def choice(self, resource: str) -> Choice | None:
+    def choice(self, resource: str) -> NodeChoice | None:
         """Return how a primitive got its node; None where there was nothing to choose."""
         found = self._choices.get(resource)
         if found is None:
             return None
         index, rule, tied = found
-        return Choice(self._names[index], rule, tuple((self._names[place], count) for place, count in tied))
+        return NodeChoice(self._names[index], rule, tuple((self._names[place], count) for place, count in tied))
 
     def name_nodes(self, names: list[str]) -> None:
         """Tell the names behind the node indices."""

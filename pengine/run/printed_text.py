@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 ORIGINAL, REMAINING = "Original", "Remaining"
 
 
-class Capacity(msgspec.Struct):
+class FreeCapacity(msgspec.Struct):
     """What a node has left to give, at the beginning (`comment` Original) or at the end (Remaining)."""
 
     comment: str
@@ -34,7 +34,7 @@ class Notice(msgspec.Struct):
     text: str
 
 
-PrintedText = Capacity | Use | Notice
+PrintedText = FreeCapacity | Use | Notice
 
 
 def say(cluster: Cluster, text: PrintedText) -> None:

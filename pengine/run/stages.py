@@ -107,7 +107,7 @@ class Found:
         self.lock_time = 0
 
 
-class Placement:
+class Assignment:
     """Where a resource goes, and how that was found. Written by `placement`, and read by `transition`."""
 
     __slots__ = (

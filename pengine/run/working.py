@@ -37,7 +37,7 @@ from pengine.run.relations import (
 )
 from pengine.run.score_rows import ScoreRow
 from pengine.run.score_table import Table
-from pengine.run.stages import Found, Placement, Settings, Work
+from pengine.run.stages import Assignment, Found, Settings, Work
 from pengine.vocabulary import (
     ABSENT,
     BUNDLE,
@@ -64,10 +64,10 @@ __all__ = [
     "STOPPED",
     "UNPROMOTED",
     "Action",
+    "BundleReplica",
     "Cluster",
     "Edge",
     "Node",
-    "Replica",
     "Resource",
     "Table",
     "is_ban",
@@ -218,7 +218,7 @@ class Resource:
         self.definition = definition
         self.settings = Settings()
         self.found = Found()
-        self.placement = Placement(size)
+        self.placement = Assignment(size)
         self.work = Work()
         self.standard = definition.standard
         self.provider = definition.provider
@@ -256,7 +256,7 @@ class Resource:
 
         self.launcher: Resource | None = None
         self.launched: list[Resource] = []
-        self.replicas: list[Replica] = []
+        self.replicas: list[BundleReplica] = []
         """Of a bundle."""
         self.bundled: Resource | None = None
         """Of a bundle: the clone of what runs inside its containers."""
@@ -332,7 +332,7 @@ class Resource:
         return f"<resource {self.id}>"
 
 
-class Replica:
+class BundleReplica:
     """One replica of a bundle."""
 
     __slots__ = ("address", "child", "connection", "container", "ip", "node", "offset")

@@ -27,16 +27,16 @@ from pengine.graph import CRM_EVENT, PSEUDO_EVENT, Action, Graph, ResourceRef, S
 from pengine.run.actions import notify_key, operation_key
 from pengine.run.working import Cluster, Resource
 from pengine.simulation.events import (
-    AttributeSet,
+    AttributeWritten,
     Change,
     ClusterActionDone,
     Event,
-    FencingDone,
+    HistoryWritten,
     NodeDown,
+    NodeFenced,
     PseudoActionDone,
     ResourceActionDone,
     ResultPretended,
-    ResultsRecorded,
 )
 
 FAKE_UUID = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"
@@ -192,7 +192,7 @@ class _Simulator:
         node = action.node_name or ""
         if action.task == "stonith":
             operation = (action.attributes or {}).get("CRM_meta_stonith_action", "")
-            self._events.append(FencingDone(node, operation))
+            self._events.append(NodeFenced(node, operation))
             if operation != "on":
                 self._fence(action)
             return
@@ -246,7 +246,7 @@ class _Simulator:
         entries = self._entries(action, attributes, interval, rc, before)
         after = _with_entries(before, entries)
         histories.put(place, after)
-        self._changes.append(ResultsRecorded(old.id or "", old.name or "", after, entries))
+        self._changes.append(HistoryWritten(old.id or "", old.name or "", after, entries))
 
     def _pretend(self, action: Action, interval_ms: int, position: int) -> int | None:
         """Return the result that an operation is to have, after its failure was counted; None: as expected."""
@@ -279,7 +279,7 @@ class _Simulator:
         old = self._status[position]
         transient = _with_value(old.transient, f"status-{old.id}", name, value)
         self._status[position] = NodeStatus(old.id, old.name, old.attributes, transient, old.utilization, old.resources)
-        done = AttributeSet(old.id or "", old.name or "", name, value)
+        done = AttributeWritten(old.id or "", old.name or "", name, value)
         self._events.append(done)
         self._changes.append(done)
 

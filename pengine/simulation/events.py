@@ -31,7 +31,7 @@ class ClusterActionDone(msgspec.Struct):
     node: str
 
 
-class FencingDone(msgspec.Struct):
+class NodeFenced(msgspec.Struct):
     """A node was fenced; `operation` is reboot, off or on."""
 
     node: str
@@ -45,7 +45,7 @@ class ResultPretended(msgspec.Struct):
     rc: int
 
 
-class AttributeSet(msgspec.Struct):
+class AttributeWritten(msgspec.Struct):
     """A transient attribute of a node got a value."""
 
     node_id: str
@@ -61,7 +61,7 @@ class NodeDown(msgspec.Struct):
     node_name: str
 
 
-class ResultsRecorded(msgspec.Struct):
+class HistoryWritten(msgspec.Struct):
     """The history of a resource on a node got new entries; `history` holds them already."""
 
     node_id: str
@@ -70,5 +70,5 @@ class ResultsRecorded(msgspec.Struct):
     entries: tuple[HistoryEntry, ...]
 
 
-Event = PseudoActionDone | ResourceActionDone | ClusterActionDone | FencingDone | ResultPretended | AttributeSet
-Change = ResultsRecorded | AttributeSet | NodeDown
+Event = PseudoActionDone | ResourceActionDone | ClusterActionDone | NodeFenced | ResultPretended | AttributeWritten
+Change = HistoryWritten | AttributeWritten | NodeDown

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pengine.run.actions import find_actions_exact, operation_key, order_tasks, request_ordering
-from pengine.run.working import Cluster, Node, Replica, Resource
+from pengine.run.working import BundleReplica, Cluster, Node, Resource
 from pengine.vocabulary import (
     FIRST_IMPLIES_THEN_GRAPHED,
     GUEST_ALLOWED,
@@ -32,7 +32,7 @@ def order_bundle_phases(cluster: Cluster, bundle: Resource) -> None:
         order_tasks(cluster, bundle, first, bundle, then, ORDERED)
 
 
-def order_container(cluster: Cluster, bundle: Resource, replica: Replica) -> None:
+def order_container(cluster: Cluster, bundle: Resource, replica: BundleReplica) -> None:
     """Ask for the orderings between a bundle and one of its containers."""
     container = replica.container
     order_tasks(cluster, bundle, "start", container, "start", UNRUNNABLE_FIRST_BLOCKS | THEN_IMPLIES_FIRST_GRAPHED)
@@ -43,7 +43,7 @@ def order_container(cluster: Cluster, bundle: Resource, replica: Replica) -> Non
     order_tasks(cluster, container, "stop", bundle, "stopped", FIRST_IMPLIES_THEN_GRAPHED)
 
 
-def order_address(cluster: Cluster, replica: Replica) -> None:
+def order_address(cluster: Cluster, replica: BundleReplica) -> None:
     """Ask that a container has its address while it runs."""
     container = replica.container
     if replica.ip is not None:
@@ -61,7 +61,7 @@ def order_bundled_clone(cluster: Cluster, bundle: Resource, clone: Resource) -> 
         order_tasks(cluster, clone, done, bundle, done, FIRST_IMPLIES_THEN_GRAPHED)
 
 
-def order_replica_probes(cluster: Cluster, bundle: Resource, replica: Replica, node: Node) -> None:
+def order_replica_probes(cluster: Cluster, bundle: Resource, replica: BundleReplica, node: Node) -> None:
     """Order what follows from the probes of a replica's container and connection on a node."""
     container = replica.container
     key = operation_key(container.id, "monitor")

@@ -8,7 +8,7 @@ from __future__ import annotations
 import itertools
 
 from cib.values.scalars import is_false, is_true, leading_integer, score_or
-from pengine.document.state import OrderDefinition, ResourceSet
+from pengine.document.state import OrderDefinition, SetDefinition
 from pengine.run.actions import global_pseudo_action, operation_key, request_ordering
 from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_members, set_of
 from pengine.run.working import (
@@ -204,11 +204,11 @@ def _order_into(cluster: Cluster, first: Resource, first_action: str, enough: Ac
 def _unpack_sets(
     cluster: Cluster,
     definition: OrderDefinition,
-    sets: tuple[ResourceSet, ...],
+    sets: tuple[SetDefinition, ...],
     kind: str,
     symmetric: bool,
 ) -> None:
-    previous: ResourceSet | None = None
+    previous: SetDefinition | None = None
     for item in sets:
         if set_members(cluster, definition.id, item) is None:
             return
@@ -221,7 +221,9 @@ def _unpack_sets(
         previous = item
 
 
-def _order_within(cluster: Cluster, definition: OrderDefinition, item: ResourceSet, kind: str, symmetric: bool) -> None:
+def _order_within(
+    cluster: Cluster, definition: OrderDefinition, item: SetDefinition, kind: str, symmetric: bool
+) -> None:
     members = set_members(cluster, definition.id, item) or []
     if len(members) < 2:
         return
@@ -251,8 +253,8 @@ def _order_within(cluster: Cluster, definition: OrderDefinition, item: ResourceS
 def _order_between(
     cluster: Cluster,
     definition: OrderDefinition,
-    left: ResourceSet,
-    right: ResourceSet,
+    left: SetDefinition,
+    right: SetDefinition,
     kind: str,
     side: int,
 ) -> None:

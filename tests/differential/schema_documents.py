@@ -12,11 +12,11 @@ from random import Random
 from cib.grammar.integrity import REFERENCE_ATTRIBUTES, REFERENCES_BY_ID
 from cib.grammar.patterns import (
     NOT_ALLOWED,
-    Attribute,
-    Choice,
+    AttributePattern,
+    ChoicePattern,
     Data,
     ElementPattern,
-    Group,
+    GroupPattern,
     Interleave,
     OneOrMore,
     Pattern,
@@ -78,7 +78,7 @@ def _depth(rule: Element) -> int:
 def _content(pattern: Pattern, chance: Random, depth: int) -> _Content:
     """Choose what a pattern allows."""
     content = _Content()
-    if isinstance(pattern, Choice):
+    if isinstance(pattern, ChoicePattern):
         sides = [pattern.left, pattern.right]
         if depth > _DEEPEST and pattern.nullable:
             return content
@@ -90,13 +90,13 @@ def _content(pattern: Pattern, chance: Random, depth: int) -> _Content:
     if isinstance(pattern, OneOrMore):
         for _ in range(max(chance.choice(_REPEATED), 1)):
             content.add(_content(pattern.inner, chance, depth))
-    elif isinstance(pattern, Group | Interleave):
+    elif isinstance(pattern, GroupPattern | Interleave):
         left, right = _content(pattern.left, chance, depth), _content(pattern.right, chance, depth)
         if isinstance(pattern, Interleave) and chance.random() < 0.5:
             left, right = right, left
         content.add(left)
         content.add(right)
-    elif isinstance(pattern, Attribute):
+    elif isinstance(pattern, AttributePattern):
         content.attributes[pattern.name or "any"] = _value(pattern.content, chance)
     elif isinstance(pattern, ElementPattern):
         content.children.append(_element(pattern, chance, depth + 1))
@@ -119,7 +119,7 @@ def _element(pattern: ElementPattern, chance: Random, depth: int) -> Element:
 
 
 def _value(pattern: Pattern, chance: Random) -> str:
-    if isinstance(pattern, Choice):
+    if isinstance(pattern, ChoicePattern):
         return _value(chance.choice([pattern.left, pattern.right]), chance)
     if isinstance(pattern, Value):
         return pattern.text

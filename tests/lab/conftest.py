@@ -12,7 +12,7 @@ import pytest
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import HANGS_S
-from lab.observer import Observer, Sight
+from lab.observer import Observer, StatusSample
 from tests.lab import released
 from tests.lab.kept_inputs import KeptInputs
 from tests.run import CODE, ROOT
@@ -85,7 +85,7 @@ class TestCluster:
             self._observers[name] = Observer(lambda: self.lab[name].directories())
         return self._observers[name]
 
-    def wait(self, what: str, condition: Callable[[Sight], bool], *, on: str, since: int = 0) -> Sight:
+    def wait(self, what: str, condition: Callable[[StatusSample], bool], *, on: str, since: int = 0) -> StatusSample:
         """Wait until a node's view of the cluster meets a condition; its log comes with the error."""
         try:
             return self.observer(on).wait(what, condition, since, HANGS_S)
@@ -94,7 +94,7 @@ class TestCluster:
             tail = log.read_text(errors="replace")[-6000:] if log.exists() else "(no log)"
             raise AssertionError(f"{error}\n--- log of {on}\n{tail}") from error
 
-    def wait_running(self, *, on: str, since: int = 0) -> Sight:
+    def wait_running(self, *, on: str, since: int = 0) -> StatusSample:
         """Wait until every resource of the test configuration runs somewhere and the DC is idle."""
         return self.wait(
             "everything runs",

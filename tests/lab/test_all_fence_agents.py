@@ -8,7 +8,7 @@ from xml.etree import ElementTree
 import pytest
 
 from crmsh.agents.metadata import agent_types, ask_fence_agent
-from stonith.device import Device, FenceAction, Level
+from stonith.device import Device, FenceAction, TopologyLevel
 from stonith.device_registry import DeviceRegistry
 from stonith.events import DevicesChanged
 from stonith.metadata import MetadataError
@@ -58,7 +58,7 @@ def test_what_is_planned_with_each_agent_is_what_it_can_do(described: dict[str, 
         device, power = Device("a", kind, {}), Device("power", "fence_apc", {})
         alone, both = DeviceRegistry(), DeviceRegistry()
         alone.configure(DevicesChanged((device,)))
-        both.configure(DevicesChanged((device, power), (Level("node2", 1, ("a", "power")),)))
+        both.configure(DevicesChanged((device, power), (TopologyLevel("node2", 1, ("a", "power")),)))
         try:
             for registry in (alone, both):
                 registry.learn(device, 0, text)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.observer import Sight
+from lab.observer import StatusSample
 from lab.probe import boottime_ms
 from tests.lab.conftest import RESOURCES, ClusterMaker
 from tests.unit.console.living import house
@@ -17,7 +17,7 @@ from tests.unit.console.test_emergencies import Person
 pytestmark = pytest.mark.lab
 
 
-def is_whole(seen: Sight) -> bool:
+def is_whole(seen: StatusSample) -> bool:
     return seen.idle and len(seen.members) == 2
 
 

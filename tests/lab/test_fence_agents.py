@@ -13,14 +13,14 @@ import pytest
 from crmsh.agents.agent_process import ask_agent
 from ipc.units import Milliseconds, WallSeconds
 from lrmd.messages import AgentName, Operation
-from stonith.device import Device, Level
+from stonith.device import Device, TopologyLevel
 from stonith.events import (
     AgentRan,
     DevicesChanged,
     FencerEffect,
     FenceRequested,
+    FencerMembers,
     FencingDone,
-    MembersChanged,
     RunAgent,
 )
 from stonith.fencer import Fencer
@@ -40,12 +40,12 @@ def ask(device: str, agent: str, action: str, timeout_ms: int, parameters: dict[
 
 
 def fence(
-    devices: tuple[Device, ...], levels: tuple[Level, ...] = (), only_ask: bool = False
+    devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...] = (), only_ask: bool = False
 ) -> tuple[list[str], bool]:
     """Have node2 rebooted; what was done, and whether it counts as fenced. `only_ask`: agents do not act, and say 0."""
     fencer, steps, done = Fencer("node1", random.Random(1)), [], []
     waiting: list[FencerEffect] = [
-        *fencer.handle(MembersChanged(("node1",)), NOW),
+        *fencer.handle(FencerMembers(("node1",)), NOW),
         *fencer.handle(DevicesChanged(devices, levels), NOW),
         *fencer.handle(FenceRequested(1, "node2", "reboot", 60_000, "test", WALL), NOW),
     ]
@@ -102,7 +102,7 @@ def test_an_agent_that_cuts_a_node_off_never_gives_it_its_disks_back(agent: str)
     device = Device("san", agent, {"pcmk_host_list": "node2"})
     power = Device("power", "fence_apc", {"pcmk_host_list": "node2"})
     assert fence((device,), only_ask=True) == (["off san"], True)
-    both = (Level("node2", 1, ("san", "power")),)
+    both = (TopologyLevel("node2", 1, ("san", "power")),)
     assert fence((device, power), both, only_ask=True) == (["off san", "off power", "on power"], True)
 
 
@@ -115,7 +115,7 @@ def test_two_power_supplies_are_off_at_the_same_time_and_end_as_configured(
         (tmp_path / name).write_text("on")
         parameters = {"type": "file", "status_file": str(tmp_path / name), "pcmk_host_list": "node2"}
         devices.append(Device(name, "fence_dummy", parameters | ({"pcmk_reboot_action": action} if action else {})))
-    steps, ok = fence(tuple(devices), (Level("NODE2", 1, ("a", "b")),))
+    steps, ok = fence(tuple(devices), (TopologyLevel("NODE2", 1, ("a", "b")),))
     assert steps[:2] == ["off a", "off b"]
     assert ok
     assert [(tmp_path / name).read_text() for name in ("a", "b")] == [ends, ends]

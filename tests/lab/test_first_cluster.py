@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 
-from crmsh.joining.token import FINGERPRINT_BYTES, Token
+from crmsh.joining.token import FINGERPRINT_BYTES, JoinToken
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import INTERFACE, Node
 
@@ -37,8 +37,8 @@ def invited(node: Node, line: str) -> str:
 def with_other(line: str, *, fingerprint: bytes = b"", secret: bytes = b"") -> str:
     """An invitation whose token was made up in part."""
     words = line.split()
-    token = Token.parse(words[-1])
-    words[-1] = Token(fingerprint or token.fingerprint, secret or token.secret).text
+    token = JoinToken.parse(words[-1])
+    words[-1] = JoinToken(fingerprint or token.fingerprint, secret or token.secret).text
     return " ".join(words)
 
 

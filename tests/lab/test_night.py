@@ -16,7 +16,7 @@ import pytest
 
 from lab.namespaces.journal import read, starts
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.network import Switch
+from lab.namespaces.network import Bridge
 from lab.namespaces.node import LabError, Node
 from tests.lab.conftest import KEYS, TestCluster, cib, ha_cf
 from tests.seeds import FULL
@@ -59,7 +59,7 @@ LISTENS = "import socket, time; s = socket.create_server(('', 80)); print('ready
 class TwoCables(Node):
     """A node with a second network, 10.5.0.0/24 on eth1."""
 
-    second: Switch | None = None
+    second: Bridge | None = None
 
     def _boot(self) -> None:
         super()._boot()

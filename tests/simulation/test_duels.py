@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from lab.simulator.cluster import Cluster
+from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.scenario import make
 from lab.simulator.world import World
 
@@ -20,7 +20,7 @@ def test_one_is_fenced_once_and_the_other_one_serves(seed: int, third_party: str
         make(seed), nodes=("n1", "n2"), fencing=True, faults=(), marks_at_ms=(), no_quorum_policy="stop",
         third_party=third_party,
     )  # fmt: skip
-    cluster = Cluster(world, scenario)
+    cluster = SimulatedCluster(world, scenario)
     cluster.start()
     world.run(CUT_MS)
     ran = {name: len(machine.resources.active) for name, machine in cluster.machines.items()}

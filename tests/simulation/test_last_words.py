@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from lab.simulator.cluster import Cluster
+from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.scenario import make
 from lab.simulator.world import World
 
@@ -13,7 +13,7 @@ SETTLED_MS = 25_000
 STEP_MS = 5
 
 
-def active_twice(cluster: Cluster) -> list[str]:
+def active_twice(cluster: SimulatedCluster) -> list[str]:
     """Resources that more than one node has in truth."""
     active = [name for machine in cluster.machines.values() for name in machine.resources.active]
     return sorted({name for name in active if active.count(name) > 1})
@@ -23,7 +23,7 @@ def active_twice(cluster: Cluster) -> list[str]:
 def test_without_fencing_the_death_of_the_messaging_process_alone_starts_nothing_twice(seed: int) -> None:
     world = World(seed)
     scenario = replace(make(seed), fencing=False, faults=(), marks_at_ms=(), stop_grace_ms=0, no_quorum_policy="stop")
-    cluster = Cluster(world, scenario)
+    cluster = SimulatedCluster(world, scenario)
     cluster.start()
     world.run(SETTLED_MS)
     assert cluster.unsettled() == ""

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from lab.simulator.agents import Fault
-from lab.simulator.cluster import Cluster
+from lab.simulator.agents import AgentFault
+from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.replacing import replaced
 from lab.simulator.scenario import FIRST_WITH_HABITS, MOVABLE, make
 from lab.simulator.world import World
@@ -20,12 +20,12 @@ def has_left(seed: int) -> bool:
     """Whether the node ends, and the others take that for a good end."""
     world = World(seed, verbose=True)
     scenario = replace(make(FIRST_WITH_HABITS + seed), fencing=False, faults=(), marks_at_ms=(), stop_grace_ms=0)
-    cluster = Cluster(world, scenario)
+    cluster = SimulatedCluster(world, scenario)
     cluster.start()
     world.run(25_000)
     assert cluster.unsettled() == ""
     node = next(machine for machine in cluster.machines.values() if MOVABLE in machine.resources.active)
-    node.resources.faults[(MOVABLE, "stop")] = Fault("fail", 1, until_started=True)
+    node.resources.faults[(MOVABLE, "stop")] = AgentFault("fail", 1, until_started=True)
     cluster.clients.delete_movable()
     world.run(world.now + STEP_MS)
     assert MOVABLE in node.resources.active

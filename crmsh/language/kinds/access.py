@@ -5,7 +5,7 @@ from __future__ import annotations
 from cib.tree.xml import Element, add_element, children, new_element, tag_of
 from crmsh.language.acl import PermissionError_, permission_from_words, shortcut_of
 from crmsh.language.build import Context, present
-from crmsh.language.kinds.kind import Kind
+from crmsh.language.kinds.kind import LineKind
 from crmsh.language.objects import (
     AclTarget,
     Permission,
@@ -16,7 +16,7 @@ from crmsh.language.read import NotExpressible, only
 from crmsh.language.resource_sets import (
     TransformError,
 )
-from crmsh.language.syntax_tree import Tree
+from crmsh.language.syntax_tree import SyntaxTree
 from crmsh.language.transform import branches_of, identifier_of, setting_of, text_of, tokens_of
 from crmsh.language.write import Writer, always_quoted
 
@@ -27,7 +27,7 @@ _ACCESS = ("read", "write", "deny")
 _FORMER_NAMES = {"reference": "ref", "object-type": "tag"}
 
 
-def _parse_permissions(tree: Tree) -> tuple[Permission, ...]:
+def _parse_permissions(tree: SyntaxTree) -> tuple[Permission, ...]:
     permissions: list[Permission] = []
     for child in branches_of(tree):
         identifier = text_of(child, "PERMISSION_ID").removesuffix(":")
@@ -120,7 +120,7 @@ def _write_permission(writer: Writer, permission: Permission) -> str:
     return " ".join(words)
 
 
-def _parse_role(head: str, tree: Tree) -> Role:
+def _parse_role(head: str, tree: SyntaxTree) -> Role:
     return Role(identifier_of(tree), _parse_permissions(tree), setting_of(tree, "DESCRIPTION"))
 
 
@@ -147,7 +147,7 @@ def _write_role(writer: Writer, thing: Role) -> list[str]:
     ]
 
 
-def _parse_user(head: str, tree: Tree) -> User:
+def _parse_user(head: str, tree: SyntaxTree) -> User:
     roles = tuple(token.partition(":")[2] for token in tokens_of(tree, "ROLE_REFERENCE"))
     return User(identifier_of(tree), roles, _parse_permissions(tree), setting_of(tree, "DESCRIPTION"))
 
@@ -179,7 +179,7 @@ def _write_user(writer: Writer, thing: User) -> list[str]:
     ]
 
 
-def _parse_acl_target(head: str, tree: Tree) -> AclTarget:
+def _parse_acl_target(head: str, tree: SyntaxTree) -> AclTarget:
     return AclTarget(str(tree.data), identifier_of(tree), tuple(str(token) for token in tokens_of(tree, "ROLE_NAME")))
 
 
@@ -203,9 +203,9 @@ def _write_acl_target(writer: Writer, thing: AclTarget) -> list[str]:
 
 
 KINDS = (
-    Kind(Role, ("role",), ("acl_role",), _parse_role, _build_role, _read_role, _write_role),
-    Kind(User, ("user",), ("acl_user",), _parse_user, _build_user, _read_user, _write_user),
-    Kind(
+    LineKind(Role, ("role",), ("acl_role",), _parse_role, _build_role, _read_role, _write_role),
+    LineKind(User, ("user",), ("acl_user",), _parse_user, _build_user, _read_user, _write_user),
+    LineKind(
         AclTarget,
         ("acl_target", "acl_group"),
         ("acl_target", "acl_group"),

@@ -15,7 +15,7 @@ from crmsh.language.kinds.attribute_sets import (
     read_sets,
     write_set,
 )
-from crmsh.language.kinds.kind import Kind
+from crmsh.language.kinds.kind import LineKind
 from crmsh.language.objects import (
     Alert,
     AttributeSet,
@@ -23,12 +23,12 @@ from crmsh.language.objects import (
     Select,
 )
 from crmsh.language.read import NotExpressible, only
-from crmsh.language.syntax_tree import Token, Tree
+from crmsh.language.syntax_tree import SyntaxTree, Token
 from crmsh.language.transform import branches_of, identifier_of, setting_of, text_of, tokens_of
 from crmsh.language.write import Writer, quoted
 
 
-def _parse_select_kind(item: Token | Tree) -> tuple[str, tuple[str, ...]]:
+def _parse_select_kind(item: Token | SyntaxTree) -> tuple[str, tuple[str, ...]]:
     if isinstance(item, Token):
         return str(item).lower(), ()
     return "attributes", tuple(str(name) for name in tokens_of(item, "NAME"))
@@ -47,7 +47,7 @@ def _write_recipient(writer: Writer, recipient: Recipient, braces: bool) -> str:
     return f"{writer.style.keyword('to')} " + (f"{{ {inner} }}" if braces else inner)
 
 
-def _parse_alert(head: str, tree: Tree) -> Alert:
+def _parse_alert(head: str, tree: SyntaxTree) -> Alert:
     parts: list[AttributeSet | Select | Recipient] = []
     for child in branches_of(tree):
         if child.data == "select":
@@ -130,4 +130,4 @@ def _write_alert(writer: Writer, thing: Alert) -> list[str]:
     return lines
 
 
-KINDS = (Kind(Alert, ("alert",), ("alert",), _parse_alert, _build_alert, _read_alert, _write_alert),)
+KINDS = (LineKind(Alert, ("alert",), ("alert",), _parse_alert, _build_alert, _read_alert, _write_alert),)

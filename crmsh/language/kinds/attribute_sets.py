@@ -18,7 +18,7 @@ from crmsh.language.resource_sets import (
     score_text,
 )
 from crmsh.language.secret_values import shown
-from crmsh.language.syntax_tree import Token, Tree
+from crmsh.language.syntax_tree import SyntaxTree, Token
 from crmsh.language.transform import branches_of, checked_id, setting_of, tokens_of
 from crmsh.language.write import Writer, quoted, score_word
 
@@ -73,11 +73,11 @@ def parse_pairs(keyword: str, tokens: Iterable[Token]) -> tuple[Pair, ...]:
     return last_of_each(found)
 
 
-def pair_tokens(tree: Tree) -> list[Token]:
+def pair_tokens(tree: SyntaxTree) -> list[Token]:
     return [token for child in branches_of(tree) if child.data == "pair" for token in tokens_of(child)]
 
 
-def parse_set(keyword: str, tree: Tree) -> AttributeSet:
+def parse_set(keyword: str, tree: SyntaxTree) -> AttributeSet:
     if tree.data == "set_reference":
         return AttributeSet(keyword, reference=setting_of(tree, "ID_REFERENCE"))
     token = next(iter(tokens_of(tree, "ID_SETTING") + tokens_of(tree, "SET_ID")), None)
@@ -94,15 +94,15 @@ def parse_set(keyword: str, tree: Tree) -> AttributeSet:
     )
 
 
-def parse_keyword_set(tree: Tree) -> AttributeSet:
+def parse_keyword_set(tree: SyntaxTree) -> AttributeSet:
     return parse_set(KEYWORD_OF_SET[tree.data], branches_of(tree)[0])
 
 
-def parse_bare_set(keyword: str, tree: Tree) -> AttributeSet:
+def parse_bare_set(keyword: str, tree: SyntaxTree) -> AttributeSet:
     return AttributeSet(keyword, pairs=parse_pairs(keyword, (*tokens_of(tree, "OPTION"), *pair_tokens(tree))))
 
 
-def parse_sets(tree: Tree, bare_keyword: str = "params") -> Iterator[AttributeSet]:
+def parse_sets(tree: SyntaxTree, bare_keyword: str = "params") -> Iterator[AttributeSet]:
     for child in branches_of(tree):
         if child.data == "bare_set":
             yield parse_bare_set(bare_keyword, child)

@@ -17,7 +17,7 @@ from crmsh.language.kinds.attribute_sets import (
     write_pair,
     write_set,
 )
-from crmsh.language.kinds.kind import Kind
+from crmsh.language.kinds.kind import LineKind
 from crmsh.language.kinds.rules import write_rule
 from crmsh.language.objects import (
     FencingLevel,
@@ -31,7 +31,7 @@ from crmsh.language.read import NotExpressible, only
 from crmsh.language.resource_sets import (
     TransformError,
 )
-from crmsh.language.syntax_tree import Tree
+from crmsh.language.syntax_tree import SyntaxTree
 from crmsh.language.transform import branches_of, checked_id, setting_of, text_of, tokens_of
 from crmsh.language.write import Writer
 
@@ -41,7 +41,7 @@ DEFAULT_SET_IDS = {"property": "cib-bootstrap-options", "rsc_defaults": "rsc-opt
 NODE_TYPES = ("member", "remote", "ping", "normal")
 
 
-def _parse_properties(head: str, tree: Tree) -> Properties:
+def _parse_properties(head: str, tree: SyntaxTree) -> Properties:
     content = parse_set(head, branches_of(tree)[0])
     if not content.pairs and not content.id and not content.reference and not content.rules:
         raise TransformError("a name with a value is missing: NAME=VALUE", None)
@@ -81,7 +81,7 @@ def _write_properties(writer: Writer, thing: Properties) -> list[str]:
     return [head, *rules, *(write_pair(writer, pair) for pair in thing.content.pairs)]
 
 
-def _parse_node(head: str, tree: Tree) -> Node:
+def _parse_node(head: str, tree: SyntaxTree) -> Node:
     token = tokens_of(tree, "NODE_NAME")[0]
     name, colon, kind = token.rpartition(":")
     if not colon:
@@ -113,7 +113,7 @@ def _write_node(writer: Writer, thing: Node) -> list[str]:
     return [head, *writer.description(thing.description), *(write_set(writer, content) for content in thing.sets)]
 
 
-def _parse_fencing_topology(head: str, tree: Tree) -> FencingTopology:
+def _parse_fencing_topology(head: str, tree: SyntaxTree) -> FencingTopology:
     levels: list[FencingLevel] = []
     kind = target = ""
     found = True
@@ -214,7 +214,7 @@ def _write_fencing_topology(writer: Writer, thing: FencingTopology) -> list[str]
     ]
 
 
-def _parse_tag(head: str, tree: Tree) -> Tag:
+def _parse_tag(head: str, tree: SyntaxTree) -> Tag:
     token = tokens_of(tree, "TAG_ID")[0]
     return Tag(checked_id(token, token.removesuffix(":")), tuple(str(member) for member in tokens_of(tree, "OBJECT")))
 
@@ -236,7 +236,7 @@ def _write_tag(writer: Writer, thing: Tag) -> list[str]:
 
 
 KINDS = (
-    Kind(
+    LineKind(
         Properties,
         ("property", "rsc_defaults", "op_defaults"),
         ("cluster_property_set", "meta_attributes"),
@@ -245,8 +245,8 @@ KINDS = (
         _read_properties,
         _write_properties,
     ),
-    Kind(Node, ("node",), ("node",), _parse_node, _build_node, _read_node, _write_node),
-    Kind(
+    LineKind(Node, ("node",), ("node",), _parse_node, _build_node, _read_node, _write_node),
+    LineKind(
         FencingTopology,
         ("fencing_topology",),
         ("fencing-topology",),
@@ -255,5 +255,5 @@ KINDS = (
         _read_fencing_topology,
         _write_fencing_topology,
     ),
-    Kind(Tag, ("tag",), ("tag",), _parse_tag, _build_tag, _read_tag, _write_tag),
+    LineKind(Tag, ("tag",), ("tag",), _parse_tag, _build_tag, _read_tag, _write_tag),
 )

@@ -6,12 +6,12 @@ from itertools import pairwise
 
 from cib.tree.xml import Element, add_element, children, new_element, tag_of
 from crmsh.language.build import Context, present
-from crmsh.language.kinds.kind import Kind
+from crmsh.language.kinds.kind import LineKind
 from crmsh.language.kinds.rules import build_rule, parse_rule, read_rule, write_rule
 from crmsh.language.objects import (
     Colocation,
+    ConstraintMember,
     Location,
-    Member,
     Order,
     ResourceSet,
     Ticket,
@@ -24,12 +24,12 @@ from crmsh.language.resource_sets import (
     score_text,
     ticket_from,
 )
-from crmsh.language.syntax_tree import Tree
+from crmsh.language.syntax_tree import SyntaxTree
 from crmsh.language.transform import branches_of, identifier_of, role_of, setting_of, text_of, tokens_of
 from crmsh.language.write import Writer, score_word
 
 
-def _set_member(element: Element, name: str, mark_name: str, member: Member) -> None:
+def _set_member(element: Element, name: str, mark_name: str, member: ConstraintMember) -> None:
     element.set(name, member.resource)
     if member.mark:
         element.set(mark_name, member.mark)
@@ -44,10 +44,10 @@ def _add_resource_set(parent: Element, content: ResourceSet, mark: str) -> None:
         add_element(element, "resource_ref", {"id": member})
 
 
-def _read_member(element: Element, name: str, mark: str) -> Member:
+def _read_member(element: Element, name: str, mark: str) -> ConstraintMember:
     if name not in element.attrib:
         raise NotExpressible(f"{tag_of(element)} without {name}")
-    return Member(element.get(name, ""), element.get(mark, ""))
+    return ConstraintMember(element.get(name, ""), element.get(mark, ""))
 
 
 def _read_resource_sets(element: Element, mark: str) -> tuple[ResourceSet, ...]:
@@ -85,7 +85,7 @@ def _plain_sets_only(sets: tuple[ResourceSet, ...]) -> None:
         raise NotExpressible("one member in a set")
 
 
-def _write_member(writer: Writer, member: Member) -> str:
+def _write_member(writer: Writer, member: ConstraintMember) -> str:
     return writer.style.reference(member.resource) + (f":{member.mark}" if member.mark else "")
 
 
@@ -96,7 +96,7 @@ def _write_resource_sets(writer: Writer, sets: tuple[ResourceSet, ...], ambiguou
     if plain and sum(len(content.members) for content in sets) in ambiguous:
         words.append("_rsc_set_")
     for content in sets:
-        members = [_write_member(writer, Member(member, content.mark)) for member in content.members]
+        members = [_write_member(writer, ConstraintMember(member, content.mark)) for member in content.members]
         words += _bracketed(content, members)
     return " ".join(words)
 
@@ -110,13 +110,13 @@ def _bracketed(content: ResourceSet, members: list[str]) -> list[str]:
     return members
 
 
-def _write_members(writer: Writer, members: tuple[Member, ...], sets: tuple[ResourceSet, ...]) -> str:
+def _write_members(writer: Writer, members: tuple[ConstraintMember, ...], sets: tuple[ResourceSet, ...]) -> str:
     if members:
         return " ".join(_write_member(writer, member) for member in members)
     return _write_resource_sets(writer, sets, frozenset({2}))
 
 
-def _parse_location(head: str, tree: Tree) -> Location:
+def _parse_location(head: str, tree: SyntaxTree) -> Location:
     target = branches_of(tree)[0]
     role = role_of(tree)
     score = node = ""
@@ -192,7 +192,7 @@ def _write_location(writer: Writer, thing: Location) -> list[str]:
     return [" ".join(words), *(write_rule(writer, rule) for rule in thing.rules)]
 
 
-def _parse_colocation(head: str, tree: Tree) -> Colocation:
+def _parse_colocation(head: str, tree: SyntaxTree) -> Colocation:
     return colocation_from(identifier_of(tree), tree)
 
 
@@ -233,7 +233,7 @@ def _write_colocation(writer: Writer, thing: Colocation) -> list[str]:
     return [" ".join(words)]
 
 
-def _parse_order(head: str, tree: Tree) -> Order:
+def _parse_order(head: str, tree: SyntaxTree) -> Order:
     return order_from(identifier_of(tree), tree)
 
 
@@ -269,7 +269,7 @@ def _write_order(writer: Writer, thing: Order) -> list[str]:
     return [" ".join(words)]
 
 
-def _parse_ticket(head: str, tree: Tree) -> Ticket:
+def _parse_ticket(head: str, tree: SyntaxTree) -> Ticket:
     return ticket_from(identifier_of(tree), tree)
 
 
@@ -301,8 +301,10 @@ def _write_ticket(writer: Writer, thing: Ticket) -> list[str]:
 
 
 KINDS = (
-    Kind(Location, ("location",), ("rsc_location",), _parse_location, _build_location, _read_location, _write_location),
-    Kind(
+    LineKind(
+        Location, ("location",), ("rsc_location",), _parse_location, _build_location, _read_location, _write_location
+    ),
+    LineKind(
         Colocation,
         ("colocation",),
         ("rsc_colocation",),
@@ -311,6 +313,6 @@ KINDS = (
         _read_colocation,
         _write_colocation,
     ),
-    Kind(Order, ("order",), ("rsc_order",), _parse_order, _build_order, _read_order, _write_order),
-    Kind(Ticket, ("rsc_ticket",), ("rsc_ticket",), _parse_ticket, _build_ticket, _read_ticket, _write_ticket),
+    LineKind(Order, ("order",), ("rsc_order",), _parse_order, _build_order, _read_order, _write_order),
+    LineKind(Ticket, ("rsc_ticket",), ("rsc_ticket",), _parse_ticket, _build_ticket, _read_ticket, _write_ticket),
 )

@@ -9,13 +9,13 @@ from msgspec import Struct
 
 from cib.tree.xml import Element
 from crmsh.language.build import Context
-from crmsh.language.syntax_tree import Tree
+from crmsh.language.syntax_tree import SyntaxTree
 from crmsh.language.write import Writer
 
 Thing = TypeVar("Thing")
 
 
-class Kind(Struct, Generic[Thing], frozen=True):
+class LineKind(Struct, Generic[Thing], frozen=True):
     """From a line to its object to its element, and back."""
 
     type: type[Thing]
@@ -23,7 +23,7 @@ class Kind(Struct, Generic[Thing], frozen=True):
     """Its start symbols in the grammar."""
     tags: tuple[str, ...]
     """Its elements."""
-    parse: Callable[[str, Tree], Thing]
+    parse: Callable[[str, SyntaxTree], Thing]
     """Gets the word that began the line. Raises TransformError."""
     build: Callable[[Thing, Context], Element]
     read: Callable[[Element], Thing]

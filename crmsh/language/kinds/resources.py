@@ -22,9 +22,9 @@ from crmsh.language.kinds.attribute_sets import (
     read_sets,
     write_set,
 )
-from crmsh.language.kinds.kind import Kind
+from crmsh.language.kinds.kind import LineKind
 from crmsh.language.objects import (
-    Agent,
+    AgentSpec,
     AttributeSet,
     Bundle,
     Container,
@@ -40,7 +40,7 @@ from crmsh.language.resource_sets import (
     TransformError,
     canonical_role,
 )
-from crmsh.language.syntax_tree import Token, Tree
+from crmsh.language.syntax_tree import SyntaxTree, Token
 from crmsh.language.transform import (
     XML_NAME,
     branches_of,
@@ -61,7 +61,7 @@ OPERATION_ATTRIBUTES = ("interval", "timeout", "description", "start-delay", "in
 RESOURCE_TAGS = ("primitive", "group", "clone", "master", "bundle", "template")
 
 
-def _parse_operation(tree: Tree) -> Operation:
+def _parse_operation(tree: SyntaxTree) -> Operation:
     token = tokens_of(tree, "OPERATION_NAME")[0]
     attributes: dict[str, str] = {}
     parameters: list[Token] = []
@@ -130,7 +130,7 @@ def _write_operations(writer: Writer, operations: Operations) -> list[str]:
     return lines
 
 
-def parse_monitor(tree: Tree) -> Monitor:
+def parse_monitor(tree: SyntaxTree) -> Monitor:
     """It is added to its resource, and has no element of its own."""
     token = tokens_of(tree, "MONITORED")[0]
     resource, _, role = token.partition(":")
@@ -140,7 +140,7 @@ def parse_monitor(tree: Tree) -> Monitor:
     return Monitor(resource, canonical_role(token, role) if role else "", interval, timeout)
 
 
-def _parse_agent(token: Token) -> Agent:
+def _parse_agent(token: Token) -> AgentSpec:
     if token in ("params", "meta", "utilization", "operations", "op"):
         raise TransformError(f"expected an agent before '{token}'", token)
     try:
@@ -149,7 +149,7 @@ def _parse_agent(token: Token) -> Agent:
         raise TransformError(str(error), token) from None
 
 
-def _parse_parts(tree: Tree) -> tuple[AttributeSet | Operations, ...]:
+def _parse_parts(tree: SyntaxTree) -> tuple[AttributeSet | Operations, ...]:
     parts: list[AttributeSet | Operations] = []
     operations: list[Operation] = []
     place, identifier, reference = -1, "", ""
@@ -169,7 +169,7 @@ def _parse_parts(tree: Tree) -> tuple[AttributeSet | Operations, ...]:
     return tuple(parts)
 
 
-def _parse_primitive(head: str, tree: Tree) -> Primitive:
+def _parse_primitive(head: str, tree: SyntaxTree) -> Primitive:
     agent, template = None, ""
     for child in (*branches_of(tree), tree):
         if child.data == "agent" and text_of(child, "TEMPLATE"):
@@ -210,7 +210,7 @@ def _read_primitive(element: Element) -> Primitive:
     if not template:
         if not element.get("class") or not element.get("type"):
             raise NotExpressible("an agent without a class or a type")
-        agent = Agent(element.get("class", ""), element.get("provider", ""), element.get("type", ""))
+        agent = AgentSpec(element.get("class", ""), element.get("provider", ""), element.get("type", ""))
     elif "class" in element.attrib:
         raise NotExpressible("primitive with a template and a class")
     parts: list[AttributeSet | Operations] = []
@@ -238,7 +238,7 @@ def _write_primitive(writer: Writer, thing: Primitive) -> list[str]:
     return lines
 
 
-def _parse_container(head: str, tree: Tree) -> Container:
+def _parse_container(head: str, tree: SyntaxTree) -> Container:
     members = [str(token) for token in tokens_of(tree, "RESOURCE")]
     for token in tokens_of(tree, "RESOURCE"):
         if members.count(str(token)) > 1:
@@ -283,7 +283,7 @@ def _attribute_from(token: Token) -> tuple[str, str]:
     return name, value
 
 
-def _parse_mapping(tree: Tree) -> Mapping:
+def _parse_mapping(tree: SyntaxTree) -> Mapping:
     return Mapping(tuple(_attribute_from(token) for token in tokens_of(tree, "OPTION")))
 
 
@@ -291,7 +291,7 @@ def _read_mapping(element: Element) -> Mapping:
     return Mapping(tuple(element.items()))
 
 
-def _parse_bundle(head: str, tree: Tree) -> Bundle:
+def _parse_bundle(head: str, tree: SyntaxTree) -> Bundle:
     network: tuple[tuple[str, str], ...] | None = None
     ports: tuple[Mapping, ...] = ()
     storage: tuple[Mapping, ...] = ()
@@ -367,7 +367,7 @@ def _write_bundle(writer: Writer, thing: Bundle) -> list[str]:
 
 
 KINDS = (
-    Kind(
+    LineKind(
         Primitive,
         ("primitive", "rsc_template"),
         ("primitive", "template"),
@@ -376,7 +376,7 @@ KINDS = (
         _read_primitive,
         _write_primitive,
     ),
-    Kind(
+    LineKind(
         Container,
         ("group", "clone"),
         ("group", "clone", "master"),
@@ -385,5 +385,5 @@ KINDS = (
         _read_container,
         _write_container,
     ),
-    Kind(Bundle, ("bundle",), ("bundle",), _parse_bundle, _build_bundle, _read_bundle, _write_bundle),
+    LineKind(Bundle, ("bundle",), ("bundle",), _parse_bundle, _build_bundle, _read_bundle, _write_bundle),
 )

@@ -17,7 +17,7 @@ from crmsh.language.resource_sets import (
     TransformError,
     score_text,
 )
-from crmsh.language.syntax_tree import Token, Tree
+from crmsh.language.syntax_tree import SyntaxTree, Token
 from crmsh.language.transform import branches_of, checked_id, option_of, role_of, setting_of, tokens_of
 from crmsh.language.write import Writer, quoted, quoted_word, score_word
 
@@ -27,7 +27,7 @@ _COMPARISON_TYPES = ("", "string", "number", "version", "integer")
 _NUMBER = re.compile(r"\s*[+-]?\.?\d")
 
 
-def parse_rule(tree: Tree) -> Rule:
+def parse_rule(tree: SyntaxTree) -> Rule:
     """Raises TransformError."""
     if tree.data == "rule_reference":
         return Rule(reference=setting_of(tree, "ID_REFERENCE"))
@@ -110,7 +110,7 @@ def write_rule(writer: Writer, rule: Rule) -> str:
     return " ".join(words)
 
 
-def _parse_expression(tree: Tree) -> Expression:
+def _parse_expression(tree: SyntaxTree) -> Expression:
     words = [str(token) for token in tokens_of(tree)]
     match tree.data:
         case "unary":
@@ -145,7 +145,7 @@ def _spans(tokens: list[Token], skipped: tuple[str, ...]) -> tuple[tuple[str, st
     return tuple(spans)
 
 
-def _date_in(tree: Tree) -> DateExpression:
+def _date_in(tree: SyntaxTree) -> DateExpression:
     tokens = tokens_of(tree, "SPAN")
     given = dict(option_of(token) for token in tokens)
     spans = _spans(tokens, ("start", "end"))

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 from lab.simulator.promises.broken import Watch
 
 if TYPE_CHECKING:
-    from lab.simulator.machine import Machine
-    from lab.simulator.process import Process
+    from lab.simulator.machine import SimulatedMachine
+    from lab.simulator.process import SimulatedProcess
     from lab.simulator.scenario import Scenario
     from lab.simulator.world import World
 
@@ -29,13 +29,13 @@ the loss of a DC may each cost one more; a loop has no end."""
 class _Reset:
     """A device is at work, or was."""
 
-    by: Machine
-    controller: Process | None
+    by: SimulatedMachine
+    controller: SimulatedProcess | None
     """The one that is told the outcome."""
     began: int
     boot: int
     """The target's boots when the device began."""
-    life: Process | None
+    life: SimulatedProcess | None
     """The target's messaging layer then, if it was in a view with who asked: a new life needs no boot."""
     outlived: bool = False
     """Whether it was in a view in a later life when the power was cut. Nobody can know that this one is over, too."""
@@ -55,7 +55,7 @@ class FencingWatch(Watch):
         self._used: set[tuple[str, int]] = set()
         """Nodes, with the boot since which something was started there."""
 
-    def begins(self, by: Machine, target: Machine, *, goes_on: bool = False) -> None:
+    def begins(self, by: SimulatedMachine, target: SimulatedMachine, *, goes_on: bool = False) -> None:
         """A device begins; `goes_on`: another one has switched off a part already."""
         done = self._newest.get(target.name)
         if (
@@ -71,7 +71,7 @@ class FencingWatch(Watch):
         reset = _Reset(by, by.controller, self.world.now, target.boots, life)
         self._under_way.setdefault(target.name, []).append(reset)
 
-    def _knows(self, by: Machine, target: str, done: _Reset) -> bool:
+    def _knows(self, by: SimulatedMachine, target: str, done: _Reset) -> bool:
         """Whether whoever has a node fenced could have heard of the reset before, and that it ended the last life.
 
         Who has not seen the node himself can't know that: another one's word may be about an earlier life.
@@ -86,7 +86,7 @@ class FencingWatch(Watch):
             and _together(by, done.by)
         )
 
-    def performed(self, target: Machine) -> None:
+    def performed(self, target: SimulatedMachine) -> None:
         """The device cuts the power."""
         for reset in self._under_way.get(target.name, ()):
             reset.outlived = _sees(reset.by, target) and target.messaging is not reset.life
@@ -96,7 +96,7 @@ class FencingWatch(Watch):
         if length >= CHAIN_MAX and follows:
             self.fail(9, f"{target.name} was fenced {CHAIN_MAX + 1} times in a row before anything was started there")
 
-    def ended(self, by: Machine, target: Machine, *, ok: bool) -> None:
+    def ended(self, by: SimulatedMachine, target: SimulatedMachine, *, ok: bool) -> None:
         """The device answers."""
         resets = self._under_way.get(target.name, [])
         for reset in [reset for reset in resets if reset.by is by]:
@@ -105,7 +105,7 @@ class FencingWatch(Watch):
                 reset.confirmed = self.world.now
                 self._newest[target.name] = reset
 
-    def started(self, node: Machine) -> None:
+    def started(self, node: SimulatedMachine) -> None:
         """A resource is started on a node: not where a device is at work on it, and its DC could know."""
         self._used.add((node.name, node.boots))
         for reset in self._under_way.get(node.name, ()):
@@ -115,13 +115,13 @@ class FencingWatch(Watch):
                 self.fail(9, text)
 
 
-def _sees(node: Machine, other: Machine) -> bool:
+def _sees(node: SimulatedMachine, other: SimulatedMachine) -> bool:
     """Whether another node is in the view that a node has."""
     state = node.controller_state()
     return state is not None and other.name in state.members
 
 
-def _together(first: Machine, second: Machine) -> bool:
+def _together(first: SimulatedMachine, second: SimulatedMachine) -> bool:
     """Whether two nodes are in one view and serve one DC."""
     one, other = first.controller_state(), second.controller_state()
     return one is not None and other is not None and bool(one.dc) and (one.dc, one.view) == (other.dc, other.view)

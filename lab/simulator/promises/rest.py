@@ -10,9 +10,9 @@ from lab.simulator.promises.broken import Watch
 from lrmd.messages import OperationStatus
 
 if TYPE_CHECKING:
-    from lab.simulator.cluster import Cluster
+    from lab.simulator.cluster import SimulatedCluster
     from lab.simulator.controller import ControllerProcess
-    from lab.simulator.machine import Machine
+    from lab.simulator.machine import SimulatedMachine
     from lrmd.events import SavedResource
     from lrmd.messages import Finished
 
@@ -26,7 +26,7 @@ _NOT_KEPT = ("notify", "meta-data", "validate-all")
 class RestWatch(Watch):
     """Compares what executors have on record with the CIB of a DC that has been idle for a while."""
 
-    def check(self, cluster: Cluster) -> None:
+    def check(self, cluster: SimulatedCluster) -> None:
         """Look at every DC that rests."""
         for machine in cluster.machines.values():
             controller = machine.controller
@@ -36,7 +36,7 @@ class RestWatch(Watch):
             for name in controller.state.members:
                 self._check_node(machine, cluster.machines[name])
 
-    def _check_node(self, dc: Machine, node: Machine) -> None:
+    def _check_node(self, dc: SimulatedMachine, node: SimulatedMachine) -> None:
         if (
             node.executor is None
             or node.executor.stalled
@@ -73,7 +73,9 @@ class RestWatch(Watch):
                         f"{dc.name}, which has been idle for {REST_MS} ms, does not",
                     )
 
-    def _check_watched(self, dc: Machine, node: Machine, recorded: dict[str, list[HistoryEntryView]]) -> None:
+    def _check_watched(
+        self, dc: SimulatedMachine, node: SimulatedMachine, recorded: dict[str, list[HistoryEntryView]]
+    ) -> None:
         """What the CIB has as a monitor that goes on is taken for watched: its failure would never be seen."""
         records = node.disk.run.resources
         for name, entries in recorded.items():

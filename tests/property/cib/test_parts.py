@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from cib.document import Document
 from cib.patches.apply import apply_changes
 from cib.patches.diff import compare
-from cib.replication.parts import Parts
+from cib.replication.parts import ConfigurationParts
 from cib.schema import validate
 from cib.tree.schema_versions import VERSIONS
 from cib.tree.xml import new_element, parse
@@ -18,7 +18,7 @@ from tests.differential.schema_documents import has_deep_rules, mutant, valid_do
 from tests.property.cib.test_patch_laws import at_version, documents, edit
 
 
-def same_as_the_whole(parts: Parts) -> None:
+def same_as_the_whole(parts: ConfigurationParts) -> None:
     assert parts.digest() == parts.document.configuration_digest()
     assert parts.text() == parts.document.to_compact_disk_bytes()
 
@@ -28,7 +28,7 @@ def same_as_the_whole(parts: Parts) -> None:
 def test_a_changed_configuration_is_valid_by_its_parts_exactly_when_it_is_as_a_whole(version: str, seed: int) -> None:
     chance = Random(seed)
     document = Document(valid_document(f"pacemaker-{version}", chance))
-    parts = Parts(document)
+    parts = ConfigurationParts(document)
     assert parts.is_valid()
     for _ in range(8):
         mark = document.mark()
@@ -49,7 +49,7 @@ def test_a_changed_configuration_is_valid_by_its_parts_exactly_when_it_is_as_a_w
 @given(documents(), st.data())
 def test_digest_and_text_follow_every_change_and_its_end(data: bytes, choice: st.DataObject) -> None:
     document = at_version(data, 1)
-    parts = Parts(document)
+    parts = ConfigurationParts(document)
     same_as_the_whole(parts)
     for _ in range(choice.draw(st.integers(1, 6))):
         mark = document.mark()
@@ -69,7 +69,7 @@ def test_only_what_changed_is_judged_again() -> None:
     for number in range(50):
         xml = f'<primitive id="r{number}" class="ocf" provider="heartbeat" type="Dummy"/>'
         document.insert(resources, parse(xml.encode()))
-    parts = Parts(document)
+    parts = ConfigurationParts(document)
     everything = parts.unjudged_bytes
     assert everything > 50 * 60
     assert parts.is_valid()

@@ -15,7 +15,7 @@ from crmsh.backend import FileBackend
 from crmsh.language.keywords import USAGES
 from crmsh.levels import unexpected
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import Leave, Level, Session
+from crmsh.levels.framework import Level, Quit, ShellSession
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.completion import complete_line
 from tests.property.crmsh.confined import confined
@@ -105,14 +105,14 @@ def test_no_line_ends_in_an_error_of_the_shell_itself(cib: Path, monkeypatch: py
     lines = Lines(SEED)
     past: list[str] = []
 
-    def fail(_: Session, line: str, error: Exception) -> None:
+    def fail(_: ShellSession, line: str, error: Exception) -> None:
         raise AssertionError(f"after {past!r}") from error
 
     monkeypatch.setattr(unexpected, "tell_unexpected", fail)
     with confined(str(cib.parent)):
         for _ in range(LINES // LINES_OF_A_SESSION):
             cib.write_text(TWO_NODES)
-            session = Session(
+            session = ShellSession(
                 FileBackend(str(cib)), display="plain", out_stream=io.StringIO(), err_stream=io.StringIO()
             )
             session.path, past = [ROOT], []
@@ -123,6 +123,6 @@ def test_no_line_ends_in_an_error_of_the_shell_itself(cib: Path, monkeypatch: py
                     past.append(lines.next())
                     complete_line(session, past[-1][: len(past[-1]) // 2])
                     run_line(session, past[-1])
-            except Leave:
+            except Quit:
                 pass
             leave_all(session)

@@ -15,7 +15,7 @@ import pytest
 
 from crmsh.backend import FileBackend
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from tests.unit.crmsh.samples import TWO_NODES
 
@@ -26,7 +26,7 @@ LINE = "----\n"
 def transcript(path: Path, commands: list[str]) -> str:
     """What the commands print, each with its command above."""
     out = io.StringIO()
-    session = Session(FileBackend(str(path)), display="plain", out_stream=out, err_stream=Marked(out))
+    session = ShellSession(FileBackend(str(path)), display="plain", out_stream=out, err_stream=Marked(out))
     session.path = [LEVEL]
     for command in commands:
         out.write(f"> {command}\n")

@@ -8,7 +8,7 @@ from cib.document import Document
 from cib.operations import Validator
 from cib.replica import Replica, ReplicaSettings
 from cib.replica_messages import Outcome, ReplicaMessage
-from cib.replication.apart import ApartWork, ApplyPatch, Examine, ReadDocument, TryOut, work_apart
+from cib.replication.apart import ApartWork, Examine, PatchCopy, ReadDocument, TryOut, work_apart
 from cib.replication.events import (
     Adopt,
     Changed,
@@ -170,7 +170,7 @@ class Cluster:
                 case Persist():
                     assert not node.persists, "one write to disk at a time"
                     node.persists.append(effect)
-                case Examine() | TryOut() | ReadDocument() | ApplyPatch():
+                case Examine() | TryOut() | ReadDocument() | PatchCopy():
                     node.apart.append(effect)
                 case WriteDone():
                     assert effect.id not in node.outcomes, "a write ends once"

@@ -10,7 +10,7 @@ from cib import status
 from cib.document import Document, laid_out
 from cib.replica_messages import Update
 from cib.replication import history
-from cib.replication.apart import ApplyPatch, DocumentRead, Examined, ReadDocument, work_apart
+from cib.replication.apart import DocumentRead, Examined, PatchCopy, ReadDocument, work_apart
 from cib.replication.events import Adopt, AdoptionEnded, ClientWrite, RoleChanged
 from cib.requests import Request
 from cib.schema import validate
@@ -316,7 +316,7 @@ def test_a_member_applies_a_large_patch_apart_and_hears_everything_else_after_it
     trying.run()
     later = trying.write("n1", count_up())
     trying.run()
-    assert isinstance(trying["n2"].apart[0], ApplyPatch)
+    assert isinstance(trying["n2"].apart[0], PatchCopy)
     assert trying.answer("n1", later).rc == 0
     assert not has(trying["n2"], "a")
 

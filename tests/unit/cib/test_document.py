@@ -6,7 +6,7 @@ from cib.document import Document
 from cib.errors import OldDataError, ParseError, PatchError
 from cib.operations import apply_requests
 from cib.patchset import Patch, diff
-from cib.replication.parts import Parts
+from cib.replication.parts import ConfigurationParts
 from cib.status import HistoryResource, OperationRecord, record_operation
 from cib.tree.elements import Tree
 from cib.tree.xml import MAX_DEPTH, Element, new_element, parse, serialise, shell_of, shell_text
@@ -174,7 +174,7 @@ def test_the_text_of_an_element_without_its_children_is_what_lxml_writes(attribu
 
 def test_a_configuration_that_became_too_deep_to_be_read_is_not_valid() -> None:
     document = empty_document()
-    parts = Parts(document)
+    parts = ConfigurationParts(document)
     assert parts.is_valid()
     parent = document.section("constraints")
     assert parent is not None

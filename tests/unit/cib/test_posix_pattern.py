@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from cib.values.posix_pattern import Pattern
+from cib.values.posix_pattern import PosixPattern
 from cib.values.posix_syntax import SIZE_MAX, PatternError
 
 GROUPS = 10
@@ -56,7 +56,7 @@ def test_random_expressions_match_what_the_c_library_matches() -> None:
         pattern = chance.choice(places) + expression(chance) + chance.choice(("", "", "", "$", "\\>", "\\b"))
         text = "".join(chance.choice("ab1-_ ") for _ in range(chance.randint(0, 7)))
         expected = real(pattern, text)
-        found = Pattern(pattern).find(text)
+        found = PosixPattern(pattern).find(text)
         assert (found is None) == (expected is None), (pattern, text)
         if found is not None and expected is not None:
             assert found[0] == expected[0], (pattern, text)
@@ -67,7 +67,7 @@ def test_random_expressions_match_what_the_c_library_matches() -> None:
 def ours(pattern: str, text: str) -> bool | str:
     """Whether we find it, or our error."""
     try:
-        return Pattern(pattern).is_in(text)
+        return PosixPattern(pattern).is_in(text)
     except PatternError as error:
         return str(error)
 
@@ -107,7 +107,7 @@ def test_random_scribbles_are_refused_where_the_c_library_refuses_them() -> None
 def test_groups_are_what_the_c_library_says(pattern: str, text: str) -> None:
     expected = real(pattern, text)
     assert isinstance(expected, tuple)
-    found = Pattern(pattern).find(text)
+    found = PosixPattern(pattern).find(text)
     assert found is not None
     assert (*found, *("" for _ in range(GROUPS - len(found)))) == expected
 
@@ -131,7 +131,7 @@ def test_groups_are_what_the_c_library_says(pattern: str, text: str) -> None:
 )
 def test_what_is_no_expression_is_refused_with_the_reason(text: str, reason: str) -> None:
     with pytest.raises(PatternError, match=reason):
-        Pattern(text)
+        PosixPattern(text)
 
 
 class Counting(str):
@@ -149,13 +149,13 @@ class Counting(str):
 def test_each_character_of_a_name_is_read_once(pattern: str) -> None:
     """Matchers that try one way after the other take years for these."""
     Counting.looked = 0
-    assert not Pattern(pattern).is_in(Counting("d" * 2000 + "!"))
+    assert not PosixPattern(pattern).is_in(Counting("d" * 2000 + "!"))
     assert Counting.looked == 2001
 
 
 def test_what_is_remembered_of_many_names_is_bounded() -> None:
     chance = Random(13)
-    pattern = Pattern("^([ab]{1,20}c?){1,15}$")
+    pattern = PosixPattern("^([ab]{1,20}c?){1,15}$")
     for _ in range(300):
         text = "".join(chance.choice("aabbc") for _ in range(40))
         assert pattern.is_in(text) == (real("^([ab]{1,20}c?){1,15}$", text) is not None)

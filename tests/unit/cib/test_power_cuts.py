@@ -9,7 +9,7 @@ from random import Random
 
 import pytest
 
-from cib.disk.start import Origin
+from cib.disk.start import DocumentOrigin
 from cib.document import Document
 from cib.replication.events import Persist, Persisted
 from cib.replication.history import HistoryPoint
@@ -48,7 +48,7 @@ class Promise:
         self.last = point
 
     def holds(self, store: Store) -> None:
-        assert store.origin in (Origin.OURS, Origin.EMPTY, Origin.ARCHIVE)
+        assert store.origin in (DocumentOrigin.OURS, DocumentOrigin.EMPTY, DocumentOrigin.ARCHIVE)
         assert store.divergences() == (), "a crash is nobody's edit"
         assert (store.point.stamp, store.point.version) >= (self.last.stamp, self.last.version)
         assert store.point.digest in self.digests
@@ -175,7 +175,7 @@ def test_an_edit_after_a_crash_is_kept_aside_where_the_journal_knows_better() ->
     assert b"by hand" in (successor.read_kept(kept.name) or b"")
     assert "edited, but from version 0.1; the newest one here is 0.2" in kept.reason
     again, _ = opened(disk)
-    assert (again.origin, again.point) == (Origin.OURS, writer.point)
+    assert (again.origin, again.point) == (DocumentOrigin.OURS, writer.point)
 
 
 def test_a_document_restored_by_hand_goes_before_the_journal() -> None:

@@ -11,7 +11,7 @@ from cib.replication.history import start
 from cib.replication.sequencer import COMMIT_TIMER
 from cib.requests import Request
 from cib.tree import room
-from cib.tree.room import MEASURE_EVERY_MS, Room, size_of
+from cib.tree.room import MEASURE_EVERY_MS, SizeLimit, size_of
 from cib.tree.xml import Element, parse_cib
 from cib.typed.initial import empty_document
 from ipc.limits import MIB
@@ -39,14 +39,14 @@ class Measured:
 
 
 def test_results_that_take_the_place_of_others_may_come_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
-    measured, space, small = Measured(monkeypatch), Room(LIMIT), document(1000)
+    measured, space, small = Measured(monkeypatch), SizeLimit(LIMIT), document(1000)
     for number in range(100_000):
         space.take(1000, small, Milliseconds(number))
     assert 1 < measured.times < 12
 
 
 def test_a_document_that_is_full_is_refused_and_measured_once_in_a_while(monkeypatch: pytest.MonkeyPatch) -> None:
-    measured, space, large = Measured(monkeypatch), Room(LIMIT), document(15 * MIB)
+    measured, space, large = Measured(monkeypatch), SizeLimit(LIMIT), document(15 * MIB)
     space.take(MIB // 2, large, Milliseconds(0))
     for number in range(1000):
         with pytest.raises(InvalidRequestError, match=r"14 MiB with its status; .* the room above 15"):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from cib.disk.start import Origin, UnusableError
+from cib.disk.start import DocumentOrigin, UnusableError
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import Validator
@@ -87,7 +87,7 @@ def test_what_was_written_is_found_again_with_its_history() -> None:
     for effect in (writer.change("a"), writer.confirm(7), writer.change("b")):
         store.perform(effect)
     again = opened(files)
-    assert again.origin is Origin.OURS
+    assert again.origin is DocumentOrigin.OURS
     assert again.point == writer.point
     assert again.document.to_disk_bytes() == writer.document.to_disk_bytes()
 
@@ -115,7 +115,7 @@ def test_every_power_cut_leaves_the_last_acknowledged_version_or_a_newer_one() -
         for content in remains({}, files.log, stop):
             cases += 1
             found = opened(RecordedFiles(content))
-            assert found.origin in (Origin.OURS, Origin.EMPTY, Origin.ARCHIVE)
+            assert found.origin in (DocumentOrigin.OURS, DocumentOrigin.EMPTY, DocumentOrigin.ARCHIVE)
             assert not any("edited" in note.text for note in found.notes)
             assert found.point.version >= last.version
             assert (found.point.version, found.point.stamp) >= (last.version, last.stamp)
@@ -143,11 +143,11 @@ def test_a_valid_edit_becomes_the_next_version() -> None:
     files = written("a", "b")
     edited(files, b'description="b"', b'description="by hand"')
     store = opened(files)
-    assert store.origin is Origin.EDITED
+    assert store.origin is DocumentOrigin.EDITED
     assert str(store.document.version) == "0.3.0"
     assert b"by hand" in store.document.to_bytes()
     assert "edited while the cluster was stopped" in store.notes[0].text
-    assert opened(files).origin is Origin.OURS
+    assert opened(files).origin is DocumentOrigin.OURS
 
 
 def test_an_edit_stands_on_the_version_that_it_was_made_from() -> None:
@@ -190,7 +190,7 @@ def test_an_edit_that_is_saved_while_the_cluster_writes_is_kept_aside(monkeypatc
 def test_new_layout_or_comments_outside_are_no_edit() -> None:
     files = written("a")
     files.content[DOCUMENT] = files.content[DOCUMENT].replace(b"\n", b"\n\n   ")
-    assert opened(files).origin is Origin.OURS
+    assert opened(files).origin is DocumentOrigin.OURS
 
 
 def test_an_edit_of_an_older_version_is_kept_aside() -> None:
@@ -198,7 +198,7 @@ def test_an_edit_of_an_older_version_is_kept_aside() -> None:
     old = files.content["cib-0.raw"]
     files.content[DOCUMENT] = old.replace(b'description="a"', b'description="a, edited"')
     store = opened(files)
-    assert store.origin is Origin.ARCHIVE
+    assert store.origin is DocumentOrigin.ARCHIVE
     assert b'description="c"' in store.document.to_bytes()
     [kept] = store.divergences()
     assert "edited, but from version 0.1" in kept.reason
@@ -209,12 +209,12 @@ def test_a_broken_edit_is_refused_with_line_and_column_and_the_last_good_version
     files = written("a", "b")
     edited(files, b"<nodes/>", b"<nodes>")
     store = opened(files)
-    assert store.origin is Origin.ARCHIVE
+    assert store.origin is DocumentOrigin.ARCHIVE
     assert str(store.document.version) == "0.2.0"
     assert f"{PLACE}/cib.xml:7:" in store.notes[0].text
     assert "version 0.2 is used instead" in store.notes[0].text
     assert b"<nodes>" in (store.read_kept(store.divergences()[0].name) or b"")
-    assert opened(files).origin is Origin.OURS
+    assert opened(files).origin is DocumentOrigin.OURS
 
 
 def test_an_edit_that_the_grammar_refuses_is_treated_the_same() -> None:
@@ -227,7 +227,7 @@ def test_an_edit_that_the_grammar_refuses_is_treated_the_same() -> None:
         return ()
 
     store = opened(files, refuses)
-    assert store.origin is Origin.ARCHIVE
+    assert store.origin is DocumentOrigin.ARCHIVE
     assert "cib.xml:5:5: resources: a hand is not allowed here" in store.notes[0].text
 
 
@@ -241,7 +241,7 @@ def test_a_document_of_pacemaker_is_imported_as_it_is() -> None:
     document.root.set("epoch", "42")
     files = RecordedFiles({DOCUMENT: document.to_bytes()})
     store = opened(files)
-    assert store.origin is Origin.IMPORTED
+    assert store.origin is DocumentOrigin.IMPORTED
     assert str(store.document.version) == "0.42.0"
     assert RECORD in files.content
 
@@ -250,7 +250,7 @@ def test_a_missing_document_is_taken_from_the_archive() -> None:
     files = written("a", "b")
     del files.content[DOCUMENT]
     store = opened(files)
-    assert store.origin is Origin.ARCHIVE
+    assert store.origin is DocumentOrigin.ARCHIVE
     assert b'description="b"' in store.document.to_bytes()
 
 
@@ -289,7 +289,7 @@ def test_a_full_disk_is_told_and_leaves_a_usable_directory(failing_at: int) -> N
     assert store.perform(writer.change("b")) == PersistFailed(1, "No space left on device")
     broken.fail_from = None
     again = opened(RecordedFiles(broken.content))
-    assert again.origin is Origin.OURS
+    assert again.origin is DocumentOrigin.OURS
     assert isinstance(store.perform(writer.change("c")), Persisted)
     assert b'description="c"' in broken.content[DOCUMENT]
     assert store.take_notes() == [], "what half a write of ours left is nobody's edit"
@@ -312,7 +312,7 @@ def test_a_power_cut_after_a_write_that_failed_loses_nothing_that_was_kept(faili
     for stop in range(operations + 1):
         for content in remains(written("a").content, broken.log, stop):
             found = opened(RecordedFiles(content))
-            assert found.origin in (Origin.OURS, Origin.ARCHIVE)
+            assert found.origin in (DocumentOrigin.OURS, DocumentOrigin.ARCHIVE)
             assert (found.point.version, found.point.stamp) >= (kept.version, kept.stamp)
             if stop == operations:
                 assert (found.point.version, found.point.stamp) == (effect.point.version, Stamp(5, 0))
@@ -364,7 +364,7 @@ def test_a_directory_that_vanishes_is_made_again_with_everything_in_it(tmp_path:
     shutil.rmtree(directory)
     assert isinstance(store.perform(writer.confirm(3)), Persisted)
     again = Store.open(directory, nothing_wrong)
-    assert (again.origin, again.point) == (Origin.OURS, writer.point)
+    assert (again.origin, again.point) == (DocumentOrigin.OURS, writer.point)
 
 
 def test_a_node_whose_directory_cannot_be_made_goes_on_from_memory_until_it_can(tmp_path: Path) -> None:

@@ -9,7 +9,7 @@ from cib.access.lists import Subject
 from cib.document import Document
 from cib.operations import perform, read
 from cib.requests import Request
-from cib.tree.xpath_cost import CostlyExpression, Guard
+from cib.tree.xpath_cost import CostGuard, CostlyExpression
 
 COSTLY = "//*[count(//*)>1]"
 MANY = "".join(f'<nvpair id="n{number}" name="a" value="b"/>' for number in range(3000))
@@ -24,7 +24,7 @@ DOCUMENT = f"""<cib epoch="1" num_updates="0" admin_epoch="0" validate-with="pac
 
 @pytest.fixture
 def document(monkeypatch: pytest.MonkeyPatch) -> Document:
-    monkeypatch.setattr(Guard, "on", True)
+    monkeypatch.setattr(CostGuard, "on", True)
     return Document.from_bytes(DOCUMENT.encode())
 
 
@@ -48,5 +48,5 @@ def test_a_wrong_expression_still_matches_nothing(document: Document) -> None:
 
 
 def test_elsewhere_it_is_evaluated(document: Document, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Guard, "on", False)
+    monkeypatch.setattr(CostGuard, "on", False)
     assert b"enable-acl" in read(document, Request("query", section="crm_config"), Subject("ann"))

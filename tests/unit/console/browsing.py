@@ -10,8 +10,8 @@ from console.engine import Engine
 from console.origin import FileOrigin
 from console.picture import Watcher
 from console.web.application import application
-from console.web.entrance import OwnEntrance
-from console.web.guard import Guard
+from console.web.entrance import OwnAuthenticator
+from console.web.guard import RequestGuard
 
 HOST = "127.0.0.1:7630"
 
@@ -22,8 +22,8 @@ class Browser(TestClient):
     def __init__(self, path: Path, document: str, *, enters: bool = True) -> None:
         path.write_text(document, encoding="utf-8")
         self.words: list[str] = []
-        entrance = OwnEntrance(Watcher(FileOrigin(path, "now.xml")), "pk", self.words.append)
-        super().__init__(Guard(application(Engine()), [HOST], entrance), f"http://{HOST}")
+        entrance = OwnAuthenticator(Watcher(FileOrigin(path, "now.xml")), "pk", self.words.append)
+        super().__init__(RequestGuard(application(Engine()), [HOST], entrance), f"http://{HOST}")
         if enters:
             assert self.get(f"/enter/{self.words[-1]}").status_code == 200
 

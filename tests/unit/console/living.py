@@ -19,17 +19,17 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests
 from console.engine import Engine
-from console.keeper.client import Keeper
+from console.keeper.client import PrivilegedClient
 from console.keeper.connections import Connections
 from console.keeper.people import People
-from console.keeper.questions import Questions
+from console.keeper.questions import SocketQuestions
 from console.web.application import application
-from console.web.guard import Guard
-from console.web.login import Login
+from console.web.guard import RequestGuard
+from console.web.login import NodeAuthenticator
 from console.web.peers import Peers
-from console.web.shares import Shares
+from console.web.shares import LoginQuotas
 from console.web.subjects import Subjects
-from crmd.incidents.files import Account
+from crmd.incidents.files import NodeIncidents
 from crmd.incidents.records import Incident
 from crmd.messages import (
     ActFor,
@@ -132,7 +132,7 @@ class Controller:
                     connection.send(encode(outline(request, document, self.seen)))
                 case ReadIncidents():
                     told = zlib.compress(
-                        msgspec.json.encode(Account(1, self.incidents if request.node == "n2" else []))
+                        msgspec.json.encode(NodeIncidents(1, self.incidents if request.node == "n2" else []))
                     )
                     connection.send(encode(Output(request.id, 0, told)))
                 case FenceHistory():
@@ -189,8 +189,8 @@ class House:
 
     def __init__(self, controller: Controller, people: People, connections: Connections, subjects: Subjects) -> None:
         self.controller, self.people, self.connections, self.subjects = controller, people, connections, subjects
-        self.guard: Guard
-        self.keeper: Keeper
+        self.guard: RequestGuard
+        self.keeper: PrivilegedClient
         self.notes: list[Note] = []
 
     def browser(self) -> httpx2.AsyncClient:
@@ -218,12 +218,12 @@ async def house(
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     notes: list[Note] = []
     places = NodeDirectories(directory, directory, directory, directory)
-    answering = asyncio.create_task(Questions(people, connections, places, notes.append).answer(ours))
-    keeper, engine = Keeper(theirs), Engine()
+    answering = asyncio.create_task(SocketQuestions(people, connections, places, notes.append).answer(ours))
+    keeper, engine = PrivilegedClient(theirs), Engine()
     subjects = Subjects("n1", keeper, engine, Peers(keeper, port) if port else Nobody(keeper, 0))
     found = House(controller, people, connections, subjects)
     found.guard, found.notes, found.keeper = (
-        Guard(application(engine), (), Login(keeper, subjects), Shares(requests_per_s)),
+        RequestGuard(application(engine), (), NodeAuthenticator(keeper, subjects), LoginQuotas(requests_per_s)),
         notes,
         keeper,
     )

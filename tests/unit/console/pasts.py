@@ -19,13 +19,13 @@ from uvicorn import Server
 
 from cib.document import Document
 from console.engine import Engine
-from console.keeper.library import Library, NotKept
+from console.keeper.library import NoSuchFile, RootFiles
 from console.origin import Contact, FileOrigin
 from console.picture import Watcher
 from console.web.application import application
-from console.web.guard import Guard
+from console.web.guard import RequestGuard
 from console.web.server import configuration
-from console.web.visitor import Visitor
+from console.web.visitor import RequestContext
 from crmsh.backend import Backend, FileBackend
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
@@ -68,14 +68,14 @@ class Node(TestClient):
         self.refuses = ""
         """Why this visitor may not read files."""
         self._versions = 0
-        self._library = Library(NodeDirectories(*[self.directory] * 4))
+        self._library = RootFiles(NodeDirectories(*[self.directory] * 4))
         origin = FileOrigin(self.cib, name)
         origin.contact = Contact(name, int(time.time()), False)  # type: ignore[misc, assignment]
-        self._visitor = Visitor(Watcher(origin), "root", connect=self._connect, read=self._read, ask=self._ask)
-        self.guarded = Guard(application(Engine()), (), self)
+        self._visitor = RequestContext(Watcher(origin), "root", connect=self._connect, read=self._read, ask=self._ask)
+        self.guarded = RequestGuard(application(Engine()), (), self)
         super().__init__(self.guarded, f"http://{HOST}")
 
-    async def let_in(self, request: Request) -> Visitor | Response:
+    async def let_in(self, request: Request) -> RequestContext | Response:
         """See `Entrance`."""
         return self._visitor
 
@@ -87,7 +87,7 @@ class Node(TestClient):
             raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, self.refuses)
         try:
             return self._library.open(kind, name)
-        except NotKept as error:
+        except NoSuchFile as error:
             raise Failure(exit_codes.NO_SUCH, str(error)) from None
 
     async def _ask(self, name: str, path: str) -> bytes:

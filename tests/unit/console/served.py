@@ -15,7 +15,7 @@ from uvicorn import Server
 from cib.document import Document
 from cib.patchset import diff
 from console.web.server import configuration
-from console.web.sight import Sight
+from console.web.sight import UserFeed
 from crmd.messages import CibChanged
 from crmd.wire import encode
 from ipc import unix
@@ -40,7 +40,7 @@ class Served:
 
     def change(self, document: str) -> None:
         """The cluster is another one from now on, and the console has heard of it."""
-        found: dict[str, tuple[Sight, object]] = vars(self.here.subjects)["_sights"]
+        found: dict[str, tuple[UserFeed, object]] = vars(self.here.subjects)["_sights"]
         followers = [(sight.follower, sight.follower.number) for sight, _ in found.values()]
         self.do(self.here.controller.change, document)
         while any(follower.number == number for follower, number in followers):
@@ -58,9 +58,9 @@ class Served:
         for connection in connections:
             self.do(connection.send, message)
 
-    def sight(self) -> Sight:
+    def sight(self) -> UserFeed:
         """What root sees."""
-        found: dict[str, tuple[Sight, object]] = vars(self.here.subjects)["_sights"]
+        found: dict[str, tuple[UserFeed, object]] = vars(self.here.subjects)["_sights"]
         return found[""][0]
 
     def let_in(self, window: Window) -> None:

@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from cib.tree.xml import to_canonical
-from console.drafts.editing import VIEWS, Opened, form, lines, save, xml
+from console.drafts.editing import VIEWS, OpenedObject, form, lines, save, xml
 from console.drafts.forms import thing_of
 from crmsh.agents.metadata import read_metadata
 from crmsh.configuration.many_objects import replace_objects
 from crmsh.configuration.show import select, text_of
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.objects import Agent
+from crmsh.language.objects import AgentSpec
 from crmsh.language.parse import parse_line
 from tests.unit.crmsh.samples import TWO_NODES
 
@@ -22,7 +22,7 @@ CASES = sorted((Path(__file__).parents[2] / "differential" / "cases").glob("*.xm
 
 
 @cache
-def known(agent: Agent):
+def known(agent: AgentSpec):
     return read_metadata(agent.standard, agent.provider, agent.type)
 
 
@@ -31,7 +31,7 @@ def test_what_is_saved_as_it_was_shown_stays(path: Path) -> None:
     copy = WorkingCopy.from_bytes(path.read_bytes())
     before = to_canonical(copy.cib)
     for element in copy.objects():
-        there = Opened(element, thing_of(element))
+        there = OpenedObject(element, thing_of(element))
         parts = form(copy, there, known)
         for view in VIEWS if parts else VIEWS[1:]:
             given = {field.name: field.value for part in parts for field in (*part.fields, *part.more)}

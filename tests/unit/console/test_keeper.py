@@ -32,9 +32,9 @@ from console.keeper.messages import (
     Switch,
 )
 from console.keeper.people import People
-from console.keeper.questions import QUESTIONS_MAX, Questions
-from console.keeper.sessions import RENEWED_S, VALID_S, Session, read, renewed, sign
-from crmd.remote_access.files import SESSIONS, Unusable
+from console.keeper.questions import QUESTIONS_MAX, SocketQuestions
+from console.keeper.sessions import RENEWED_S, VALID_S, LoginSession, read, renewed, sign
+from crmd.remote_access.files import SESSIONS, UnusableFile
 from crmd.remote_access.limits import WRONG_MAX
 from ipc.directories import NodeDirectories
 from ipc.note import Note
@@ -42,7 +42,7 @@ from tests.unit.console.living import user_line
 from tests.unit.console.test_reading import content
 
 KEY_ = bytes(32)
-SESSION = Session("alice", "proof", "id", 1000, 1000 + VALID_S)
+SESSION = LoginSession("alice", "proof", "id", 1000, 1000 + VALID_S)
 
 
 def test_a_session_is_read_as_it_was_signed_until_it_ends() -> None:
@@ -92,7 +92,7 @@ def test_the_certificate_is_kept_while_it_names_the_node_and_an_address_that_lef
     assert named(of("n1", "10.0.0.2")) == {"n1", "10.0.0.1", "10.0.0.2", "10.0.0.100"}
     (tmp_path / "own.pem").write_text("somebody's own")
     (tmp_path / "own.pem").chmod(0o644)
-    with pytest.raises(Unusable, match="must belong to root alone"):
+    with pytest.raises(UnusableFile, match="must belong to root alone"):
         of("n1")
 
 
@@ -104,7 +104,7 @@ def test_nonsense_ends_the_conversation(tmp_path: Path) -> None:
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with ours, theirs:
             theirs.send(said)
-            await Questions(People(tmp_path), Connections(tmp_path / "none"), places, notes.append).answer(ours)
+            await SocketQuestions(People(tmp_path), Connections(tmp_path / "none"), places, notes.append).answer(ours)
 
     for said in (b"\xff", msgspec.msgpack.encode({"type": "Shutdown", "id": 1}), msgspec.msgpack.encode([1])):
         asyncio.run(play(said))
@@ -143,7 +143,7 @@ async def broken_into(directory: Path, notes: list[Note]) -> AsyncIterator[tuple
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with ours, theirs:
         answering = asyncio.create_task(
-            Questions(people, Connections(directory / "none"), places, notes.append).answer(ours)
+            SocketQuestions(people, Connections(directory / "none"), places, notes.append).answer(ours)
         )
         yield Broken(theirs), people
         theirs.shutdown(socket.SHUT_RDWR)
@@ -157,10 +157,10 @@ def test_a_forged_session_gets_nothing(tmp_path: Path) -> None:
             good = people.log_in("alice", now)
             text, _, code = good.partition(".")
             root = base64.urlsafe_b64encode(
-                msgspec.msgpack.encode(Session("root", "word", "x", now, now + 1000, now))
+                msgspec.msgpack.encode(LoginSession("root", "word", "x", now, now + 1000, now))
             ).decode()
-            old = sign(Session("alice", "proof", "x", 1, 2), (tmp_path / SESSIONS).read_bytes())
-            guessed = sign(Session("root", "word", "x", now, now + 1000), bytes(32))
+            old = sign(LoginSession("alice", "proof", "x", 1, 2), (tmp_path / SESSIONS).read_bytes())
+            guessed = sign(LoginSession("root", "word", "x", now, now + 1000), bytes(32))
             for token in ("", ".", good[:-1], f"{text}.", f".{code}", f"{root}.{code}", old, guessed, "x" * 9000):
                 for question in (
                     Check(1, token),

@@ -16,10 +16,10 @@ from uvicorn import Server
 from uvicorn.server import ServerState
 
 from console.web import callers, door, shares
-from console.web.callers import Callers
+from console.web.callers import ConnectionLimits
 from console.web.door import let_callers_in
 from console.web.server import HEAD_S, PatientProtocol, configuration
-from console.web.shares import Shares, TooMuch
+from console.web.shares import LoginQuotas, TooMuch
 from crmsh.certificates import issue_for_browsers, make_ca
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, House, house, user_line
@@ -30,7 +30,7 @@ SIGN_IN = {"user": "alice", "password": "open sesame"}
 
 
 def test_strangers_of_one_address_have_few_connections_and_a_login_makes_room() -> None:
-    counted = Callers(["10.0.0.9"])
+    counted = ConnectionLimits(["10.0.0.9"])
     strangers = [counted.comes("10.0.0.1") for _ in range(callers.STRANGERS_OF_ONE_MAX + 1)]
     assert [one is None for one in strangers] == [False] * callers.STRANGERS_OF_ONE_MAX + [True]
     assert counted.comes("10.0.0.2") is not None
@@ -59,7 +59,7 @@ class Clock:
 def test_a_login_has_so_many_requests_in_a_second_and_others_are_not_concerned() -> None:
     async def play() -> None:
         clock = Clock()
-        counted = Shares(clock=clock)
+        counted = LoginQuotas(clock=clock)
 
         async def ask(login: str) -> None:
             async with counted.one(login, "/"):
@@ -82,7 +82,7 @@ def test_previews_wait_for_their_turn_and_not_for_ever(monkeypatch: pytest.Monke
     monkeypatch.setattr(shares, "PATIENCE_S", 0.01)
 
     async def play() -> None:
-        counted, done = Shares(), asyncio.Event()
+        counted, done = LoginQuotas(), asyncio.Event()
 
         async def preview(login: str) -> None:
             async with counted.one(login, "/api/v1/previews"):
@@ -143,7 +143,7 @@ async def at_the_port(tmp_path: Path) -> AsyncIterator[tuple[House, int, ssl.SSL
         with socket.create_server(("127.0.0.1", 0)) as listener:
             server = Server(configuration(here.guard, certificate=str(tmp_path / "server.pem")))
             serving = asyncio.create_task(server.serve([]))
-            taking = asyncio.create_task(let_callers_in(listener, server, Callers()))
+            taking = asyncio.create_task(let_callers_in(listener, server, ConnectionLimits()))
             yield here, listener.getsockname()[1], context
             taking.cancel()
             server.should_exit = True

@@ -9,7 +9,7 @@ import pytest
 from cib.document import Document
 from console.actions.kinds import Order, rehearse
 from console.actions.orders import KINDS, command_of, kind_of, order_of
-from console.actions.trying import Trial
+from console.actions.trying import MemoryBackend
 from crmsh.backend import FileBackend
 from crmsh.ground.remedy import Remedy
 from crmsh.levels.framework import Level
@@ -78,7 +78,7 @@ def test_what_helps_is_an_order_where_there_is_one(
 def test_it_is_done_as_it_was_rehearsed(tmp_path: Path, document: str, order: Order, finds: str) -> None:
     path, kind = tmp_path / "cib.xml", kind_of(order)
     path.write_text(document)
-    trial = Trial(Document.from_bytes(document.encode()))
+    trial = MemoryBackend(Document.from_bytes(document.encode()))
     rehearse(kind, trial, order, lambda sentence: None)
     kind.work(FileBackend(str(path)), order, lambda sentence: None)
     assert finds in path.read_text()

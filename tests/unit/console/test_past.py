@@ -11,11 +11,11 @@ import pytest
 from starlette.testclient import TestClient
 
 from console.engine import Engine
-from console.origin import Origin, opened
+from console.origin import Rereadable, opened
 from console.picture import Watcher
 from console.web.application import application
-from console.web.entrance import OwnEntrance
-from console.web.guard import Guard
+from console.web.entrance import OwnAuthenticator
+from console.web.guard import RequestGuard
 from ipc.note import Note
 from tests.unit.console import chromium
 from tests.unit.console.browsing import HOST
@@ -63,11 +63,11 @@ TOLD = [
 ]
 
 
-def let_in(origin: Origin) -> TestClient:
+def let_in(origin: Rereadable) -> TestClient:
     """The console of a file or report, as `crm console` serves it."""
     words_of_terminal: list[str] = []
-    entrance = OwnEntrance(Watcher(origin), "pk", words_of_terminal.append)
-    browser = TestClient(Guard(application(Engine()), [HOST], entrance), f"http://{HOST}")
+    entrance = OwnAuthenticator(Watcher(origin), "pk", words_of_terminal.append)
+    browser = TestClient(RequestGuard(application(Engine()), [HOST], entrance), f"http://{HOST}")
     browser.get(f"/enter/{words_of_terminal[-1]}")
     return browser
 

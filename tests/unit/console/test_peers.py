@@ -16,7 +16,7 @@ from uvicorn import Server
 
 from console.keeper.messages import LoggedIn
 from console.web.server import configuration
-from console.web.visitor import Visitor
+from console.web.visitor import RequestContext
 from crmd.remote_access.files import SESSIONS
 from crmsh.certificates import issue_for_browsers, make_ca
 from crmsh.ground.failure import Failure
@@ -52,7 +52,7 @@ async def served(directory: Path, port: int | None = None) -> AsyncIterator[tupl
 
 
 @asynccontextmanager
-async def asker(directory: Path) -> AsyncIterator[Visitor]:
+async def asker(directory: Path) -> AsyncIterator[RequestContext]:
     """Alice on n1, whose own console answers as the node 'localhost' too."""
     async with served(directory) as (here, _):
         token = here.people.log_in("alice", int(time.time()))

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from console.keeper import rights
-from console.keeper.library import Library, NotKept
+from console.keeper.library import NoSuchFile, RootFiles
 from console.keeper.messages import LoggedIn
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
@@ -39,7 +39,7 @@ HIDES = READS_ALL + '<acl_permission id="q" kind="deny" xpath="//nvpair[@name=\'
 
 
 @pytest.fixture
-def library(tmp_path: Path) -> Library:
+def library(tmp_path: Path) -> RootFiles:
     """With one file of each kind, and what must not be had by it."""
     for name in ("pengine", "cib", "elsewhere"):
         (tmp_path / name).mkdir()
@@ -48,10 +48,10 @@ def library(tmp_path: Path) -> Library:
     (tmp_path / "ha-log.9").symlink_to("secret")
     (tmp_path / "pengine" / "pe-input-8.bz2").mkdir()
     os.mkfifo(tmp_path / "cib" / "cib-4.raw")
-    return Library(NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path))
+    return RootFiles(NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path))
 
 
-def test_logs_inputs_and_archives_are_read_by_the_names_that_a_list_tells(library: Library) -> None:
+def test_logs_inputs_and_archives_are_read_by_the_names_that_a_list_tells(library: RootFiles) -> None:
     found = {kind: [each["name"] for each in json.loads(content(library.open("list", kind)))] for kind in KINDS}
     assert {kind: sorted(names) for kind, names in found.items()} == KINDS
     for kind, names in KINDS.items():
@@ -74,8 +74,8 @@ KINDS = {
         ("input", "pe-input-9.bz2"), ("archive", "cib-4.raw"), ("archive", "cib.xml"), ("list", "secret"), ("", ""),
     ],
 )  # fmt: skip
-def test_nothing_else_is_opened_nor_waited_for(library: Library, kind: str, name: str) -> None:
-    with pytest.raises(NotKept):
+def test_nothing_else_is_opened_nor_waited_for(library: RootFiles, kind: str, name: str) -> None:
+    with pytest.raises(NoSuchFile):
         library.open(kind, name)
 
 
@@ -117,10 +117,10 @@ def test_without_the_cluster_the_documents_on_disk_say_who_may(tmp_path: Path) -
     places = NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path)
     places.cib.mkdir()
     with pytest.raises(rights.Unknown):
-        rights.Rights(places).reads_all("alice")
+        rights.ReadRights(places).reads_all("alice")
     for document, reads in ((WELL, True), (limited(READS_ALL), True), (limited(HIDES), False)):
         (places.cib / "cib.xml").write_text(document)
-        assert rights.Rights(places).reads_all("alice") is reads
+        assert rights.ReadRights(places).reads_all("alice") is reads
     (places.cib / "cib.xml").write_text("<nonsense")
     with pytest.raises(rights.Unknown):
-        rights.Rights(places).reads_all("alice")
+        rights.ReadRights(places).reads_all("alice")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from console.web import resting
-from console.web.resting import Resting
+from console.web.resting import AnswerCache
 
 
 def test_what_took_long_rests_in_proportion_and_all_else_is_new_each_time() -> None:
@@ -14,7 +14,7 @@ def test_what_took_long_rests_in_proportion_and_all_else_is_new_each_time() -> N
         count[0] += 1
         return count[0]
 
-    rests = Resting(lambda: now[0], lambda: busy[0])
+    rests = AnswerCache(lambda: now[0], lambda: busy[0])
     assert [rests.of("quick", lambda: find_out(0.01)) for _ in "123"] == [1, 2, 3]
     assert [rests.of("slow", lambda: find_out(0.5)) for _ in "123"] == [4, 4, 4]
     now[0] += 0.5 * resting.RESTS

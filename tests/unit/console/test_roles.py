@@ -13,7 +13,7 @@ from console.actions import orders
 from console.actions.kinds import needs_cluster
 from console.actions.of_access import KINDS
 from console.actions.orders import Order
-from console.actions.trying import Trial
+from console.actions.trying import MemoryBackend
 from console.answers.offered import OPERATING
 from console.answers.permitted import TrialAs, deeds
 from crmsh.actions.access_roles import role_of
@@ -37,7 +37,7 @@ ALL = {
 }
 
 
-def ordered(trial: Trial, action: str, name: str = "alice") -> list[str]:
+def ordered(trial: MemoryBackend, action: str, name: str = "alice") -> list[str]:
     """What is told while an order is carried out."""
     told: list[str] = []
     KINDS[action].work(trial, Order(action, name), told.append)
@@ -57,7 +57,7 @@ def ordered(trial: Trial, action: str, name: str = "alice") -> list[str]:
     ],
 )
 def test_a_role_allows_what_it_says_and_no_more(role: str, allowed: set[str]) -> None:
-    trial = Trial(Document.from_bytes(WELL.encode()))
+    trial = MemoryBackend(Document.from_bytes(WELL.encode()))
     ordered(trial, "access.operate")
     ordered(trial, f"access.{role}")
     found = deeds(trial.document, ALICE)
@@ -67,7 +67,7 @@ def test_a_role_allows_what_it_says_and_no_more(role: str, allowed: set[str]) ->
 
 
 def test_who_operates_gives_the_orders_of_every_day() -> None:
-    trial = Trial(Document.from_bytes(WELL.encode()))
+    trial = MemoryBackend(Document.from_bytes(WELL.encode()))
     ordered(trial, "access.operate")
     ordered(trial, "cluster.access-lists", "")
     document = trial.document
@@ -110,7 +110,7 @@ def test_who_operates_is_offered_what_he_may_do(action: str) -> None:
 
 
 def test_before_lists_hold_it_is_said_who_may_do_what() -> None:
-    trial = Trial(Document.from_bytes(WELL.encode()))
+    trial = MemoryBackend(Document.from_bytes(WELL.encode()))
     assert "Access lists are off" in ordered(trial, "access.look")[-1]
     told = ordered(trial, "access.all")
     assert told[:2] == [
@@ -125,7 +125,7 @@ def test_before_lists_hold_it_is_said_who_may_do_what() -> None:
 
 
 def test_what_is_no_user_loses_nothing() -> None:
-    trial = Trial(Document.from_bytes(WELL.encode()))
+    trial = MemoryBackend(Document.from_bytes(WELL.encode()))
     for name in ("bob", "web"):
         with pytest.raises(Failure, match="no access list names"):
             ordered(trial, "access.none", name)
@@ -134,7 +134,7 @@ def test_what_is_no_user_loses_nothing() -> None:
 
 def cluster_with(role: str) -> str:
     """One in which alice has a role, and lists hold."""
-    trial = Trial(Document.from_bytes(WELL.encode()))
+    trial = MemoryBackend(Document.from_bytes(WELL.encode()))
     ordered(trial, f"access.{role}")
     ordered(trial, "cluster.access-lists", "")
     return trial.document.to_bytes().decode()

@@ -10,7 +10,7 @@ from cib.patchset import diff
 from crmd.alerts.configuration import alerts
 from crmd.alerts.events import AlertEvent, fencing_event, node_event, resource_event
 from crmd.alerts.variables import timestamp, variables
-from crmd.alerts.watching import Watch
+from crmd.alerts.watching import AlertWatch
 from crmd.events import CibPatched, ExecutorGone, FencingRecorded, FromExecutor, FromHeartbeat
 from heartbeat.messages import NO_QUORUM, Member, View, ViewInstalled, ViewLost
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
@@ -167,7 +167,7 @@ class Node:
     """What is told on n1."""
 
     def __init__(self) -> None:
-        self.watch = Watch("n1")
+        self.watch = AlertWatch("n1")
         self.now = 100
         self.document = document()
 

@@ -14,7 +14,7 @@ import pytest
 
 from cib.document import Document
 from crmd.alerts import telling, worker
-from crmd.alerts.running import LIFE, MARK, Ended, Run, run
+from crmd.alerts.running import LIFE, MARK, AlertEnded, AlertRun, run
 from crmd.alerts.telling import Alerts
 from crmd.events import CibReplaced, ExecutorGone
 from ipc.directories import NodeDirectories
@@ -39,8 +39,8 @@ def script(place: Path, text: str, name: str = "agent") -> str:
     return str(path)
 
 
-def wanted(path: str, timeout_ms: int = 30_000, **environment: str) -> Run:
-    return Run(1, "a", path, timeout_ms, {"PATH": os.defpath, **environment})
+def wanted(path: str, timeout_ms: int = 30_000, **environment: str) -> AlertRun:
+    return AlertRun(1, "a", path, timeout_ms, {"PATH": os.defpath, **environment})
 
 
 def marked() -> list[int]:
@@ -140,7 +140,7 @@ def test_a_stated_number_runs_at_a_time() -> None:
     ours, theirs = socket.socketpair()
     lock, now, most = threading.Lock(), 0, 0
 
-    def perform(run: Run) -> Ended:
+    def perform(run: AlertRun) -> AlertEnded:
         nonlocal now, most
         with lock:
             now += 1
@@ -148,14 +148,14 @@ def test_a_stated_number_runs_at_a_time() -> None:
         time.sleep(0.05)
         with lock:
             now -= 1
-        return Ended(run.sequence, run.alert, "", "", 50)
+        return AlertEnded(run.sequence, run.alert, "", "", 50)
 
     serving = threading.Thread(target=worker.serve, args=(theirs, perform, lambda: None))
     serving.start()
     with ours, ours.makefile("rb") as answers:
         for number in range(3 * worker.AT_ONCE):
-            ours.sendall(msgspec.json.encode(Run(number, "a", "/a", 1, {})) + b"\n")
-        told = {msgspec.json.decode(answers.readline(), type=Ended).sequence for _ in range(3 * worker.AT_ONCE)}
+            ours.sendall(msgspec.json.encode(AlertRun(number, "a", "/a", 1, {})) + b"\n")
+        told = {msgspec.json.decode(answers.readline(), type=AlertEnded).sequence for _ in range(3 * worker.AT_ONCE)}
         ours.shutdown(socket.SHUT_WR)
     serving.join(WAIT_S)
     assert told == set(range(3 * worker.AT_ONCE))

@@ -5,7 +5,7 @@ import pytest
 from cib.replication.history import HistoryPoint, Stamp, start
 from cib.values.version import CibVersion
 from crmd.dc.cib_choice import chosen_member
-from crmd.dc.join import JoinMember, Phase
+from crmd.dc.join import JoinMember, JoinPhase
 from crmd.peer_messages import JoinRequest, Term
 from heartbeat.messages import Member
 from ipc.units import Milliseconds
@@ -16,7 +16,7 @@ def member(name: str, epoch: int, stamp: int, *, cold: bool = False, updates: in
     point = start(version, digest or f"d{epoch}")
     point = HistoryPoint(version, point.digest, Stamp(1, stamp), point.confirmed, point.recent)
     request = JoinRequest(Term(1, 9, "n1"), 1, point, None, (), (), None, stopping=False, cold=cold)
-    return JoinMember(Member(name, 1), Phase.REQUESTED, Milliseconds(0), request)
+    return JoinMember(Member(name, 1), JoinPhase.REQUESTED, Milliseconds(0), request)
 
 
 def test_the_later_history_wins_whoever_has_it() -> None:

@@ -4,14 +4,14 @@ import pytest
 
 from cib.document import Document
 from cib.replication.history import HistoryPoint, start
-from crmd.events import Answer, ClientAsked
-from crmd.member.membership import Membership
+from crmd.events import ClientAsked, ToClient
+from crmd.member.membership import KnownMembership
 from crmd.member.open_orders import OpenOrders
 from crmd.messages import Done, Fence, UpdateAttribute, WaitIdle
 from crmd.outbox import Outbox, TellDc, take
 from crmd.peer_messages import ForwardAnswer
 from crmd.recorded.cib_view import CibView
-from crmd.serving.requests import Clients, WriteForTool
+from crmd.serving.requests import ToolRequests, WriteForTool
 from ipc.units import Milliseconds
 
 NOW = Milliseconds(0)
@@ -32,8 +32,8 @@ class Tools:
 
     def __init__(self, incarnation: int, *, all_know: bool = True) -> None:
         self.outbox = Outbox()
-        self.membership = Membership()
-        self.clients = Clients(
+        self.membership = KnownMembership()
+        self.clients = ToolRequests(
             self.outbox,
             "n1",
             incarnation,
@@ -59,7 +59,7 @@ def test_the_dcs_answer_comes_back_to_the_tool_that_asked() -> None:
     tools = Tools(incarnation=1000)
     first = tools.pass_on(7, Fence(1, "n2", "off"))
     tools.pass_on(8, WaitIdle(2, 1000))
-    assert tools.answered(first, "fenced") == [Answer(7, Done(1, "fenced"))]
+    assert tools.answered(first, "fenced") == [ToClient(7, Done(1, "fenced"))]
 
 
 def test_the_dcs_answer_to_an_earlier_controller_is_given_to_no_tool_of_its_successor() -> None:
@@ -70,7 +70,7 @@ def test_the_dcs_answer_to_an_earlier_controller_is_given_to_no_tool_of_its_succ
     assert tools.answered(before, "n2 was fenced") == []
 
 
-@pytest.mark.parametrize(("all_know", "effects"), [(True, [TellDc, Answer]), (False, [WriteForTool])])
+@pytest.mark.parametrize(("all_know", "effects"), [(True, [TellDc, ToClient]), (False, [WriteForTool])])
 def test_a_change_waits_at_the_dc_only_where_every_dc_could_do_that(all_know: bool, effects: list[type]) -> None:
     tools = Tools(incarnation=1000, all_know=all_know)
     request = UpdateAttribute(1, "", "pingd", "100", "reboot", dampen_ms=5000)

@@ -2,12 +2,12 @@
 
 from crmd.member.election import (
     VOTE_TIMER,
+    Candidacy,
     Election,
-    Lost,
+    LostElection,
     RoundBegan,
-    Standing,
     VotedLate,
-    Won,
+    WonElection,
 )
 from crmd.outbox import Outbox, Say, take
 from crmd.peer_messages import Vote
@@ -26,7 +26,7 @@ class Electorate:
             name: Election(self.outboxes[name], name, 1, Milliseconds((started or {}).get(name, 0)), vote_bound_ms=1000)
             for name in names
         }
-        self.outcome: dict[str, Won | Lost] = {}
+        self.outcome: dict[str, WonElection | LostElection] = {}
         self.late: list[tuple[str, str]] = []
         self.silent: set[str] = set()
         self._queue: list[tuple[str, str, Vote]] = []
@@ -46,7 +46,7 @@ class Electorate:
                 case Say(to, Vote() as vote):
                     targets = to or [name for name in self.names if name != node]
                     self._queue += [(node, target, vote) for target in targets]
-                case Won() | Lost():
+                case WonElection() | LostElection():
                     self.outcome[node] = effect
                 case VotedLate(late, _):
                     self.late.append((node, late))
@@ -63,39 +63,39 @@ def test_in_a_fresh_cluster_the_lowest_name_wins_and_all_agree() -> None:
     cluster = Electorate("n1", "n2", "n3")
     cluster.install(1, "n1", "n2", "n3")
 
-    assert cluster.outcome == {"n1": Won(1), "n2": Lost(1, "n1"), "n3": Lost(1, "n1")}
+    assert cluster.outcome == {"n1": WonElection(1), "n2": LostElection(1, "n1"), "n3": LostElection(1, "n1")}
 
 
 def test_a_node_alone_wins_within_the_event_that_installs_the_view() -> None:
     outbox = Outbox()
     Election(outbox, "n1", 1, T0, 1000).view(7, ("n1",), {}, T0)
 
-    assert Won(1) in take(outbox)
+    assert WonElection(1) in take(outbox)
 
 
 def test_the_acting_dc_stays_although_another_has_a_lower_name_and_runs_longer() -> None:
     cluster = Electorate("n1", "n2", started={"n2": 600_000})
-    cluster.nodes["n2"].standing = Standing(is_dc=True, served=1)
+    cluster.nodes["n2"].standing = Candidacy(is_dc=True, served=1)
     cluster.install(2, "n1", "n2", now=Milliseconds(700_000))
 
-    assert cluster.outcome == {"n1": Lost(1, "n2"), "n2": Won(1)}
+    assert cluster.outcome == {"n1": LostElection(1, "n2"), "n2": WonElection(1)}
 
 
 def test_when_partitions_meet_the_dc_of_the_larger_one_stays() -> None:
     cluster = Electorate("n1", "n2", "n3")
-    cluster.nodes["n1"].standing = Standing(is_dc=True, served=1)
-    cluster.nodes["n3"].standing = Standing(is_dc=True, served=2)
+    cluster.nodes["n1"].standing = Candidacy(is_dc=True, served=1)
+    cluster.nodes["n3"].standing = Candidacy(is_dc=True, served=2)
     cluster.install(5, "n1", "n2", "n3")
 
-    assert cluster.outcome["n3"] == Won(1)
-    assert cluster.outcome["n1"] == Lost(1, "n3")
+    assert cluster.outcome["n3"] == WonElection(1)
+    assert cluster.outcome["n1"] == LostElection(1, "n3")
 
 
 def test_without_a_dc_the_controller_that_has_run_longest_wins() -> None:
     cluster = Electorate("n1", "n2", started={"n1": 3_600_000, "n2": 0})
     cluster.install(1, "n1", "n2", now=Milliseconds(4_000_000))
 
-    assert cluster.outcome["n2"] == Won(1)
+    assert cluster.outcome["n2"] == WonElection(1)
 
 
 def test_a_member_whose_controller_is_away_is_not_waited_for() -> None:
@@ -103,7 +103,7 @@ def test_a_member_whose_controller_is_away_is_not_waited_for() -> None:
     cluster.silent = {"n1"}
     cluster.install(1, "n1", "n2", up=("n2",))
 
-    assert cluster.outcome == {"n2": Won(1)}
+    assert cluster.outcome == {"n2": WonElection(1)}
 
 
 def test_a_silent_member_is_waited_for_only_up_to_the_bound() -> None:
@@ -116,7 +116,7 @@ def test_a_silent_member_is_waited_for_only_up_to_the_bound() -> None:
         cluster.nodes[name].expired(Milliseconds(1000))
         cluster.perform(name)
 
-    assert cluster.outcome == {"n2": Won(1), "n3": Lost(1, "n2")}
+    assert cluster.outcome == {"n2": WonElection(1), "n3": LostElection(1, "n2")}
 
 
 def test_a_member_that_dies_during_the_election_is_left_out_at_once() -> None:
@@ -127,7 +127,7 @@ def test_a_member_that_dies_during_the_election_is_left_out_at_once() -> None:
     cluster.nodes["n2"].peer("n1", up=False, now=T0)
     cluster.perform("n2")
 
-    assert cluster.outcome == {"n2": Won(1)}
+    assert cluster.outcome == {"n2": WonElection(1)}
 
 
 def test_a_round_begun_by_one_takes_everybody_along() -> None:
@@ -141,8 +141,8 @@ def test_a_round_begun_by_one_takes_everybody_along() -> None:
     cluster.perform("n3")
     cluster.deliver()
 
-    assert cluster.outcome["n2"] == Won(2)
-    assert cluster.outcome["n3"] == Lost(2, "n2")
+    assert cluster.outcome["n2"] == WonElection(2)
+    assert cluster.outcome["n3"] == LostElection(2, "n2")
 
 
 def test_a_controller_that_comes_after_the_election_is_reported_as_late() -> None:

@@ -8,7 +8,7 @@ from cib.replication.history import start
 from cib.requests import Request
 from cib.typed.initial import empty_document
 from crmd.events import ToExecutor
-from crmd.member.fence_side import Asked, FenceSide, FencingOver
+from crmd.member.fence_side import Asked, FencingOver, LocalFencer
 from crmd.member.open_orders import OpenOrders
 from crmd.messages import FenceHistory, FenceRecords
 from crmd.outbox import Outbox, take
@@ -42,7 +42,7 @@ class Power:
     def __init__(self, document: Document, *, connected: bool = True) -> None:
         self.outbox = Outbox()
         fencer = Fencer("n1", random.Random(1))
-        self.side = FenceSide(self.outbox, fencer, CibView(Replica(document)), OpenOrders(self.outbox))
+        self.side = LocalFencer(self.outbox, fencer, CibView(Replica(document)), OpenOrders(self.outbox))
         if connected:
             self.side.executor_connected()
 

@@ -1,6 +1,6 @@
 """Nobody is given anything before every member knows of it, and nobody who may have been reset a moment ago."""
 
-from crmd.dc.gate import Gate
+from crmd.dc.gate import Admission
 from crmd.dc.outbox import DcOutbox
 from crmd.dc.resets import Resets
 from crmd.outbox import Say, take
@@ -14,7 +14,7 @@ class Scene:
     def __init__(self) -> None:
         self.outbox = DcOutbox()
         self.resets = Resets(lambda _name: 7)
-        self.gate = Gate(self.outbox, Term(4, 2, "n1"), self.resets, 5000)
+        self.gate = Admission(self.outbox, Term(4, 2, "n1"), self.resets, 5000)
 
     def asked(self) -> dict[str, int]:
         """The questions that went out since the last look, by member."""

@@ -8,28 +8,28 @@ import pytest
 
 from cib.typed.changes import OperationRecorded
 from crmd.incidents import files
-from crmd.incidents.chronicle import Chronicle, Unfinished
-from crmd.incidents.facts import Came, Done, Fenced, Lost, Occasion, of_result
+from crmd.incidents.chronicle import Chronicle, UnfinishedIncidents
+from crmd.incidents.facts import Came, Fenced, NodeLost, Occasion, OperationEnded, of_result
 from crmd.incidents.files import IncidentFiles
 from crmd.incidents.records import SILENT, Incident, Outage, Step, merged
 from crmsh.history.incidents import Incidents, availability, bounds_in_words, story
 from lab.soak.bounds import compare
-from pengine.explain.service_values import Part, Service
+from pengine.explain.service_values import Service, ServicePart
 from pengine.wire import Result
 
 
 def mail(node="", state="", **more):
-    part = Part("mail", (node,) if node else (), False, True, 2000)
+    part = ServicePart("mail", (node,) if node else (), False, True, 2000)
     return Service("mail", state or ("runs" if node else "changing"), bool(node), "", ("mail",), (part,), **more)
 
 
 def done(at, task, node, failure="", took=100):
     interval = 2000 if task == "monitor" else 0
-    return Done(at, at - took, node, "mail", task, interval, failure, failure, f"{node} mail {at}")
+    return OperationEnded(at, at - took, node, "mail", task, interval, failure, failure, f"{node} mail {at}")
 
 
 def watching(node="n1"):
-    chronicle = Chronicle(node, Unfinished(0), 0)
+    chronicle = Chronicle(node, UnfinishedIncidents(0), 0)
     look(chronicle, [], mail("n3"), 1000)
     return chronicle
 
@@ -40,7 +40,7 @@ def look(chronicle, facts, service, at, idle=True):
 
 def test_a_lost_node_is_told_with_its_fencing_and_what_was_away():
     chronicle = watching()
-    lost = Lost(100_000, "n3", 99_000, "no answer on any link")
+    lost = NodeLost(100_000, "n3", 99_000, "no answer on any link")
     assert look(chronicle, [lost], mail(state="waits", awaited=("n3",)), 100_250, idle=False) == []
     assert story(chronicle.open[0], 100_500).endswith("mail still away, for at most 4 s so far")
 
@@ -80,7 +80,7 @@ def test_a_short_stop_on_request_is_a_planned_outage_and_a_long_one_none(back_at
 
 
 def test_a_start_on_request_that_fails_is_an_incident():
-    chronicle = Chronicle("n1", Unfinished(0), 0)
+    chronicle = Chronicle("n1", UnfinishedIncidents(0), 0)
     look(chronicle, [], Service("mail", "off", False, "", ("mail",)), 1000)
     assert look(chronicle, [done(10_000, "start", "n2", "no disk")], mail(state="down"), 10_250) == []
     (incident,) = look(chronicle, [done(20_000, "start", "n2")], mail("n2"), 20_250)
@@ -129,7 +129,7 @@ def test_no_time_counts_twice_nor_outside_of_the_frame():
 def test_the_file_is_bounded_by_size_and_age_and_survives_a_line_that_was_cut(tmp_path: Path, monkeypatch):
     monkeypatch.setattr(files, "BYTES_MAX", 4000)
     now, kept = int(time.time() * 1000), IncidentFiles(tmp_path)
-    start = msgspec.json.encode(Unfinished(1))
+    start = msgspec.json.encode(UnfinishedIncidents(1))
     kept.keep([msgspec.json.encode(seen("n1", now - files.AGE_MAX_MS - 9000)), b'{"seen_by":["n'], start)
     assert kept.account(0).incidents == []
     for number in range(100):
@@ -177,7 +177,7 @@ def test_two_incidents_are_not_one_because_a_node_counts_its_calls_anew_after_a_
     def seen(by, at):
         entry = OperationRecorded("n2", "mail", "mail_last_0", "start", 0, "", "", "", 0, 0, 8, at // 1000, "")
         chronicle = watching(by)
-        facts = [Lost(at - 2000, "n3", at - 3000, SILENT), of_result(Result(at, entry))]
+        facts = [NodeLost(at - 2000, "n3", at - 3000, SILENT), of_result(Result(at, entry))]
         (incident,) = look(chronicle, facts, mail("n2"), at + 250)
         return incident
 
@@ -187,7 +187,7 @@ def test_two_incidents_are_not_one_because_a_node_counts_its_calls_anew_after_a_
 
 def test_a_node_that_is_back_before_its_device_answers_hides_no_outage():
     chronicle = watching("n2")
-    look(chronicle, [Lost(100_000, "n3", 99_000, SILENT), Came(103_000, "n3")], mail(state="waits"), 103_250)
+    look(chronicle, [NodeLost(100_000, "n3", 99_000, SILENT), Came(103_000, "n3")], mail(state="waits"), 103_250)
     facts = [Fenced(104_000, "n3", "n3 fenced", True), done(106_000, "start", "n2")]
     (survivor,) = look(chronicle, facts, mail("n2"), 106_250)
     of_the_victim = Incident(["n3"], [Step(104_002, "n3 fenced")], nodes=["n3"], ended=104_002)

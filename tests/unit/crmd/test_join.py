@@ -5,10 +5,10 @@ from msgspec.structs import replace
 from cib.document import Document
 from cib.replication import history
 from cib.values.version import CibVersion
-from crmd.dc.join import JOIN_TIMER, UNFENCED_BOUND_MS, Join, Phase
-from crmd.member.allegiance import Allegiance, Verdict
-from crmd.member.member_side import MemberSide
-from crmd.member.node_side import NodeSide
+from crmd.dc.join import JOIN_TIMER, UNFENCED_BOUND_MS, Join, JoinPhase
+from crmd.member.allegiance import AcceptedDc, OfferVerdict
+from crmd.member.member_side import Follower
+from crmd.member.node_side import LocalExecutor
 from crmd.outbox import Outbox, Say, take
 from crmd.peer_messages import NO_TERM, JoinRequest, Offer, Term
 from crmd.recorded.cib_view import CibView
@@ -51,43 +51,43 @@ def begun() -> Join:
 
 
 def test_a_member_accepts_the_first_dc_and_every_later_one() -> None:
-    allegiance = Allegiance()
+    allegiance = AcceptedDc()
 
-    assert allegiance.offered(Term(4, 1, "n1")) is Verdict.ACCEPT
-    assert allegiance.offered(Term(4, 2, "n2")) is Verdict.ACCEPT
-    assert allegiance.offered(Term(5, 1, "n1")) is Verdict.ACCEPT
+    assert allegiance.offered(Term(4, 1, "n1")) is OfferVerdict.ACCEPT
+    assert allegiance.offered(Term(4, 2, "n2")) is OfferVerdict.ACCEPT
+    assert allegiance.offered(Term(5, 1, "n1")) is OfferVerdict.ACCEPT
 
 
 def test_a_second_dc_of_the_same_round_is_refused_whatever_its_name() -> None:
-    allegiance = Allegiance()
+    allegiance = AcceptedDc()
     allegiance.offered(Term(4, 1, "n2"))
 
-    assert allegiance.offered(Term(4, 1, "n1")) is Verdict.REFUSE
-    assert allegiance.offered(Term(4, 1, "n3")) is Verdict.REFUSE
+    assert allegiance.offered(Term(4, 1, "n1")) is OfferVerdict.REFUSE
+    assert allegiance.offered(Term(4, 1, "n3")) is OfferVerdict.REFUSE
     assert allegiance.term == Term(4, 1, "n2")
 
 
 def test_a_dc_of_the_past_is_refused_even_after_the_present_one_was_forgotten() -> None:
-    allegiance = Allegiance()
+    allegiance = AcceptedDc()
     allegiance.offered(Term(4, 2, "n2"))
     allegiance.forget()
 
     assert allegiance.term == NO_TERM
-    assert allegiance.offered(Term(4, 1, "n1")) is Verdict.REFUSE
-    assert allegiance.offered(Term(4, 2, "n2")) is Verdict.REFUSE
+    assert allegiance.offered(Term(4, 1, "n1")) is OfferVerdict.REFUSE
+    assert allegiance.offered(Term(4, 2, "n2")) is OfferVerdict.REFUSE
 
 
 def test_the_same_offer_again_means_to_tell_the_state_again_and_to_take_no_orders_meanwhile() -> None:
-    allegiance = Allegiance()
+    allegiance = AcceptedDc()
     allegiance.offered(TERM)
     allegiance.serving = True
 
-    assert allegiance.offered(TERM) is Verdict.AGAIN
+    assert allegiance.offered(TERM) is OfferVerdict.AGAIN
     assert not allegiance.obeys(TERM)
 
 
 def test_orders_of_another_term_are_not_obeyed() -> None:
-    allegiance = Allegiance()
+    allegiance = AcceptedDc()
     allegiance.offered(TERM)
     allegiance.serving = True
 
@@ -202,7 +202,7 @@ def test_whoever_does_not_come_in_time_is_gone_and_the_rest_goes_on() -> None:
     assert join.requests_in
     entry = join.find("n3")
     assert entry is not None
-    assert entry.phase is Phase.GONE
+    assert entry.phase is JoinPhase.GONE
     assert JOIN_TIMER.off() in office.asked()
 
 
@@ -303,7 +303,7 @@ def test_an_acknowledgement_counts_only_when_the_last_offer_was_answered() -> No
     """A new controller is offered twice; the first answer's acknowledgement must not end the join, because the second
     answer begins it anew at the DC, which then waits for a confirmation that nobody would send."""
     outbox = Outbox()
-    member = MemberSide(outbox, "n2", 1, NodeSide(outbox, "n2", 2000), CibView(Nothing()), 1000)
+    member = Follower(outbox, "n2", 1, LocalExecutor(outbox, "n2", 2000), CibView(Nothing()), 1000)
     offer = Offer(TERM, 1, NO_TERM)
     for _ in range(2):
         member.judge_offer("n1", offer)
@@ -323,7 +323,7 @@ class Nothing:
 
 def test_only_an_executor_that_ends_while_the_node_stays_is_warned_of() -> None:
     outbox = Outbox()
-    node = NodeSide(outbox, "n1", 2000)
+    node = LocalExecutor(outbox, "n1", 2000)
     node.executor_gone(leaving=False)
     node.executor_gone(leaving=True)
     assert [note.level for note in take(outbox)] == ["warning", "info"]

@@ -11,7 +11,7 @@ from cib.typed.status_view import resource_history
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from crmsh.actions.waiting import plans_of
 from crmsh.status.reader import read_status
-from lab.simulator.agents import Fault
+from lab.simulator.agents import AgentFault
 from lab.simulator.hypervisor import ARRIVES, ON_BOTH, STAYS
 from pengine import worker
 from tests.unit.crmd.stack import cib, dummy, running_cluster
@@ -106,7 +106,7 @@ def test_a_change_that_has_nothing_to_do_with_it_lets_it_go_on(hosts: Hosts, dc_
 def test_after_a_failed_departure_it_is_stopped_on_both_and_the_failure_stays_to_be_seen(
     hosts: Hosts, left: str
 ) -> None:
-    hosts.cluster.machines[SOURCE].resources.faults["vm", "migrate_to"] = Fault(left, 1)
+    hosts.cluster.machines[SOURCE].resources.faults["vm", "migrate_to"] = AgentFault(left, 1)
     hosts.depart()
 
     (node,) = hosts.end()
@@ -131,7 +131,7 @@ def test_a_guest_that_is_sent_on_as_it_arrives_is_stopped_on_both_first(hosts: H
 
 
 def test_after_a_failed_arrival_it_is_stopped_on_both(hosts: Hosts) -> None:
-    hosts.cluster.machines[TARGET].resources.faults["vm", "migrate_from"] = Fault("fail", 1)
+    hosts.cluster.machines[TARGET].resources.faults["vm", "migrate_from"] = AgentFault("fail", 1)
     hosts.depart()
 
     (node,) = hosts.end()
@@ -142,7 +142,7 @@ def test_after_a_failed_arrival_it_is_stopped_on_both(hosts: Hosts) -> None:
 def test_the_target_is_not_forgotten_when_only_the_source_was_stopped(hosts: Hosts, fails: bool) -> None:
     """The stop does not reach the target, and then another DC decides."""
     if fails:
-        hosts.cluster.machines[SOURCE].resources.faults["vm", "migrate_to"] = Fault(ARRIVES, 1)
+        hosts.cluster.machines[SOURCE].resources.faults["vm", "migrate_to"] = AgentFault(ARRIVES, 1)
     hosts.depart()
     KEPT_AWAY["standby"](hosts)
     hosts.cluster.run_until(lambda: hosts.cluster.where("vm") == [TARGET])

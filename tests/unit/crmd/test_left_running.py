@@ -6,7 +6,7 @@ from cib.configuration import ConfiguredNode, nodes
 from cib.requests import Request
 from cib.values.attribute_names import LEFT_RUNNING
 from crmd.messages import ApplyCib
-from crmd.recorded.left_running import LeftResource, Mark, from_text, marks, sentence, to_text, withhold
+from crmd.recorded.left_running import LeftResource, LeftRunningMark, from_text, marks, sentence, to_text, withhold
 from pengine.graph import PSEUDO_EVENT, RSC_OP, Action, Graph, ResourceRef, Synapse
 from tests.unit.crmd.stack import cib, dummy, group, option, running_cluster
 
@@ -14,7 +14,7 @@ UNMANAGED = (
     b'<group id="g"><primitive id="b"><meta_attributes id="b-m"><nvpair id="b-m1" name="is-managed" value="false"/>'
     b"</meta_attributes></primitive></group>"
 )
-LEFT = (Mark("a", (LeftResource("vip"), LeftResource("db", promoted=True, score="100"))),)
+LEFT = (LeftRunningMark("a", (LeftResource("vip"), LeftResource("db", promoted=True, score="100"))),)
 
 
 def action(number, task, resource, node="b", kind=RSC_OP, **meta):
@@ -36,7 +36,7 @@ def test_the_mark_is_a_text_that_people_can_read_and_write():
     assert to_text(LEFT[0].resources) == "vip,db=promoted/100"
     assert from_text("vip, db=Promoted/100 web=/5") == (*LEFT[0].resources, LeftResource("web", score="5"))
     nodes = [ConfiguredNode("1", "a", "member", {LEFT_RUNNING: "vip"}), ConfiguredNode("2", "b", "member", {})]
-    assert marks(nodes) == (Mark("a", (LeftResource("vip"),)),)
+    assert marks(nodes) == (LeftRunningMark("a", (LeftResource("vip"),)),)
 
 
 def test_a_start_elsewhere_is_withheld_with_all_that_waits_for_it():

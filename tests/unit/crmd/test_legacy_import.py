@@ -14,7 +14,7 @@ from cib.typed.initial import empty_document
 from crmd.classic.files import status_reader
 from crmd.classic.haresources import parse_haresources
 from crmd.classic.importing import ImportRefused, LegacySettings, describe, plan_import, requests
-from crmd.classic.plan import Plan
+from crmd.classic.plan import ImportPlan
 from crmd.classic.resources import ScriptPlace, script_finder
 from heartbeat.classic_lines import StonithLine
 
@@ -32,7 +32,7 @@ def imported(
     auto_failback: Literal["on", "off", "legacy"] = "on",
     stonith: tuple[tuple[str, ...], ...] = (),
     files: dict[str, str] | None = None,
-) -> Plan:
+) -> ImportPlan:
     result = parse_haresources(text.encode(), CONFIG / "haresources")
     assert not [problem for problem in result.problems if problem.severity == "error"]
     lines = tuple(StonithLine(number, words) for number, words in enumerate(stonith, 1))

@@ -3,7 +3,7 @@
 import pytest
 
 from cib.requests import Request
-from crmd.events import Answer, ClientAsked
+from crmd.events import ClientAsked, ToClient
 from crmd.messages import CibContent, Failed, QueryNode
 from crmd.outbox import Say, take
 from heartbeat.messages import Member, View
@@ -51,7 +51,7 @@ def test_a_question_whose_answer_was_lost_with_the_view_does_not_wait_for_ever()
     assert asked.to == ("n2",)
     tools.clients.new_dc("n2")
     (reply,) = take(tools.outbox)
-    assert isinstance(reply, Answer)
+    assert isinstance(reply, ToClient)
     assert reply.client == 7
     assert isinstance(reply.reply, Failed)
     assert reply.reply.rc == 75

@@ -5,7 +5,7 @@ from __future__ import annotations
 from cib.configuration import cluster_options
 from cib.requests import Request
 from crmd.events import FromHeartbeat
-from crmd.member.membership import Membership
+from crmd.member.membership import KnownMembership
 from crmd.messages import ApplyCib
 from heartbeat.messages import Member, Quorum, SelfReset, SelfResets, View, ViewInstalled
 from ipc.units import Milliseconds
@@ -93,7 +93,7 @@ def quorum(votes: int, expected: int = 3) -> Quorum:
 
 
 def test_time_without_a_node_counts_while_the_same_majority_is_together() -> None:
-    seen = Membership()
+    seen = KnownMembership()
 
     def install(at: int, votes: int, view: View, *lost: str, expected: int = 5) -> None:
         message = ViewInstalled(view, quorum(votes, expected), (), lost, Milliseconds(0))
@@ -113,7 +113,7 @@ def test_time_without_a_node_counts_while_the_same_majority_is_together() -> Non
 
 
 def test_two_nodes_never_count_on_it() -> None:
-    seen = Membership()
+    seen = KnownMembership()
     seen.installed(
         ViewInstalled(view(1, "a", "b"), quorum(2, 2), (), (), Milliseconds(0)), Milliseconds(1), fencing=True
     )

@@ -8,10 +8,10 @@ from cib.typed.initial import empty_document
 from crmd.cib_side import MarkWrite, NodeWrite
 from crmd.events import ControllerSettings, ToHeartbeat
 from crmd.leaving import Leaving
-from crmd.member.allegiance import Verdict
-from crmd.member.member_side import LetGo, MemberSide
-from crmd.member.membership import Membership, in_words
-from crmd.member.node_side import NodeSide
+from crmd.member.allegiance import OfferVerdict
+from crmd.member.member_side import Follower, LetGo
+from crmd.member.membership import KnownMembership, in_words
+from crmd.member.node_side import LocalExecutor
 from crmd.member.shutdown import LEAVE_TIMER, EverythingStopped
 from crmd.outbox import Outbox, Say, take
 from crmd.peer_messages import NO_TERM, Offer, OrderDone, Term
@@ -32,7 +32,7 @@ def view(number: int, *members: Member, left: tuple[str, ...] = (), lost: tuple[
 
 class TestMembership:
     def test_who_said_goodbye_is_known_with_its_last_life_until_it_is_back_or_lost(self) -> None:
-        membership = Membership()
+        membership = KnownMembership()
         membership.installed(view(1, N1, N2, N3), T0, fencing=True)
         membership.installed(view(2, N1, left=("n2", "n3")), T0, fencing=True)
         assert membership.left == {"n2": 1, "n3": 7}
@@ -43,14 +43,14 @@ class TestMembership:
         settings = ClusterSettings(1000, stop_grace_ms=500)
         welcome = Welcome("n1", 1, ("n1", "n2", "n3"), settings, None, QUORUM, ())
         for fencing, until in ((True, 0), (False, 1400)):
-            membership = Membership()
+            membership = KnownMembership()
             membership.welcomed(welcome)
             membership.installed(view(1, N1, N2, N3), T0, fencing=fencing)
             membership.installed(view(2, N1, N2, lost=("n3",)), Milliseconds(1000), fencing=fencing)
             assert membership.hold_until == until
 
     def test_what_was_said_of_a_controller_ends_with_its_life(self) -> None:
-        membership = Membership()
+        membership = KnownMembership()
         membership.installed(view(1, N1, N2), T0, fencing=True)
         membership.peers["n2"] = "restarting"
         assert membership.controllers_up() == {"n1": True, "n2": False}
@@ -87,16 +87,16 @@ class Node:
         for number, name in enumerate(("n1", "n2")):
             node = b'<node id="%d" uname="%s"/>' % (number + 1, name.encode())
             apply_requests(document, (Request("create", section="nodes", xml=node),))
-        self.outbox, self.cib, self.membership = Outbox(), Writes(), Membership()
+        self.outbox, self.cib, self.membership = Outbox(), Writes(), KnownMembership()
         self.membership.installed(view(1, N1, N2), T0, fencing=True)
         view_of_cib = CibView(Replica(document))
-        self.executor = NodeSide(self.outbox, "n2", 2000)
+        self.executor = LocalExecutor(self.outbox, "n2", 2000)
         for number, name in enumerate(active):
             start_of = Operation(name, AgentName("ocf", "pacekeeper", "Dummy"), "start", 0, 1000, {})
             done = Finished(0, number, start_of, None, 0, OperationStatus.DONE, "", "", 1, 1, 1, 0)
             self.executor.active.finished(done)
-        member = MemberSide(self.outbox, "n2", 1, self.executor, view_of_cib, 1000)
-        assert member.judge_offer("n1", Offer(TERM, 1, NO_TERM)) is Verdict.ACCEPT
+        member = Follower(self.outbox, "n2", 1, self.executor, view_of_cib, 1000)
+        assert member.judge_offer("n1", Offer(TERM, 1, NO_TERM)) is OfferVerdict.ACCEPT
         member.serve_oneself(quorate=True)
         settings = ControllerSettings("n2", 1, "u")
         self.leaving = Leaving(

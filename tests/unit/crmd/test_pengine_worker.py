@@ -12,7 +12,7 @@ from cib.patches.patch import Patch
 from cib.requests import Request
 from cib.typed.initial import empty_document
 from crmd.daemon.pengine_worker import PolicyWorker
-from crmd.events import Schedule, Scheduled, ScheduleFailed
+from crmd.events import Scheduled, ScheduleFailed, ToPolicyEngine
 from ipc.note import Note
 
 ROOT = Path(__file__).parents[3]
@@ -65,9 +65,9 @@ class Bench:
             await self._heard.wait()
         return self.said[-1]
 
-    def question(self, request: int) -> Schedule:
+    def question(self, request: int) -> ToPolicyEngine:
         document = self.document
-        return Schedule(request, 1_700_000_000, document.version, document.configuration_digest())
+        return ToPolicyEngine(request, 1_700_000_000, document.version, document.configuration_digest())
 
     async def close(self) -> None:
         self.task.cancel()

@@ -20,7 +20,7 @@ from crmd.remote_access import session as remote_session
 from crmd.remote_access import users as remote_users
 from crmd.remote_access.client import RemoteConnection
 from crmd.remote_access.files import CA, OWN_CA, SERVER, USERS
-from crmd.remote_access.gate import Gate
+from crmd.remote_access.gate import RemoteListener
 from crmd.remote_access.port import RemotePort
 from crmd.remote_access.users import with_certificate, with_password, without_user
 from crmd.wire import decode_reply, encode
@@ -79,7 +79,7 @@ class Door:
         async def all_of_it() -> T:
             self.loop = asyncio.get_running_loop()
             notes = NoteLog("info", self.log)
-            gate = asyncio.create_task(Gate(self.node.directories, (HOST, self.port), notes).run())
+            gate = asyncio.create_task(RemoteListener(self.node.directories, (HOST, self.port), notes).run())
             try:
                 async with await self.node.api.listen(self.node.directories.crmd_socket):
                     await asyncio.to_thread(self.wait)
@@ -323,7 +323,7 @@ def test_files_that_others_can_read_keep_the_port_closed_until_that_is_put_right
 
     async def a_moment() -> None:
         notes = NoteLog("info", door.log)
-        gate = asyncio.create_task(Gate(door.node.directories, (HOST, door.port), notes).run())
+        gate = asyncio.create_task(RemoteListener(door.node.directories, (HOST, door.port), notes).run())
         await asyncio.sleep(0.1)
         with pytest.raises(ConnectionRefusedError):
             await asyncio.open_connection(HOST, door.port)

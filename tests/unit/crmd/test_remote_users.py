@@ -11,10 +11,17 @@ from crmd.remote_access.limits import (
     STRANGERS_OF_ONE_MAX,
     WAIT_MS,
     WRONG_MAX,
-    Limits,
+    AddressLimits,
     block_of,
 )
-from crmd.remote_access.users import Checked, is_user_name, read_users, with_certificate, with_password, without_user
+from crmd.remote_access.users import (
+    PasswordCache,
+    is_user_name,
+    read_users,
+    with_certificate,
+    with_password,
+    without_user,
+)
 from ipc.units import Milliseconds
 
 SALT = bytes(range(16))
@@ -53,7 +60,7 @@ def test_a_line_that_means_nothing_lets_nobody_in_and_is_told(line: str) -> None
 
 
 def test_a_right_password_that_was_changed_is_wrong_although_it_was_seen() -> None:
-    checked = Checked(b"key")
+    checked = PasswordCache(b"key")
     old = read_users(with_password("", "alice", "old", SALT))
     assert not checked.knows(old, "alice", "old")
     assert checked.matches(old, "alice", "old")
@@ -70,7 +77,7 @@ def test_names_that_access_lists_could_not_hold_are_none(name: str) -> None:
 
 
 def test_strangers_leave_room_for_each_other() -> None:
-    limits = Limits()
+    limits = AddressLimits()
     assert [limits.connects("a") for _ in range(STRANGERS_OF_ONE_MAX)] == [""] * STRANGERS_OF_ONE_MAX
     assert limits.connects("a")
     for number in range(STRANGERS_MAX - STRANGERS_OF_ONE_MAX):
@@ -81,7 +88,7 @@ def test_strangers_leave_room_for_each_other() -> None:
 
 
 def test_those_who_have_logged_in_count_until_they_are_gone() -> None:
-    limits = Limits()
+    limits = AddressLimits()
     for _ in range(CONNECTIONS_MAX):
         assert not limits.connects("a")
         limits.leaves("a")
@@ -92,7 +99,7 @@ def test_those_who_have_logged_in_count_until_they_are_gone() -> None:
 
 
 def test_no_user_of_another_machine_takes_what_others_need() -> None:
-    limits = Limits()
+    limits = AddressLimits()
     for number in range((CONNECTIONS_MAX - STRANGERS_MAX) // OF_ONE_USER_MAX):
         user = f"user{number}"
         assert [limits.logged_in("a", user) for _ in range(OF_ONE_USER_MAX)] == [""] * OF_ONE_USER_MAX
@@ -109,7 +116,7 @@ def test_the_gate_knows_for_whom_no_list_holds() -> None:
 
 
 def test_wrong_logins_in_a_row_make_an_address_wait_and_a_right_one_forgives_them() -> None:
-    limits, now = Limits(), Milliseconds(5)
+    limits, now = AddressLimits(), Milliseconds(5)
     for _ in range(WRONG_MAX - 1):
         limits.refused("a", now)
     limits.logged_in("a", "alice")

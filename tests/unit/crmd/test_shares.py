@@ -13,7 +13,7 @@ from crmd.serving.shares import (
     WATCHES_OF_ONE_MAX,
     NoRoom,
     Seat,
-    Shares,
+    UserQuotas,
 )
 
 OF_ONE, OF_LIMITED = CONNECTIONS_MAX // 8, CONNECTIONS_MAX * 3 // 4
@@ -23,14 +23,14 @@ def seat(who: str, *, since: float = 0.0, trusted: bool = False, silent: bool = 
     return Seat(who, trusted, since, lambda: unread, lambda: None, silent)
 
 
-def fill(shares: Shares, who: str, count: int, *, silent: bool = False) -> list[Seat]:
+def fill(shares: UserQuotas, who: str, count: int, *, silent: bool = False) -> list[Seat]:
     seats = [seat(who, silent=silent) for _ in range(count)]
     assert [shares.enter(one, 0) for one in seats] == [None] * count
     return seats
 
 
 def test_a_user_has_a_share_and_what_is_kept_for_root_is_no_users() -> None:
-    shares = Shares()
+    shares = UserQuotas()
     for number in range(OF_LIMITED // OF_ONE):
         fill(shares, f"user{number}", OF_ONE)
         with pytest.raises(NoRoom, match=f"{OF_ONE} connections of this user"):
@@ -46,7 +46,7 @@ def test_a_user_has_a_share_and_what_is_kept_for_root_is_no_users() -> None:
 
 
 def test_who_never_asked_anything_makes_room_once_somebody_needs_it() -> None:
-    shares = Shares()
+    shares = UserQuotas()
     silent = fill(shares, "alice", OF_ONE, silent=True)
     with pytest.raises(NoRoom):
         shares.enter(seat("alice"), SILENT_S / 2)
@@ -56,7 +56,7 @@ def test_who_never_asked_anything_makes_room_once_somebody_needs_it() -> None:
 
 
 def test_room_is_made_by_the_user_who_has_most() -> None:
-    shares = Shares()
+    shares = UserQuotas()
     few = fill(shares, "few", 1, silent=True)
     for number in range(OF_LIMITED // OF_ONE - 1):
         fill(shares, f"user{number}", OF_ONE)
@@ -66,7 +66,7 @@ def test_room_is_made_by_the_user_who_has_most() -> None:
 
 
 def test_a_connection_that_is_handed_over_counts_for_the_new_user() -> None:
-    shares = Shares()
+    shares = UserQuotas()
     fill(shares, "remote alice", OF_ONE)
     gate = seat("uid 0", trusted=True)
     shares.enter(gate, 0)
@@ -76,7 +76,7 @@ def test_a_connection_that_is_handed_over_counts_for_the_new_user() -> None:
 
 
 def test_open_requests_count_until_they_are_answered_whatever_became_of_the_connection() -> None:
-    shares = Shares()
+    shares = UserQuotas()
     tool, root = seat("alice"), seat("uid 0", trusted=True)
     shares.enter(tool, 0)
     counted = [shares.ask(tool) for _ in range(OPEN_OF_ONE_MAX)]
@@ -91,7 +91,7 @@ def test_open_requests_count_until_they_are_answered_whatever_became_of_the_conn
 
 
 def test_watches_and_unread_answers_are_counted_by_user() -> None:
-    shares = Shares()
+    shares = UserQuotas()
     one, two = seat("alice", unread=UNREAD_OF_ONE_MAX), seat("alice", unread=1)
     shares.enter(one, 0)
     assert not shares.crowded(one)

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from cib.replication.history import start
 from cib.values.version import CibVersion
 from crmd.dc.admission import spared
-from crmd.dc.join import JoinMember, Phase
+from crmd.dc.join import JoinMember, JoinPhase
 from crmd.peer_messages import NO_TERM, JoinRequest, Term
 from crmd.recorded.cib_view import NodeRow
 from heartbeat.messages import Member
@@ -20,7 +20,7 @@ DOWN = NodeRow("n2", 0, 0, expected_member=False, pending=False)
 LOST = NodeRow("n2", 0, 0, expected_member=True, pending=False)
 
 
-def here(name: str, served: Term = LAST, phase: Phase = Phase.CONFIRMED) -> JoinMember:
+def here(name: str, served: Term = LAST, phase: JoinPhase = JoinPhase.CONFIRMED) -> JoinMember:
     point = start(CibVersion(0, 1, 0), "")
     request = JoinRequest(Term(5, 1, "n1"), 1, point, None, (), (), None, stopping=False, cold=False, served=served)
     return JoinMember(Member(name, 1), phase, Milliseconds(0), request)
@@ -50,7 +50,7 @@ def test_nobody_is_spared_when_a_member_has_obeyed_another_dc_since() -> None:
     rows = {"n1": MEMBER, "n2": MEMBER, "n3": HELD}
     assert spared((here("n1"), here("n2", Term(5, 1, "n2"))), rows, tuple(rows), {}) == ()
     assert spared((here("n1"), here("n2", NO_TERM)), rows, tuple(rows), {}) == (), "a new controller, or an old release"
-    assert spared((here("n1"), here("n2", phase=Phase.GONE)), rows, tuple(rows), {}) == ()
+    assert spared((here("n1"), here("n2", phase=JoinPhase.GONE)), rows, tuple(rows), {}) == ()
 
 
 def test_two_nodes_that_lose_each_other_do_not_both_spare_the_other() -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from crmsh.backend import FileBackend
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 
 
@@ -25,7 +25,9 @@ class Ran:
 def run(path: Path, *lines: str, force: bool = False, backend: FileBackend | None = None) -> Ran:
     """Enter lines at the top of the shell; changes that are pending at the end are written."""
     out, err = io.StringIO(), io.StringIO()
-    session = Session(backend or FileBackend(str(path)), force=force, display="plain", out_stream=out, err_stream=err)
+    session = ShellSession(
+        backend or FileBackend(str(path)), force=force, display="plain", out_stream=out, err_stream=err
+    )
     session.path = [LEVEL]
     for number, line in enumerate(lines, 1):
         session.line_number = number

@@ -20,7 +20,7 @@ from crmsh.ground.failure import Failure
 from crmsh.joining.messages import File, Interface
 from crmsh.joining.node_files import FROM_PACEMAKER
 from crmsh.levels.person import refuse_file
-from crmsh.shell.trial import Trial
+from crmsh.shell.trial import DryRunBackend
 from crmsh.tickets import change, tickets
 from heartbeat.ha_cf import parse_ha_cf
 from heartbeat.links_config import Ucast
@@ -289,7 +289,7 @@ def test_a_trial_needs_no_cluster_until_it_reads():
         def read(self):
             raise BackendError(102, "cannot reach the cluster on this node")
 
-    trial = Trial(NoCluster())
+    trial = DryRunBackend(NoCluster())
     refuse_file(SimpleNamespace(backend=trial))
     assert trial.lines() == ["nothing was changed"]
     with pytest.raises(BackendError, match="cannot reach"):

@@ -16,16 +16,16 @@ from msgspec.structs import replace
 from cib.document import Document
 from crmsh.backend import BackendError, FileBackend
 from crmsh.backups import archive, restoring, survivors, taking
-from crmsh.backups.archive import Backup, Origin, SavedFile, from_bytes, to_bytes
+from crmsh.backups.archive import Backup, BackupOrigin, SavedFile, from_bytes, to_bytes
 from crmsh.backups.fitting import fitted
 from crmsh.configuration.plan import plan_of
 from crmsh.ground.failure import Failure
 from crmsh.joining import entering, service
 from crmsh.joining.messages import Interface, Machine
-from crmsh.joining.node_files import Entrance
+from crmsh.joining.node_files import JoinFiles
 from crmsh.levels import cluster_backup
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.placing import stand_ins
 from heartbeat.datagram_seal import DatagramSealer
@@ -60,7 +60,7 @@ ON_THE_MACHINE = {
 NOT_OF_THE_CLUSTER = ("etc/ha.d/before-2026/authkeys", "var/lib/pacekeeper/pengine/pe-input-1.bz2", "root/.ssh/other")
 ETH0 = Interface("eth0", "10.0.0.1", 24, 1500)
 SMALL = Backup(
-    Origin(HERE, 1_700_000_000, "0.1.0", (ETH0,)),
+    BackupOrigin(HERE, 1_700_000_000, "0.1.0", (ETH0,)),
     CIB,
     (SavedFile("config", "ha.cf", HA_CF, 0o644), SavedFile("config", "authkeys", KEYS, 0o600)),
 )
@@ -116,7 +116,7 @@ def test_all_that_the_cluster_needs_comes_back_and_nothing_else(old: Path, tmp_p
     new = tmp_path / "new"
     node = fitted(replace(saved, origin=SMALL.origin), machine(), {}, "file")
     restoring.restore(node.files, saved.origin, directories(new), print, new)
-    Entrance(directories(new)).keep()
+    JoinFiles(directories(new)).keep()
 
     back = files_of(new)
     assert b"ticket_state" not in back.pop("var/lib/pacekeeper/cib/cib.xml")
@@ -273,7 +273,9 @@ def crm(old: Path, monkeypatch: pytest.MonkeyPatch, no_systemd):
 
     def entered(line: str) -> tuple[bool, str]:
         said = io.StringIO()
-        session = Session(Stopped("/nonexistent"), display="plain", out_stream=said, err_stream=said, line_number=1)
+        session = ShellSession(
+            Stopped("/nonexistent"), display="plain", out_stream=said, err_stream=said, line_number=1
+        )
         session.path = [LEVEL]
         return run_line(session, line), said.getvalue()
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from crmsh.backend import FileBackend
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from tests.unit.crmsh.samples import TWO_NODES
@@ -16,15 +16,15 @@ from tests.work import calls_of
 
 
 @pytest.fixture
-def session(tmp_path: Path) -> Session:
+def session(tmp_path: Path) -> ShellSession:
     path = tmp_path / "cib.xml"
     path.write_text(TWO_NODES)
-    session = Session(FileBackend(str(path)), out_stream=io.StringIO(), err_stream=io.StringIO())
+    session = ShellSession(FileBackend(str(path)), out_stream=io.StringIO(), err_stream=io.StringIO())
     session.path = [LEVEL]
     return session
 
 
-def offered(session: Session, line: str) -> list[str]:
+def offered(session: ShellSession, line: str) -> list[str]:
     return [candidate.text for candidate in complete_line(session, line)]
 
 
@@ -74,15 +74,17 @@ def offered(session: Session, line: str) -> list[str]:
         ("nonsense ", []),
     ],
 )
-def test_what_can_stand_at_the_end_of_the_line_is_offered(session: Session, line: str, expected: list[str]) -> None:
+def test_what_can_stand_at_the_end_of_the_line_is_offered(
+    session: ShellSession, line: str, expected: list[str]
+) -> None:
     assert sorted(offered(session, line)) == sorted(expected)
 
 
-def test_parameters_that_an_agent_requires_come_first(session: Session) -> None:
+def test_parameters_that_an_agent_requires_come_first(session: ShellSession) -> None:
     assert offered(session, "configure primitive p Filesystem params ")[:3] == ["device=", "directory=", "fstype="]
 
 
-def test_an_open_quotation_and_an_empty_line_are_no_trouble(session: Session) -> None:
+def test_an_open_quotation_and_an_empty_line_are_no_trouble(session: ShellSession) -> None:
     assert offered(session, 'configure primitive p Dummy params fake="x') == []
     assert "configure" in offered(session, "")
 
@@ -91,7 +93,7 @@ def test_a_thousand_resources_are_completed_at_once(tmp_path: Path) -> None:
     many = "".join(f'<primitive id="r{n}" class="lsb" type="x"/>' for n in range(1000))
     path = tmp_path / "cib.xml"
     path.write_text(TWO_NODES.replace('<primitive id="db"', f'{many}<primitive id="db"'))
-    session = Session(FileBackend(str(path)), out_stream=io.StringIO(), err_stream=io.StringIO())
+    session = ShellSession(FileBackend(str(path)), out_stream=io.StringIO(), err_stream=io.StringIO())
     session.path = [LEVEL]
     assert len(offered(session, "resource stop r")) == 1000
     assert len(offered(session, "configure location l r9")) == 111

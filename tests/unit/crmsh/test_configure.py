@@ -14,7 +14,7 @@ from crmsh.backend import FileBackend
 from crmsh.configuration.commit import Conflict, rebased
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 from tests.unit.crmsh.shell import run
@@ -230,7 +230,7 @@ def test_what_is_taken_out_of_edited_xml_is_removed(cib: Path, monkeypatch: pyte
 
 def test_a_kind_of_object_can_be_shortened_where_a_person_types(cib: Path) -> None:
     out, err = io.StringIO(), io.StringIO()
-    session = Session(FileBackend(str(cib)), display="plain", out_stream=out, err_stream=err, path=[LEVEL])
+    session = ShellSession(FileBackend(str(cib)), display="plain", out_stream=out, err_stream=err, path=[LEVEL])
     assert run_line(session, "configure prop no-quorum-policy=freeze")
     assert '"prop" is accepted as "property"' in err.getvalue()
     assert 'value="freeze"' in cib.read_text()

@@ -10,7 +10,7 @@ import pytest
 from crmsh.backend import FileBackend
 from crmsh.certificates import issue_for_browsers, make_ca
 from crmsh.levels.console_nodes import enable_others
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
@@ -53,7 +53,7 @@ def test_other_nodes_get_the_users_first_and_then_a_console_like_this_one(
     crm = f'#!/bin/sh\ntest -e {root}/$NODE/ha.d/remote/ca.key && echo "https://$NODE:7631 by: crm $*"\n'
     other_machines(root, files, monkeypatch, refusing="beta", programs={"crm": crm})
     out, err = io.StringIO(), io.StringIO()
-    session = Session(FileBackend(str(cib)), out_stream=out, err_stream=err)
+    session = ShellSession(FileBackend(str(cib)), out_stream=out, err_stream=err)
     with pytest.raises(CommandError, match="the console does not run on beta; there: crm console enable"):
         enable_others(session, ["7631", "--behind", "10.0.0.1"])
     assert "https://gamma:7631 by: crm console enable 7631 --behind 10.0.0.1" in out.getvalue()

@@ -13,7 +13,7 @@ from crmsh.agents import agent_process, metadata
 from crmsh.backend import FileBackend
 from crmsh.configuration.verify import verify_cib
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from tests.unit.crmsh.samples import TWO_NODES
@@ -146,7 +146,9 @@ def test_a_person_is_asked_for_what_is_missing(cib: Path) -> None:
         return next(answers)
 
     out, err = io.StringIO(), io.StringIO()
-    session = Session(FileBackend(str(cib)), display="plain", interactive=True, out_stream=out, err_stream=err, ask=ask)
+    session = ShellSession(
+        FileBackend(str(cib)), display="plain", interactive=True, out_stream=out, err_stream=err, ask=ask
+    )
     session.path = [LEVEL]
     run_line(session, "cluster fence-setup")
     assert not session.failed, err.getvalue()
@@ -156,7 +158,7 @@ def test_a_person_is_asked_for_what_is_missing(cib: Path) -> None:
 
 
 def test_agents_and_their_parameters_are_completed(cib: Path) -> None:
-    session = Session(FileBackend(str(cib)))
+    session = ShellSession(FileBackend(str(cib)))
     session.path = [LEVEL]
     assert "fence_outlets" in [each.text for each in complete_line(session, "cluster fence-setup fence_o")]
     found = [each.text for each in complete_line(session, "cluster fence-setup fence_board ip=1 ")]

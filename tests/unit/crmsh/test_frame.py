@@ -12,7 +12,7 @@ import pytest
 
 import crmsh
 from crmd.client_errors import ClientError
-from crmsh.caller.frame import COMMON, Call, Tool, run
+from crmsh.caller.frame import COMMON, Tool, ToolCall, run
 from crmsh.ground.failure import Failure
 from crmsh.ground.options import NONE, REQUIRED, VERSION_LINE, Option, UsageError
 from crmsh.tools import (
@@ -64,7 +64,7 @@ MAINS = {
 }
 
 
-def hello(call: Call) -> int:
+def hello(call: ToolCall) -> int:
     if call.as_xml:
         call.root.add("greeting", to=call.given.get("word", "all"))
     call.say("hello\n")
@@ -72,7 +72,7 @@ def hello(call: Call) -> int:
 
 
 def failing(error: Exception) -> int:
-    def body(call: Call) -> int:
+    def body(call: ToolCall) -> int:
         raise error
 
     return run(TOOL, [], body)
@@ -109,7 +109,7 @@ def test_an_error_is_told_on_standard_error_and_in_xml_in_the_answer(capsys: Cap
     assert failing(ClientError(102, "it does not run")) == 102
     assert capsys.readouterr().err == "tool: it does not run\n"
 
-    def body(call: Call) -> int:
+    def body(call: ToolCall) -> int:
         raise Failure(105, "no such thing", ("look elsewhere",))
 
     assert run(TOOL, ["--output-as=xml"], body) == 105
@@ -160,7 +160,7 @@ def test_an_answer_that_does_not_fit_on_the_disk_is_told_in_a_sentence(lines: in
 
 
 def test_an_interrupted_tool_says_so_by_its_status() -> None:
-    def body(call: Call) -> int:
+    def body(call: ToolCall) -> int:
         raise KeyboardInterrupt
 
     assert run(TOOL, [], body) == 130

@@ -14,7 +14,7 @@ from crmd.serving.audit import ended
 from crmsh.history.done import Orders
 from crmsh.history.happening import Happening, joined
 from crmsh.history.kept_file import KeptFile, kept_at
-from crmsh.history.log_entry import Entry
+from crmsh.history.log_entry import LogEntry
 from crmsh.history.log_files import with_rotated
 from crmsh.history.log_window import newest
 from crmsh.history.telling import tell
@@ -48,10 +48,10 @@ def test_orders_are_told_as_deeds(orders: str, words: str) -> None:
     assert told.words() == words
 
 
-def entry(second: float, note: Note, node: str = "n1") -> Entry:
+def entry(second: float, note: Note, node: str = "n1") -> LogEntry:
     """A note as it is read from a log."""
     fields = {name: str(value) for name, value in note.fields.items()}
-    return Entry(BEGAN + second, node, render(note), note.level, note.text, "crmd", note.event, fields)
+    return LogEntry(BEGAN + second, node, render(note), note.level, note.text, "crmd", note.event, fields)
 
 
 def test_a_transition_ends_where_its_end_is_though_that_comes_later() -> None:

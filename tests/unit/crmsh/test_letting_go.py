@@ -13,7 +13,7 @@ from crmd.client import Client
 from crmsh.backend import FileBackend
 from crmsh.configuration.letting_go import let_go
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import Ran, run
@@ -99,7 +99,7 @@ def test_a_person_is_asked_once(cib: Path, answer: str, committed: bool) -> None
         questions.append(question)
         return answer
 
-    session = Session(Cluster(str(cib)), display="plain", out_stream=io.StringIO(), err_stream=io.StringIO())
+    session = ShellSession(Cluster(str(cib)), display="plain", out_stream=io.StringIO(), err_stream=io.StringIO())
     session.path, session.interactive, session.ask = [LEVEL], True, ask
     for line in ("configure", "erase", NO_FENCING, "commit"):
         run_line(session, line)

@@ -9,7 +9,7 @@ from lxml import etree
 
 from crmsh.configuration.plan import explanation_of, plan_of
 from crmsh.configuration.verify import verify_cib
-from crmsh.ground.envelope import Tag
+from crmsh.ground.envelope import XmlTag
 from crmsh.status.health import findings
 from crmsh.status.options import ShowOptions
 from crmsh.status.reader import read_status
@@ -56,7 +56,7 @@ def test_the_status_shows_them_as_not_run() -> None:
 
 
 def test_the_status_as_xml_has_them_as_what_nobody_manages() -> None:
-    answer = Tag("answer")
+    answer = XmlTag("answer")
     add_status(answer, read_status(CIB.encode()), ShowOptions(sections={"resources"}, inactive=True))
     resources = etree.fromstring("\n".join(answer.lines()))[0]
     assert [(each.tag, each.get("id"), each.get("managed")) for each in resources] == [

@@ -10,7 +10,7 @@ from lxml import etree
 from bench.generated import cluster, without
 from crmsh.backend import FileBackend
 from crmsh.levels.dispatch import leave_all, run_line
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 
 RESOURCES = 40
@@ -34,7 +34,7 @@ CHANGING = (
 
 
 def session_on(path):
-    return Session(FileBackend(str(path)), out_stream=io.StringIO(), err_stream=io.StringIO(), path=[LEVEL])
+    return ShellSession(FileBackend(str(path)), out_stream=io.StringIO(), err_stream=io.StringIO(), path=[LEVEL])
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ from crmsh.ground.options import UsageError, named_values
 from crmsh.levels.committing import report_problems
 from crmsh.levels.configure import enter_line
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell import crm
 from ipc import exit_codes
@@ -164,7 +164,7 @@ def test_the_preferred_pager_shows_what_is_longer_than_the_screen(
     pager.write_text(f"#!/bin/sh\ncat > {tmp_path}/paged\n")
     pager.chmod(0o755)
     screen = Screen()
-    session = Session(FileBackend(str(cib)), display="plain", out_stream=screen, path=[LEVEL])
+    session = ShellSession(FileBackend(str(cib)), display="plain", out_stream=screen, path=[LEVEL])
     session.prefer("pager", str(pager))
     session.out("short\n" * 20)
     assert screen.getvalue() == "short\n" * 20
@@ -186,7 +186,7 @@ class Live(FileBackend):
 
 def test_agents_are_asked_when_and_as_strictly_as_preferred(cib: Path, tmp_path: Path) -> None:
     err = io.StringIO()
-    session = Session(Live(str(cib)), display="plain", err_stream=err, interactive=True, path=[LEVEL])
+    session = ShellSession(Live(str(cib)), display="plain", err_stream=err, interactive=True, path=[LEVEL])
 
     def said(work: Callable[[], object]) -> str:
         err.seek(err.truncate(0))
@@ -207,14 +207,14 @@ def test_agents_are_asked_when_and_as_strictly_as_preferred(cib: Path, tmp_path:
 
 def test_agents_are_asked_about_a_file_too_but_keep_nothing_from_it(cib: Path) -> None:
     err = io.StringIO()
-    session = Session(FileBackend(str(cib)), display="plain", err_stream=err, interactive=True, path=[LEVEL])
+    session = ShellSession(FileBackend(str(cib)), display="plain", err_stream=err, interactive=True, path=[LEVEL])
     enter_line(session, "primitive own ocf:pacekeeper:IPaddr2")
     assert "WARNING: primitive 'own': the agent needs the parameter 'ip'" in err.getvalue()
     assert not report_problems(session)
 
 
 def test_a_preferred_user_and_wait_hold_at_once(conf: Path) -> None:
-    session = Session(LiveBackend(), path=[LEVEL])
+    session = ShellSession(LiveBackend(), path=[LEVEL])
     before = session.backend
     run_line(session, "options wait yes")
     assert session.wait
@@ -248,7 +248,7 @@ def test_words_are_read_as_names_with_values() -> None:
 def test_a_command_that_was_typed_too_early_is_no_answer() -> None:
     answers = iter(["resource status", "y"])
     err = io.StringIO()
-    session = Session(FileBackend("/dev/null"), interactive=True, ask=lambda _: next(answers), err_stream=err)
+    session = ShellSession(FileBackend("/dev/null"), interactive=True, ask=lambda _: next(answers), err_stream=err)
     assert session.confirm("Commit?")
     assert "Please answer y or n" in err.getvalue()
     session.ask = lambda _: ""

@@ -16,7 +16,7 @@ from crmsh.actions.moving import ban, lifetime_end
 from crmsh.actions.relocating import Constrained, check_move, keep_from, move, settle
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.test_current_work import under_way
@@ -81,7 +81,7 @@ def test_commands_whose_effect_did_not_come_end_with_an_error(tmp_path: Path) ->
     off, on = 'in_ccm="false" crmd="offline" join="down" expected="down"', 'in_ccm="true" crmd="online" join="member"'
     path.write_text(TWO_NODES.replace(off, f'{on} expected="member"'))
     told = io.StringIO()
-    session = Session(Cluster(path), display="plain", out_stream=io.StringIO(), err_stream=told)
+    session = ShellSession(Cluster(path), display="plain", out_stream=io.StringIO(), err_stream=told)
     session.path = [LEVEL]
     assert not run_line(session, "resource move site beta")
     assert "ERROR: 'site' was not moved to beta: 'site' runs on alpha; the constraint was removed" in told.getvalue()
@@ -121,7 +121,7 @@ def test_a_cleanup_waits_for_what_is_under_way_as_long_as_that_may_take(tmp_path
     path = tmp_path / "cib.xml"
     path.write_text(under_way("start", int(time.time()) - 20))
     told = io.StringIO()
-    session = Session(Cleaning(path), display="plain", out_stream=io.StringIO(), err_stream=told)
+    session = ShellSession(Cleaning(path), display="plain", out_stream=io.StringIO(), err_stream=told)
     session.path = [LEVEL]
     for name in ("site", "db"):
         assert run_line(session, f"resource cleanup {name}")

@@ -13,7 +13,7 @@ import pytest
 from crmd.remote_access.files import CA, SERVER, USERS, client_context, server_context, users_of
 from crmsh.backend import FileBackend
 from crmsh.certificates import fingerprint, issue, make_ca
-from crmsh.levels.framework import CommandError, Session
+from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.remote import password
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES
@@ -78,7 +78,7 @@ def test_a_password_is_read_from_standard_input_but_not_from_among_commands(
     cib: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(sys, "stdin", io.StringIO("secret\n\n"))
-    session = Session(FileBackend(str(cib)), display="plain", err_stream=io.StringIO())
+    session = ShellSession(FileBackend(str(cib)), display="plain", err_stream=io.StringIO())
     password(session, ["alice"])
     users = users_of(cib.parent / "remote")
     assert users.passwords["alice"].matches("secret")

@@ -13,9 +13,9 @@ import pytest
 
 from cib.values.parameter_digests import FEATURE_SET, operation_digest, secure_digest
 from crmsh.ground.failure import Failure
-from crmsh.history.decision import Decision
+from crmsh.history.decision import ReplayedDecision
 from crmsh.history.kept_inputs import kept_input
-from crmsh.history.log_entry import Entry
+from crmsh.history.log_entry import LogEntry
 from crmsh.history.source import unpack
 from crmsh.report.findings import Findings
 from crmsh.report.masking import Masking
@@ -144,9 +144,9 @@ def test_the_classic_s_has_no_value_unless_a_word_is_left_over() -> None:
     assert (both.patterns, both.destination) == (("pin*",), "/tmp/x")
 
 
-def view(at: float, node: str, members: str) -> Entry:
+def view(at: float, node: str, members: str) -> LogEntry:
     """A view that a node installed."""
-    return Entry(at, node, "", "notice", "", "heartbeat", "view.installed", {"members": members})
+    return LogEntry(at, node, "", "notice", "", "heartbeat", "view.installed", {"members": members})
 
 
 def test_a_split_is_told_with_both_sides_and_how_long_it_lasted() -> None:
@@ -214,7 +214,7 @@ def test_a_masked_input_is_decided_about_as_it_was(tmp_path: Path) -> None:
         path = tmp_path / "pe-input-0"
         path.write_bytes(Masking().document(document))
         assert SECRET.encode() not in path.read_bytes()
-        return Decision(kept_input(path, "n1")).words()
+        return ReplayedDecision(kept_input(path, "n1")).words()
 
     assert plans(size=1) == []
     assert plans(size=2) == ["restart db on n1"]

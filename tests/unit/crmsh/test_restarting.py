@@ -8,7 +8,7 @@ import pytest
 
 from crmd.client import ClientError
 from crmsh.actions.editing import ActionError
-from crmsh.actions.restarting import Step, Told, restart
+from crmsh.actions.restarting import RestartStep, Told, restart
 from crmsh.backend import FileBackend
 from crmsh.ground.remedy import Remedy, remedy
 from ipc import exit_codes
@@ -47,7 +47,7 @@ def test_a_restart_stops_waits_and_starts_again_as_it_was(file: Path) -> None:
     told: list[Told] = []
     cluster = Cluster(file)
     restart(cluster, ["db"], told.append)
-    assert told == [Step("stopping", ("db",)), Step("starting", ("db",))]
+    assert told == [RestartStep("stopping", ("db",)), RestartStep("starting", ("db",))]
     assert cluster.waits == [True, False]
     assert "target-role" not in file.read_text()
 

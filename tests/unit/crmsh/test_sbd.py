@@ -10,7 +10,7 @@ import pytest
 from crmsh.actions import sbd
 from crmsh.backend import FileBackend
 from crmsh.levels import sbd as level
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from stonith.sbd import read_settings
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
@@ -104,7 +104,7 @@ def test_a_single_command_on_a_terminal_asks_before_it_overwrites(root: Path, mo
     for stream in (sys.stdin, sys.stdout):
         monkeypatch.setattr(stream, "isatty", lambda: True)
     monkeypatch.setattr("builtins.input", lambda question: questions.append(question) or "y")
-    level.device(Session(FileBackend(str(root / "cib.xml"))), ["add", f"{root}/one"])
+    level.device(ShellSession(FileBackend(str(root / "cib.xml"))), ["add", f"{root}/one"])
     assert questions == [f"All that is on {root}/one will be lost. Go on? (y/n) "]
     assert f'SBD_DEVICE="{root}/one"' in (root / "alpha/default/sbd").read_text()
 

@@ -8,7 +8,7 @@ from xml.etree import ElementTree
 import pytest
 
 from cib.document import Document
-from crmsh.ground.envelope import Tag
+from crmsh.ground.envelope import XmlTag
 from crmsh.simulation.details import Details
 from crmsh.simulation.summary import summarize
 from crmsh.simulation.xml_output import XmlWriter
@@ -137,7 +137,7 @@ def test_what_changes_is_told_with_where_from_where_to_and_in_which_roles(
     cluster = read_cluster(unpack_element(root), now)
     decide(cluster)
     build_graph(cluster)
-    tag = Tag("x")
+    tag = XmlTag("x")
     XmlWriter(tag).summary(summarize(cluster))
     told = [
         {name: value for name, value in change.attributes.items() if name != "reason"} for change in tag.below[0].below
@@ -153,7 +153,7 @@ def test_a_node_that_is_fenced_is_told_with_the_reason() -> None:
     cluster = read_cluster(unpack_element(root), now)
     decide(cluster)
     build_graph(cluster)
-    tag = Tag("x")
+    tag = XmlTag("x")
     XmlWriter(tag).summary(summarize(cluster))
     assert tag.below[0].below[0].attributes == {
         "task": "Fence (reboot)", "node": "n2", "reason": "peer is no longer part of the cluster",
@@ -181,7 +181,7 @@ def test_a_directory_is_processed_file_by_file_with_the_time_of_each(lab: Lab) -
 def test_an_instance_too_many_is_shown_in_its_clone_as_removed() -> None:
     history = "history n1 p:0 start 0\nhistory n1 p:1 stop 0"
     root, now = build(f"node n1\nnode n2\nprimitive p ocf:heartbeat:Dummy\nclone c p meta clone-max=1\n{history}")
-    tag = Tag("status")
+    tag = XmlTag("status")
     Details(root, now, attributes=False, failcounts=False).add_to(tag)
     (clone,) = next(part for part in tag.below if part.name == "resources").below
     assert [(item.attributes["role"], item.attributes["removed"]) for item in clone.below] == [
@@ -197,7 +197,7 @@ GUEST = (
 
 def test_the_connection_of_a_guest_is_a_resource_in_xml_and_no_line_of_the_text() -> None:
     root, now = build(GUEST)
-    tag = Tag("status")
+    tag = XmlTag("status")
     Details(root, now, attributes=False, failcounts=False).add_to(tag)
     resources = next(part for part in tag.below if part.name == "resources").below
     assert [item.attributes["id"] for item in resources] == ["vm", "guest"]

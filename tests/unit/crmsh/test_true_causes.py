@@ -7,7 +7,7 @@ import pytest
 from cib.document import Document
 from crmsh.agents.metadata import parse_metadata
 from crmsh.configuration.verify import verify_cib
-from crmsh.history.log_entry import Entry
+from crmsh.history.log_entry import LogEntry
 from crmsh.history.telling import tell
 from heartbeat.messages import unheard
 from ipc.complaint import complaint
@@ -80,7 +80,7 @@ def test_history_calls_an_attempt_an_attempt():
         ("transition.over", "transition 7 is over (aborted), 0 actions not done", one),
     ]
     entries = [
-        Entry(at=n, node="n1", process="crmd", level="warning", text=text, event=event, fields=fields, line="")
+        LogEntry(at=n, node="n1", process="crmd", level="warning", text=text, event=event, fields=fields, line="")
         for n, (event, text, fields) in enumerate(lines)
     ]
     (run,) = (each for each in tell("n1", entries, list) if each.kind == "transition")

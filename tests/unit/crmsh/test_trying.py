@@ -14,7 +14,7 @@ from cib.replication.history import extend
 from cib.store import Store
 from crmsh.backend import FileBackend
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.crm import main
 from ipc.directories import STATE_VARIABLE
@@ -131,7 +131,7 @@ def test_a_person_is_told_what_the_cluster_does_on_account_of_a_command(
         live = True
 
     err = io.StringIO()
-    session = Session(Cluster(str(cib)), display="plain", out_stream=io.StringIO(), err_stream=err, path=[LEVEL])
+    session = ShellSession(Cluster(str(cib)), display="plain", out_stream=io.StringIO(), err_stream=err, path=[LEVEL])
     session.interactive = interactive
     assert run_line(session, "resource stop db")
     assert ("INFO: the cluster will stop vip on alpha" in err.getvalue()) is told

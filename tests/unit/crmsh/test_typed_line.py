@@ -12,7 +12,7 @@ import pytest
 from crmsh.agents.metadata import AgentMetadata
 from crmsh.backend import FileBackend
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.interactive import AgentsAsked, DiscreetHistory
 from crmsh.shell.typed_line import LINES_MAX, remark, spans
@@ -20,10 +20,10 @@ from tests.unit.crmsh.samples import TWO_NODES
 
 
 @pytest.fixture
-def session(tmp_path: Path) -> Session:
+def session(tmp_path: Path) -> ShellSession:
     path = tmp_path / "cib.xml"
     path.write_text(TWO_NODES)
-    session = Session(FileBackend(str(path)), out_stream=io.StringIO(), err_stream=io.StringIO())
+    session = ShellSession(FileBackend(str(path)), out_stream=io.StringIO(), err_stream=io.StringIO())
     session.path = [LEVEL]
     return session
 
@@ -39,7 +39,7 @@ def session(tmp_path: Path) -> Session:
         ("configure primitive p Dummy params a=1 op monitor role=Mastr ", "role=Mastr", "did you mean 'Master'?"),
     ],
 )
-def test_the_first_mistake_is_marked(session: Session, line: str, word: str, text: str) -> None:
+def test_the_first_mistake_is_marked(session: ShellSession, line: str, word: str, text: str) -> None:
     said = remark(session, line)
     assert said.is_mistake
     assert line[said.start :].startswith(word)
@@ -68,14 +68,14 @@ def test_the_first_mistake_is_marked(session: Session, line: str, word: str, tex
         ("", ""),
     ],
 )
-def test_where_nothing_is_wrong_the_word_under_way_is_explained(session: Session, line: str, text: str) -> None:
+def test_where_nothing_is_wrong_the_word_under_way_is_explained(session: ShellSession, line: str, text: str) -> None:
     said = remark(session, line)
     assert not said.is_mistake
     assert text in said.text
     assert bool(text) == bool(said.text)
 
 
-def test_lines_that_a_backslash_joins_are_one_line(session: Session) -> None:
+def test_lines_that_a_backslash_joins_are_one_line(session: ShellSession) -> None:
     run_line(session, "configure")
     text = "primitive p Dummy \\\n op monitor \\\n role=Mastr interval=1s \nrsc_defaults x=1"
     styles = {text[span.start : span.end]: span.style for span in spans(session, text)}
@@ -108,7 +108,7 @@ def test_an_agent_that_takes_its_time_keeps_nobody_waiting(monkeypatch: pytest.M
     assert len(ready) == 1
 
 
-def test_what_was_read_is_read_again_unless_something_was_done_to_it(session: Session, tmp_path: Path) -> None:
+def test_what_was_read_is_read_again_unless_something_was_done_to_it(session: ShellSession, tmp_path: Path) -> None:
     assert "new" not in session.copy.names()
     (tmp_path / "cib.xml").write_text(TWO_NODES.replace('id="db"', 'id="new"'))
     session.renew(age_s=60)

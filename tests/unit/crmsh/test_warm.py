@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from crmsh import warm
-from crmsh.warm.call import Input
+from crmsh.warm.call import CallerInput
 
 ROOT = Path(warm.__file__).parent.parent.parent
 WAIT_S = 120.0
@@ -178,7 +178,10 @@ def test_reading_what_never_ends_is_ended_by_a_signal() -> None:
 
     before = signal.signal(signal.SIGALRM, heard)
     try:
-        with open("/dev/zero", "rb") as endless, io.BufferedReader(Input(endless.fileno(), closefd=False)) as stream:
+        with (
+            open("/dev/zero", "rb") as endless,
+            io.BufferedReader(CallerInput(endless.fileno(), closefd=False)) as stream,
+        ):
             signal.setitimer(signal.ITIMER_REAL, 0.01)
             with pytest.raises(InterruptedError):
                 stream.read()

@@ -16,14 +16,14 @@ from crmsh.backend import FileBackend
 from crmsh.configuration.agents_check import check_installed_agents
 from crmsh.configuration.verify import verify_cib
 from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.levels.wizards import run as run_wizard
 from crmsh.shell.completion import complete_line
 from crmsh.wizards import finding
 from crmsh.wizards.definition import load, names, slots
 from crmsh.wizards.describing import preparations
-from crmsh.wizards.filling import Refused, fill
+from crmsh.wizards.filling import WizardError, fill
 from crmsh.wizards.placing import place
 from crmsh.wizards.values import KINDS, is_valid
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
@@ -53,7 +53,7 @@ def test_what_a_wizard_makes_of_its_examples_passes_all_checks(name: str, everyt
     place(copy, fill(wizard, given))
     reports = [*verify_cib(to_line(copy.cib).encode()), *check_installed_agents(copy.cib)]
     assert [report.sentence() for report in reports] == []
-    with pytest.raises(Refused, match="is in use by"):
+    with pytest.raises(WizardError, match="is in use by"):
         place(copy, fill(wizard, given))
 
 
@@ -132,7 +132,7 @@ def dialog(cib: Path, answers: list[str], *arguments: str, agree: bool = False) 
         questions.append(question)
         return answers[len(questions) - 1]
 
-    session = Session(FileBackend(str(cib)), display="plain", interactive=True, ask=ask, agree=agree)
+    session = ShellSession(FileBackend(str(cib)), display="plain", interactive=True, ask=ask, agree=agree)
     session.path = [LEVEL]
     run_wizard(session, list(arguments))
     return questions, cib.read_text()
@@ -182,7 +182,7 @@ def test_programs_get_a_value_on_each_line_and_errors_as_values_too(cib: Path) -
 
 
 def test_wizards_their_parameters_and_values_are_completed(cib: Path) -> None:
-    session = Session(FileBackend(str(cib)), path=[LEVEL])
+    session = ShellSession(FileBackend(str(cib)), path=[LEVEL])
 
     def candidates(line: str) -> list[str]:
         return [candidate.text for candidate in complete_line(session, line)]

@@ -38,16 +38,16 @@ from heartbeat.node import HeartbeatNode
 from heartbeat.packets import Packet
 from heartbeat.supervision.events import (
     ChildAttached,
+    EndHeartbeat,
     ExecutorReported,
-    Exit,
     ProcessExited,
     ProcessStarted,
     StartProcess,
     StopNodeAsked,
+    TellExecutor,
     ToController,
-    ToExecutor,
 )
-from heartbeat.tiebreak.known import Ties
+from heartbeat.tiebreak.known import Tiebreakers
 from heartbeat.timing import Timing
 from ipc.supervision import ExecutorState, StopEverything
 from ipc.timers import CancelTimer, SetTimer, TimerFired
@@ -88,7 +88,7 @@ class Host:
     history: list[View | None] = field(default_factory=list)
     """The views in order; None: left it, or crashed."""
     quorum: Quorum | None = None
-    exited: Exit | None = None
+    exited: EndHeartbeat | None = None
     highest_installed: int = 0
 
 
@@ -108,7 +108,7 @@ class Cluster:
     ) -> None:
         self.random = Random(seed)
         self.settings = settings
-        self.ties = Ties()
+        self.ties = Tiebreakers()
         self.now = Milliseconds(1000)
         self.network = Network()
         self.hosts = {name: Host(name) for name in names}
@@ -283,7 +283,7 @@ class Cluster:
                 self._plan(host, busy + self.random.randint(*self.fsync_ms), effect)
             case ToController(message):
                 self._tell(host, message)
-            case ToExecutor(StopEverything()):
+            case TellExecutor(StopEverything()):
                 self._plan(host, 5, ExecutorReported(ExecutorState(empty=True, settled=True)))
                 self._plan(host, 6, ProcessExited("lrmd", 100, "exit code 0"))
             case StartProcess(process):
@@ -292,7 +292,7 @@ class Cluster:
                 self._plan(host, 40, ChildAttached(process, pid))
                 if process == "lrmd":
                     self._plan(host, 41, ExecutorReported(host.executor))
-            case Exit():
+            case EndHeartbeat():
                 self._log(host.name, f"exits: {effect.reason}")
                 host.exited, host.node = effect, None
                 host.boots += 1

@@ -4,8 +4,8 @@ from collections.abc import Iterable
 
 from heartbeat.events import AddressAnswered, ArbiterSaid, AskArbiter, ControllerSaid, Effect
 from heartbeat.messages import Member, StillHere
-from heartbeat.tiebreak.arbiter import Arbiter, Vote
-from heartbeat.tiebreak.known import Ties
+from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
+from heartbeat.tiebreak.known import Tiebreakers
 from heartbeat.tiebreak.messages import Ask
 from ipc.units import Milliseconds
 from tests.unit.heartbeat.cluster import Cluster, Host
@@ -18,11 +18,11 @@ PING_MS = 200
 class Pair(Cluster):
     """The arbiter and the address are places in the network, too: `cut` takes their names."""
 
-    def __init__(self, ties: Ties, seed: int = 0, *, fencing: bool = False) -> None:
+    def __init__(self, ties: Tiebreakers, seed: int = 0, *, fencing: bool = False) -> None:
         super().__init__(NODES, seed)
         self.ties = ties
         self.fencing = fencing
-        self.votes: dict[str, Vote] = {}
+        self.votes: dict[str, CastingVote] = {}
         """On the arbiter's disk."""
         self._arbiter_life = 100
         self.arbiter: Arbiter | None = None
@@ -99,10 +99,10 @@ class Pair(Cluster):
             self._plan(host, 2 + self.random.randint(*self.network.delay_ms), ArbiterSaid(answer))
 
 
-TIES = {"neither": Ties(), "ping": Ties(pings=True), "arbiter": Ties(arbiter=ARBITER)}
+TIES = {"neither": Tiebreakers(), "ping": Tiebreakers(pings=True), "arbiter": Tiebreakers(arbiter=ARBITER)}
 
 
-def outcome(ties: Ties, *strikes: str, seed: int = 0) -> str:
+def outcome(ties: Tiebreakers, *strikes: str, seed: int = 0) -> str:
     """Who serves when these things have happened to two nodes, one after the other."""
     pair = Pair(ties, seed)
     pair.together()

@@ -4,15 +4,15 @@ from heartbeat.agreement import Agreed, Agreement, RoundFailed
 from heartbeat.events import DurableState, Persist, SendDatagram
 from heartbeat.messages import Member, View
 from heartbeat.packets import Accept, Install, Packet, Propose, Refuse, ViewId, Withdraw
-from heartbeat.promises import RESERVE, Promises
+from heartbeat.promises import RESERVE, DurablePromises
 from ipc.units import Milliseconds
 
 A, B, C = (Member(name, 1) for name in "abc")
 NOW = Milliseconds(1000)
 
 
-def node(me: Member = A, voted: int = 0, synced: bool = True) -> tuple[Agreement, Promises]:
-    promises = Promises(DurableState(generation=0, voted=voted))
+def node(me: Member = A, voted: int = 0, synced: bool = True) -> tuple[Agreement, DurablePromises]:
+    promises = DurablePromises(DurableState(generation=0, voted=voted))
     persist = promises.begin_life()
     if synced:
         promises.persisted(persist.token)

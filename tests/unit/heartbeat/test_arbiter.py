@@ -3,8 +3,8 @@
 import msgspec
 
 from heartbeat.messages import Member
-from heartbeat.tiebreak.arbiter import FRESH_MS, HEARD_MS, Arbiter, Vote
-from heartbeat.tiebreak.messages import Answer, Ask
+from heartbeat.tiebreak.arbiter import FRESH_MS, HEARD_MS, Arbiter, CastingVote
+from heartbeat.tiebreak.messages import ArbiterAnswer, Ask
 from ipc.units import Milliseconds
 
 ME = Member("third", 7)
@@ -12,8 +12,8 @@ PAIR = "a b"
 
 
 class Bench:
-    def __init__(self, votes: dict[str, Vote] | None = None) -> None:
-        self.arbiter = Arbiter(ME, {PAIR: Vote()} if votes is None else votes, Milliseconds(0))
+    def __init__(self, votes: dict[str, CastingVote] | None = None) -> None:
+        self.arbiter = Arbiter(ME, {PAIR: CastingVote()} if votes is None else votes, Milliseconds(0))
         self.now = Milliseconds(1000)
         self.sequence = 0
 
@@ -67,18 +67,18 @@ def test_a_vote_moves_where_the_holder_is_off_for_certain_and_not_heard() -> Non
 
 
 def test_what_was_sent_to_an_arbiter_before_this_one_changes_nothing() -> None:
-    bench = Bench({PAIR: Vote("a", 5)})
+    bench = Bench({PAIR: CastingVote("a", 5)})
     assert bench.ask("a", wants=False, arbiter=6) == ""
-    assert bench.arbiter.votes == {PAIR: Vote("a", 5)}
+    assert bench.arbiter.votes == {PAIR: CastingVote("a", 5)}
 
 
 def test_an_arbiter_that_was_restarted_does_not_say_that_it_misses_who_has_the_vote() -> None:
-    bench = Bench({PAIR: Vote("a", 5)})
+    bench = Bench({PAIR: CastingVote("a", 5)})
     question = Ask(Member("b", 1), 1, ME.generation, ("a", "b"), 5, 0, wants=True, holds=False, down=False)
     answer = bench.arbiter.asked(question, Milliseconds(HEARD_MS - 1))
-    assert answer == Answer(ME, 1, "a", heard=True)
+    assert answer == ArbiterAnswer(ME, 1, "a", heard=True)
     answer = bench.arbiter.asked(msgspec.structs.replace(question, sequence=2), Milliseconds(HEARD_MS))
-    assert answer == Answer(ME, 2, "a", heard=False)
+    assert answer == ArbiterAnswer(ME, 2, "a", heard=False)
 
 
 def test_old_questions_are_not_answered() -> None:

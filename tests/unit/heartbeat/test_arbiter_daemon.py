@@ -12,7 +12,7 @@ from heartbeat.datagram_seal import SALT_BYTES, DatagramOpener, DatagramSealer
 from heartbeat.messages import Member
 from heartbeat.pings import Pings
 from heartbeat.tiebreak.arbiter_daemon import Served, read_kept
-from heartbeat.tiebreak.messages import Answer, Ask
+from heartbeat.tiebreak.messages import ArbiterAnswer, Ask
 
 KEY = Key(1, "sha256", b"a-secret")
 KEYS = AuthKeys(KEY, {1: KEY})
@@ -28,13 +28,13 @@ class Node:
         self.arbiter = 0
         self.sequence = 0
 
-    def ask(self, served: Served, sender: Member = ME) -> Answer | None:
+    def ask(self, served: Served, sender: Member = ME) -> ArbiterAnswer | None:
         self.sequence += 1
         question = Ask(sender, self.sequence, self.arbiter, ("a", "b"), 3, 3, wants=True, holds=True, down=False)
         said = served.answer(self.sealer.seal(msgspec.msgpack.encode(question)), "test")
         if said is None:
             return None
-        answer = msgspec.msgpack.decode(self.opener.open(said, "arbiter").payload, type=Answer)
+        answer = msgspec.msgpack.decode(self.opener.open(said, "arbiter").payload, type=ArbiterAnswer)
         self.arbiter = answer.sender.generation
         return answer
 

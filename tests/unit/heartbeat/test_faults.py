@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from heartbeat.agreement import Agreement
 from heartbeat.events import Persist
 from heartbeat.membership import Membership
-from heartbeat.promises import Promises
+from heartbeat.promises import DurablePromises
 from tests.seeds import FULL
 from tests.unit.heartbeat.faults import live_through
 
@@ -29,8 +29,8 @@ def test_a_history_that_failed_once_stays_good(seed: int) -> None:
 
 
 def votes_without_disk(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Promises, "covers", lambda promises, number: True)
-    monkeypatch.setattr(Promises, "reserve", lambda promises, number: [])
+    monkeypatch.setattr(DurablePromises, "covers", lambda promises, number: True)
+    monkeypatch.setattr(DurablePromises, "reserve", lambda promises, number: [])
 
 
 def votes_twice_for_a_number(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -38,12 +38,12 @@ def votes_twice_for_a_number(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def uses_a_generation_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    def begin_life(promises: Promises) -> Persist:
+    def begin_life(promises: DurablePromises) -> Persist:
         asked = promises.asked
         state = replace(asked, generation=max(1, asked.generation), voted=asked.voted + 16)
         return promises._save(state)  # noqa: SLF001
 
-    monkeypatch.setattr(Promises, "begin_life", begin_life)
+    monkeypatch.setattr(DurablePromises, "begin_life", begin_life)
 
 
 def believes_any_origin(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -11,7 +11,7 @@ from heartbeat.file_changes import AddNode, FileChange, FilesTaken, RemoveNode, 
 from heartbeat.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.ha_cf_nodes import CannotChange, with_moved_address, with_node
 from heartbeat.key_box import BadBox, KeyLock, close_box, new_secret
-from heartbeat.reload import Running, read_again
+from heartbeat.reload import FilesInForce, read_again
 from ipc.directories import NodeDirectories
 
 HA_CF = """\
@@ -107,7 +107,7 @@ def test_a_trial_says_what_would_come_of_a_change(tmp_path: Path, change: FileCh
     (tmp_path / "ha.cf").write_text(text)
     (tmp_path / "authkeys").write_text("auth 1\n1 sha1 secret\n")
     (tmp_path / "authkeys").chmod(0o600)
-    running = Running("n1", None, directories, config(text), keys(b"auth 1\n1 sha1 secret"), ())
+    running = FilesInForce("n1", None, directories, config(text), keys(b"auth 1\n1 sha1 secret"), ())
     told = read_again(TakeFiles(7, change, trial=True), running, KeyLock(), lambda _: pytest.fail("nothing is opened"))
     assert isinstance(told, FilesTaken)
     assert (told.number, told.ok, told.changes, told.problems) == (7, True, changes, ())

@@ -10,7 +10,7 @@ from heartbeat.classic_lines import StonithLine
 from heartbeat.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
 from heartbeat.ha_cf_nodes import without_node
 from heartbeat.links_config import ArbiterPlace, Bcast, Mcast, Ucast
-from heartbeat.tiebreak.known import Ties
+from heartbeat.tiebreak.known import Tiebreakers
 from ipc.problems import render
 
 PATH = Path("/etc/ha.d/ha.cf")
@@ -177,12 +177,12 @@ def test_what_decides_between_two_nodes() -> None:
     )
     assert found.ping == ("10.0.0.9", "10.0.0.7", "10.0.0.8")
     assert found.arbiter == ArbiterPlace("third", "10.0.0.5", 700)
-    assert found.ties() == Ties("third", pings=True, wait_for_all=False)
+    assert found.ties() == Tiebreakers("third", pings=True, wait_for_all=False)
     assert found.stop_grace == 5000, "the node that does not get the vote needs time to stop its services"
     assert config(f"{MINIMUM}arbiter third\nstop-grace 0\n").stop_grace == 0
-    assert config(f"{MINIMUM}wait_for_all on\n").ties() == Ties(wait_for_all=True)
-    assert config(f"{MINIMUM}wait_for_all two\n").ties() == Ties(wait_for_all=True)
-    assert config(f"{MINIMUM}wait_for_all two\nnode second third\n").ties() == Ties()
+    assert config(f"{MINIMUM}wait_for_all on\n").ties() == Tiebreakers(wait_for_all=True)
+    assert config(f"{MINIMUM}wait_for_all two\n").ties() == Tiebreakers(wait_for_all=True)
+    assert config(f"{MINIMUM}wait_for_all two\nnode second third\n").ties() == Tiebreakers()
 
 
 def test_an_address_of_a_group_that_cannot_be_used_keeps_no_node_off() -> None:

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from heartbeat import testament
-from heartbeat.datagram_seal import DatagramOpener, DatagramSealer, Refused
+from heartbeat.datagram_seal import DatagramOpener, DatagramRefused, DatagramSealer
 from heartbeat.emptying import Emptying
 from heartbeat.events import (
     Booted,
@@ -18,7 +18,7 @@ from heartbeat.events import (
     Persist,
     Persisted,
 )
-from heartbeat.last_will import LastWill
+from heartbeat.last_will import LastWordsProcess
 from heartbeat.last_words import SUCCESSOR_MS, Speaker, await_end
 from heartbeat.log import Log
 from heartbeat.messages import Member, NodesEmptying, StillHere, View, ViewInstalled, Welcome
@@ -139,7 +139,7 @@ def test_last_words_open_after_everything_that_the_life_said_and_each_once() -> 
     words = sealer.seal_last([b"one", b"two"])
     opener.open(sealer.seal(b"alive"), "eth0")
     assert [opener.open(data, "eth0").payload for data in words] == [b"one", b"two"]
-    with pytest.raises(Refused, match="seen before"):
+    with pytest.raises(DatagramRefused, match="seen before"):
         opener.open(words[0], "eth0")
 
 
@@ -181,7 +181,7 @@ class Node:
         self.run = run
         self._executor = RunDirectory(NodeDirectories(run, run, run, run), lambda _: None)
         self._executor.load()
-        self.speaker = Speaker(testament.Testament("a", (), (), (), (), None), run)
+        self.speaker = Speaker(testament.LastWordsPlan("a", (), (), (), (), None), run)
 
     def active(self, *names: str) -> None:
         self._executor.save_order(names)
@@ -211,7 +211,7 @@ def test_an_order_of_start_that_cannot_be_read_counts_as_something_active(node: 
     assert node.speaker.remains(NOW) == "emptying"
 
 
-def leave(connection: socket.socket, will: testament.Testament) -> None:
+def leave(connection: socket.socket, will: testament.LastWordsPlan) -> None:
     descriptor = os.memfd_create("testament")
     os.write(descriptor, msgspec.msgpack.encode(will))
     socket.send_fds(connection, [b"testament"], [descriptor])
@@ -224,7 +224,7 @@ def test_the_newest_testament_counts_unless_the_process_left_in_good_order(dismi
     with its:
         with mine:
             for name in ("first", "second"):
-                leave(mine, testament.Testament(name, (), (), (), (), None))
+                leave(mine, testament.LastWordsPlan(name, (), (), (), (), None))
             if dismissed:
                 mine.send(DISMISSAL)
         left = await_end(its)
@@ -239,7 +239,7 @@ def test_a_process_that_died_before_it_left_a_testament_has_nothing_to_say() -> 
 
 
 def test_nobody_is_made_ready_to_speak_for_a_process_that_left_in_good_order(tmp_path: Path) -> None:
-    will = LastWill(
+    will = LastWordsProcess(
         NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path), None, Log("a", tmp_path / "log", None, None, tmp_path)
     )
     will.seal(DatagramSealer(keys(), ALICE, SALT), ALICE, msgspec.msgpack.encode)

@@ -39,14 +39,14 @@ from heartbeat.self_reset import Promise
 from heartbeat.session_messages import Chunk, CloseLink, PeerLinkUp, Resume, SegmentReceived, SendSegment
 from heartbeat.supervision.events import (
     ChildAttached,
+    EndHeartbeat,
     ExecutorReported,
-    Exit,
     ProcessExited,
     ProcessStarted,
     StartProcess,
     StopNodeAsked,
+    TellExecutor,
     ToController,
-    ToExecutor,
 )
 from ipc.note import Note
 from ipc.supervision import ExecutorState, ViewState
@@ -179,7 +179,7 @@ def test_a_state_that_cannot_be_written_ends_the_node() -> None:
     bench = Bench()
     bench.give(Booted())
     effects = bench.give(PersistFailed(1, "no space left on device"))
-    assert isinstance(effects[-1], Exit)
+    assert isinstance(effects[-1], EndHeartbeat)
     assert effects[-1].code == 1
     assert bench.give(TimerFired("heartbeat.next")) == []
 
@@ -189,9 +189,9 @@ def test_a_state_that_cannot_be_written_ends_the_node() -> None:
 
 def test_the_executor_hears_of_a_view_before_the_controller() -> None:
     effects = Bench().in_view()
-    kinds = [type(effect) for effect in effects if isinstance(effect, ToExecutor | ToController)]
-    assert kinds == [ToExecutor, ToController]
-    assert of(ToExecutor, effects) == [ToExecutor(ViewState(1, 1))]
+    kinds = [type(effect) for effect in effects if isinstance(effect, TellExecutor | ToController)]
+    assert kinds == [TellExecutor, ToController]
+    assert of(TellExecutor, effects) == [TellExecutor(ViewState(1, 1))]
     (installed,) = told(effects)
     assert isinstance(installed, ViewInstalled)
     assert installed.view == View(1, "a", (A, B))
@@ -272,7 +272,7 @@ def test_a_pause_takes_the_node_out_of_its_view_before_anything_else_and_begins_
     bench = Bench()
     bench.in_view()
     effects = bench.give(Paused(Milliseconds(4000)), after_ms=4000)
-    assert effects[0] == ToExecutor(ViewState(0, 1))
+    assert effects[0] == TellExecutor(ViewState(0, 1))
     assert isinstance(told(effects)[0], ViewLost)
     assert of(SendDatagram, effects) == []
     assert [effect.state.generation for effect in effects if isinstance(effect, Persist)] == [2]
@@ -304,7 +304,7 @@ def test_a_controller_that_attaches_is_welcomed_with_where_things_stand() -> Non
 def test_an_executor_that_attaches_learns_the_view() -> None:
     bench = Bench()
     bench.in_view()
-    assert of(ToExecutor, bench.give(ChildAttached("lrmd", 78))) == [ToExecutor(ViewState(1, 1))]
+    assert of(TellExecutor, bench.give(ChildAttached("lrmd", 78))) == [TellExecutor(ViewState(1, 1))]
 
 
 def test_the_state_of_a_members_controller_is_told_when_it_changes() -> None:
@@ -410,12 +410,12 @@ def test_a_node_that_stops_says_goodbye_a_few_times_and_ends() -> None:
     effects = bench.give(ProcessExited("lrmd", 10, "exit code 0"))
     goodbyes = heartbeats(effects)
     for _ in range(10):
-        if of(Exit, effects):
+        if of(EndHeartbeat, effects):
             break
         effects = bench.give(TimerFired("node.goodbye"), after_ms=50)
         goodbyes += heartbeats(effects)
     assert [(heartbeat.status, heartbeat.view) for heartbeat in goodbyes] == [("leaving", None)] * 5
-    assert of(Exit, effects) == [Exit(0, "this node left the cluster")]
+    assert of(EndHeartbeat, effects) == [EndHeartbeat(0, "this node left the cluster")]
 
 
 def test_a_leaving_node_votes_for_nothing() -> None:
@@ -454,7 +454,7 @@ def test_a_goodbye_is_said_only_where_the_members_know_what_is_left_running(know
     bench.give(ExecutorReported(ExecutorState(empty=True, settled=True)))
     effects = bench.give(ProcessExited("lrmd", 10, "exit code 0"))
     assert len(heartbeats(effects)) == goodbyes
-    assert len(of(Exit, effects)) == 1 - goodbyes
+    assert len(of(EndHeartbeat, effects)) == 1 - goodbyes
 
 
 def test_the_last_node_that_leaves_something_running_is_not_reset(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -4,7 +4,7 @@ import pytest
 
 from heartbeat.messages import Member, Quorum, View
 from heartbeat.quorum import QuorumCore
-from heartbeat.tiebreak.known import Known
+from heartbeat.tiebreak.known import Evidence
 from ipc.units import Milliseconds
 
 NEVER = Milliseconds(0)
@@ -170,7 +170,7 @@ def test_a_persons_word_ends_the_wait() -> None:
     for nodes, first in (("ab", "a"), ("abc", "ab")):
         quorum = QuorumCore("a", tuple(nodes), 3000, waits_for_all=True)
         quorum.installed(view(1, *first), ())
-        assert quorum.result(NEVER, EARLY, Known(down=(nodes[-1],))).quorate
+        assert quorum.result(NEVER, EARLY, Evidence(down=(nodes[-1],))).quorate
 
 
 def test_who_joins_a_cluster_with_quorum_waits_for_nobody() -> None:
@@ -184,8 +184,8 @@ def test_who_was_refused_the_vote_goes_on_as_one_that_starts_alone() -> None:
     quorum = core("ab")
     quorum.installed(view(1, "a", "b"), ())
     quorum.installed(view(2, "a"), ())
-    assert not quorum.result(NEVER, EARLY, Known(vote="refused", fencing=True)).quorate
-    silent = Known(vote="kept", fencing=True)
+    assert not quorum.result(NEVER, EARLY, Evidence(vote="refused", fencing=True)).quorate
+    silent = Evidence(vote="kept", fencing=True)
     assert not quorum.result(NEVER, EARLY, silent).quorate
     late = quorum.result(NEVER, LATE, silent)
     assert (late.quorate, late.basis, late.config_writes) == (True, "alone", False)

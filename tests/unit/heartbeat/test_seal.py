@@ -5,7 +5,7 @@ import random
 import pytest
 
 from heartbeat.authkeys import METHODS, AuthKeys, Key, Method
-from heartbeat.datagram_seal import WINDOW, DatagramOpener, DatagramSealer, Refused, ReplayWindow
+from heartbeat.datagram_seal import WINDOW, DatagramOpener, DatagramRefused, DatagramSealer, ReplayWindow
 from heartbeat.messages import Member
 from heartbeat.refusals import TELL_EVERY_MS, Refusals
 from heartbeat.seal import BadSeal, derive_seal
@@ -70,7 +70,7 @@ def test_a_datagram_opens_once_on_each_link(method: Method) -> None:
     assert (first.sender, first.payload, first.repeated) == (ALICE, b"hello", False)
     assert opener.open(data, "eth1").repeated
     for link in ("eth0", "eth1"):
-        with pytest.raises(Refused, match="seen before"):
+        with pytest.raises(DatagramRefused, match="seen before"):
             opener.open(data, link)
 
 
@@ -80,7 +80,7 @@ def test_datagrams_may_overtake_each_other_within_the_window() -> None:
     order = datagrams[2:]
     random.Random(1).shuffle(order)
     assert all(not opener.open(data, "eth0").repeated for data in order)
-    with pytest.raises(Refused, match="too late"):
+    with pytest.raises(DatagramRefused, match="too late"):
         opener.open(datagrams[0], "eth0")
 
 
@@ -89,14 +89,14 @@ def test_an_earlier_life_is_refused_once_a_later_one_was_heard() -> None:
     old, new = DatagramSealer(keys(), Member("alice", 7), SALT), DatagramSealer(keys(), Member("alice", 8), OTHER_SALT)
     recorded = old.seal(b"old")
     assert opener.open(new.seal(b"new"), "eth0").sender.generation == 8
-    with pytest.raises(Refused, match="earlier life"):
+    with pytest.raises(DatagramRefused, match="earlier life"):
         opener.open(recorded, "eth0")
 
 
 def test_a_second_life_with_the_same_generation_is_refused() -> None:
     opener = DatagramOpener(keys())
     opener.open(DatagramSealer(keys(), ALICE, SALT).seal(b"x"), "eth0")
-    with pytest.raises(Refused, match="same generation"):
+    with pytest.raises(DatagramRefused, match="same generation"):
         opener.open(DatagramSealer(keys(), ALICE, OTHER_SALT).seal(b"x"), "eth0")
 
 
@@ -109,7 +109,7 @@ def test_two_lives_never_share_a_key_even_when_the_generation_was_lost() -> None
 @pytest.mark.parametrize("method", REAL_METHODS)
 def test_a_stranger_changes_nothing(method: Method) -> None:
     opener = DatagramOpener(keys(method))
-    with pytest.raises(Refused):
+    with pytest.raises(DatagramRefused):
         opener.open(DatagramSealer(keys(method, b"guess"), Member("alice", 999), SALT).seal(b"x"), "eth0")
     assert opener.open(DatagramSealer(keys(method), ALICE, SALT).seal(b"x"), "eth0").sender == ALICE
 
@@ -119,7 +119,7 @@ def test_a_key_that_is_not_in_authkeys_is_refused_and_one_that_is_there_is_taken
     both = AuthKeys(old, {1: old, 2: new})
     data = DatagramSealer(AuthKeys(new, {2: new}), ALICE, SALT).seal(b"x")
     assert DatagramOpener(both).open(data, "eth0").payload == b"x"
-    with pytest.raises(Refused, match="key 2, which is not in authkeys"):
+    with pytest.raises(DatagramRefused, match="key 2, which is not in authkeys"):
         DatagramOpener(AuthKeys(old, {1: old})).open(data, "eth0")
 
 
@@ -130,7 +130,7 @@ def test_arbitrary_bytes_are_refused(seed: int) -> None:
     real = DatagramSealer(keys(), ALICE, SALT).seal(b"payload")
     for _ in range(50):
         data = bytearray(real[: choice.randrange(len(real))]) + bytearray(choice.randbytes(choice.randrange(60)))
-        with pytest.raises(Refused):
+        with pytest.raises(DatagramRefused):
             opener.open(bytes(data), "eth0")
 
 

@@ -9,19 +9,19 @@ from heartbeat.supervision.events import (
     ChildDetached,
     CompanyChanged,
     ControllerTold,
+    EndHeartbeat,
     ExecutorReported,
-    Exit,
     KillProcess,
-    Leave,
     ProcessExited,
     ProcessStarted,
     ProcessStarved,
+    SayGoodbye,
     StartProcess,
     StopNodeAsked,
     SupervisorEffect,
     SupervisorEvent,
+    TellExecutor,
     ToController,
-    ToExecutor,
 )
 from heartbeat.supervision.supervisor import ATTACH_MS, HANG_MS, MOVING_MS_MAX, SURRENDER_MS_MAX, Supervisor
 from ipc.note import Note
@@ -266,10 +266,10 @@ def test_stopping_in_good_order() -> None:
     node = running()
     node.give(ExecutorReported(BUSY))
     assert node.give(StopNodeAsked("stop")) == [ToController(StopRequested("stop"))]
-    assert node.give(ControllerTold(StopReady())) == [ToExecutor(StopEverything("stop"))]
+    assert node.give(ControllerTold(StopReady())) == [TellExecutor(StopEverything("stop"))]
     node.give(ExecutorReported(EMPTY))
     assert node.core.ready
-    assert node.die("lrmd", "exit code 0") == [Leave("stop")]
+    assert node.die("lrmd", "exit code 0") == [SayGoodbye("stop")]
     assert not node.core.ready
     assert node.die("crmd", "exit code 0") == []
 
@@ -291,14 +291,14 @@ def test_lrmd_stops_what_is_left_when_crmd_does_not_come_back() -> None:
     node = running()
     node.give(StopNodeAsked("stop"))
     node.die("crmd")
-    assert node.wait(5000) == [ToExecutor(StopEverything("stop"))]
+    assert node.wait(5000) == [TellExecutor(StopEverything("stop"))]
 
 
 def test_lrmd_stops_what_is_left_when_crmd_is_gone_already() -> None:
     node = running()
     node.die("crmd")
     node.wait(5000)
-    assert node.give(StopNodeAsked("stop")) == [ToExecutor(StopEverything("stop"))]
+    assert node.give(StopNodeAsked("stop")) == [TellExecutor(StopEverything("stop"))]
 
 
 def test_a_crmd_that_is_there_decides_itself_how_long_it_takes() -> None:
@@ -306,7 +306,7 @@ def test_a_crmd_that_is_there_decides_itself_how_long_it_takes() -> None:
     node.give(StopNodeAsked("stop"))
     assert node.wait(3 * MOVING_MS_MAX) == []
     node.give(ControllerTold(StopReady(("db",))))
-    assert node.attach("lrmd") == [ToExecutor(StopEverything("stop", ("db",)))]
+    assert node.attach("lrmd") == [TellExecutor(StopEverything("stop", ("db",)))]
 
 
 def test_a_machine_that_goes_down_waits_for_no_crmd() -> None:
@@ -317,8 +317,8 @@ def test_a_machine_that_goes_down_waits_for_no_crmd() -> None:
     node.give(StopNodeAsked("the machine goes down", within_ms=25 * 60_000))
     assert node.wait(20 * 60_000 - 1) == []
     node.give(StopNodeAsked("said again, it gives no more time", within_ms=25 * 60_000))
-    assert node.wait(1) == [ToExecutor(StopEverything("stop"))]
-    assert node.wait(5 * 60_000) == [Exit(1, "the machine goes down, and not all resources are stopped")]
+    assert node.wait(1) == [TellExecutor(StopEverything("stop"))]
+    assert node.wait(5 * 60_000) == [EndHeartbeat(1, "the machine goes down, and not all resources are stopped")]
 
 
 def test_no_goodbye_is_said_when_lrmd_ended_without_being_empty() -> None:
@@ -327,7 +327,7 @@ def test_no_goodbye_is_said_when_lrmd_ended_without_being_empty() -> None:
     node.give(ControllerTold(StopReady()))
     node.give(ExecutorReported(BUSY))
     assert node.die("lrmd", "exit code 0") == [StartProcess("lrmd")]
-    assert node.attach("lrmd") == [ToExecutor(StopEverything("stop"))]
+    assert node.attach("lrmd") == [TellExecutor(StopEverything("stop"))]
 
 
 def test_a_node_whose_lrmd_dies_over_its_resources_leaves_without_a_goodbye() -> None:
@@ -340,8 +340,8 @@ def test_a_node_whose_lrmd_dies_over_its_resources_leaves_without_a_goodbye() ->
         effects += node.die("lrmd")
         node.attach("lrmd")
         node.give(ExecutorReported(BUSY))
-    assert [effect for effect in effects if isinstance(effect, Exit | Leave)] == [
-        Exit(1, "lrmd died 3 times while it stopped resources")
+    assert [effect for effect in effects if isinstance(effect, EndHeartbeat | SayGoodbye)] == [
+        EndHeartbeat(1, "lrmd died 3 times while it stopped resources")
     ]
 
 
@@ -350,7 +350,7 @@ def test_a_node_that_can_not_stop_its_resources_leaves_without_a_goodbye() -> No
     node.give(ExecutorReported(BUSY))
     node.give(StopNodeAsked("stop"))
     node.give(ControllerTold(StopReady()))
-    assert node.wait(20 * 60_000) == [Exit(1, "lrmd did not stop all resources in time")]
+    assert node.wait(20 * 60_000) == [EndHeartbeat(1, "lrmd did not stop all resources in time")]
 
 
 def test_the_states_of_the_children_and_of_a_stop_are_shown_in_words() -> None:
@@ -373,7 +373,7 @@ def surrendering() -> Node:
     for _ in range(2):
         node.die("crmd")
         node.attach("crmd")
-    assert [type(effect) for effect in node.die("crmd")] == [ToExecutor]
+    assert [type(effect) for effect in node.die("crmd")] == [TellExecutor]
     return node
 
 
@@ -394,7 +394,7 @@ def test_without_fencing_everything_is_stopped_before_the_peers_hear_that_crmd_i
 def test_without_fencing_a_crmd_that_is_not_back_in_time_counts_as_gone_only_when_everything_is_stopped() -> None:
     node = unfenced()
     node.die("crmd")
-    assert [type(effect) for effect in node.wait(5000)] == [ToExecutor]
+    assert [type(effect) for effect in node.wait(5000)] == [TellExecutor]
     assert node.controller() == "emptying"
     node.give(ExecutorReported(EMPTY))
     node.die("lrmd", "exit code 0")
@@ -414,7 +414,7 @@ def test_a_crmd_that_comes_back_while_everything_is_being_stopped_begins_anew_af
 def test_an_lrmd_that_dies_while_it_stops_everything_is_told_again() -> None:
     node = surrendering()
     assert node.die("lrmd") == [StartProcess("lrmd")]
-    assert [type(effect) for effect in node.attach("lrmd")] == [ToExecutor]
+    assert [type(effect) for effect in node.attach("lrmd")] == [TellExecutor]
     assert node.controller() == "emptying"
 
 
@@ -430,7 +430,7 @@ def test_without_fencing_a_node_that_is_alone_keeps_what_it_runs_until_others_co
     node.die("crmd")
     assert node.wait(5000) == []
     assert node.controller() == "gone"
-    assert [type(effect) for effect in node.give(CompanyChanged(accompanied=True))] == [ToExecutor]
+    assert [type(effect) for effect in node.give(CompanyChanged(accompanied=True))] == [TellExecutor]
     assert node.controller() == "emptying"
 
 
@@ -445,9 +445,9 @@ def test_with_fencing_the_peers_hear_at_once_that_crmd_is_gone_and_nothing_is_st
 
 def test_a_node_that_is_asked_to_stop_while_it_surrenders_says_goodbye_when_it_is_empty() -> None:
     node = surrendering()
-    assert [type(effect) for effect in node.give(StopNodeAsked("stop"))] == [ToExecutor]
+    assert [type(effect) for effect in node.give(StopNodeAsked("stop"))] == [TellExecutor]
     node.give(ExecutorReported(EMPTY))
-    assert node.die("lrmd", "exit code 0") == [Leave("stop")]
+    assert node.die("lrmd", "exit code 0") == [SayGoodbye("stop")]
 
 
 def test_without_fencing_a_leaving_node_whose_crmd_dies_is_not_taken_over_before_it_is_empty() -> None:
@@ -457,4 +457,4 @@ def test_without_fencing_a_leaving_node_whose_crmd_dies_is_not_taken_over_before
     node.wait(5000)
     assert node.controller() == "emptying"
     node.give(ExecutorReported(EMPTY))
-    assert node.die("lrmd", "exit code 0") == [Leave("stop")]
+    assert node.die("lrmd", "exit code 0") == [SayGoodbye("stop")]

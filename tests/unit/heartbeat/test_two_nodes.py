@@ -8,7 +8,7 @@ import pytest
 from heartbeat.events import ControllerSaid
 from heartbeat.messages import KnownDown
 from heartbeat.packets import WITHOUT_ARBITER
-from heartbeat.tiebreak.known import Ties
+from heartbeat.tiebreak.known import Tiebreakers
 from tests.unit.heartbeat.pair import ARBITER, NODES, ROUTER, TIES, Pair, outcome, ways
 
 PAGE = Path(__file__).parents[3] / "docs" / "user" / "two-nodes.md"
@@ -133,7 +133,7 @@ def test_who_was_reset_while_both_went_on_does_not_have_the_winner_fenced() -> N
 def histories(seed: int) -> Pair:
     """Random faults, with an arbiter that fails as well."""
     random = Random(seed)
-    pair = Pair(Ties(arbiter=ARBITER, wait_for_all=random.random() < 0.3), seed, fencing=False)
+    pair = Pair(Tiebreakers(arbiter=ARBITER, wait_for_all=random.random() < 0.3), seed, fencing=False)
     pair.together()
     cuts = ("n1>n2", "n2>n1", "n1-n2", "n1-", "n2-", ARBITER, "n1-arbiter", "n2-arbiter", "arbiter>n1", "n2>arbiter")
     for _ in range(20):

@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from heartbeat import versions
 from heartbeat.packets import Heartbeat, ViewId
-from heartbeat.supervision.events import Exit
+from heartbeat.supervision.events import EndHeartbeat
 from ipc.note import Note
 from tests.unit.heartbeat.test_node import A, B, Bench, of
 
@@ -27,22 +27,22 @@ def test_a_member_leaves_a_stranger_out_and_says_so_once() -> None:
     assert [note.event for note in of(Note, effects)] == ["peer.version"]
     assert of(Note, bench.receive(replace(stranger, sequence=2))) == []
     assert stranger.sender not in bench.node.hears
-    assert of(Exit, effects) == []
+    assert of(EndHeartbeat, effects) == []
 
 
 def test_who_comes_to_a_cluster_that_is_too_new_for_it_ends_and_says_what_to_install() -> None:
     bench = Bench()
     bench.live()
-    (end,) = of(Exit, bench.receive(beat(7, 8, ViewId(3, "b"))))
+    (end,) = of(EndHeartbeat, bench.receive(beat(7, 8, ViewId(3, "b"))))
     assert "too much newer than this node's (its protocol is 7 to 8, here 1 to 1)" in end.reason
 
 
 def test_of_two_that_begin_the_older_one_ends(monkeypatch) -> None:
     older = Bench()
     older.live()
-    assert of(Exit, older.receive(beat(7, 8)))
+    assert of(EndHeartbeat, older.receive(beat(7, 8)))
     monkeypatch.setattr(versions, "OLDEST", 5)
     monkeypatch.setattr(versions, "NEWEST", 6)
     newer = Bench()
     newer.live()
-    assert of(Exit, newer.receive(beat(1, 1))) == []
+    assert of(EndHeartbeat, newer.receive(beat(1, 1))) == []

@@ -11,7 +11,7 @@ from ipc import unix
 from ipc.credentials import Credentials
 from ipc.frames import encode_frame
 from ipc.note import Note
-from ipc.visitors import ALL_MAX, EACH_MAX, LINES_MAX, QUESTION_BYTES_MAX, Visitors
+from ipc.visitors import ALL_MAX, EACH_MAX, LINES_MAX, QUESTION_BYTES_MAX, UnprivilegedClients
 
 
 class Visit:
@@ -32,7 +32,7 @@ def visits(uid: int, count: int) -> Iterator[unix.Connection]:
 def test_a_user_who_wants_too_much_is_told_and_logged_a_few_times_and_others_come_in() -> None:
     async def body() -> None:
         notes: list[Note] = []
-        room = Visitors(notes.append)
+        room = UnprivilegedClients(notes.append)
         first, *_ = mine = list(visits(1001, EACH_MAX))
         assert [room.come(each) for each in mine] == [""] * EACH_MAX
         refused = [room.come(each) for each in visits(1001, 50)]
@@ -47,7 +47,7 @@ def test_a_user_who_wants_too_much_is_told_and_logged_a_few_times_and_others_com
 
 def test_many_users_together_have_a_bound_too() -> None:
     async def body() -> None:
-        room = Visitors(lambda _: None)
+        room = UnprivilegedClients(lambda _: None)
         for uid in range(ALL_MAX // EACH_MAX):
             assert not any(room.come(each) for each in visits(uid, EACH_MAX))
         assert "try again later" in room.come(next(visits(9999, 1)))
@@ -61,7 +61,7 @@ def test_a_question_may_be_so_long_and_no_longer(tmp_path: Path, length: int, ta
         got: asyncio.Future[bytes | None] = asyncio.get_running_loop().create_future()
 
         async def listen(connection: unix.Connection) -> None:
-            assert not Visitors(lambda _: None).come(connection)
+            assert not UnprivilegedClients(lambda _: None).come(connection)
             got.set_result(await connection.receive())
 
         server = await unix.serve(tmp_path / "lrmd.socket", listen)

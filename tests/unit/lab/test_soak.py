@@ -3,7 +3,7 @@
 import json
 
 from lab.soak.client import noted
-from lab.soak.report import Result, RoundResult, as_json, as_text
+from lab.soak.report import RoundResult, SoakResult, as_json, as_text
 from lab.soak.rounds import FAULTS, draw
 from lab.soak.soak import outage
 
@@ -34,7 +34,7 @@ def test_a_line_that_is_being_written_is_no_acknowledgement(tmp_path):
 
 def test_the_summary_names_the_worst_outage_with_its_cause_and_the_seed():
     rounds = [RoundResult(1, "power cut", 2.5, 3.0, 1), RoundResult(2, "a pause", 0.4, 1.0, 0)]
-    result = Result(seed=42, nodes=3, rounds=rounds, rows=1000)
+    result = SoakResult(seed=42, nodes=3, rounds=rounds, rows=1000)
     text = as_text(result)
     assert "worst 2.5 s in round 1" in text
     assert "power cut" in text
@@ -43,8 +43,8 @@ def test_the_summary_names_the_worst_outage_with_its_cause_and_the_seed():
 
 
 def test_a_lost_row_something_twice_no_rest_and_a_defect_each_count_as_failure():
-    assert Result(seed=1, nodes=2).good
+    assert SoakResult(seed=1, nodes=2).good
     for trouble in ({"lost": [5]}, {"twice": ["fs on both"]}, {"unrest": "two DCs"}, {"defects": ["node1: Traceback"]}):
-        result = Result(seed=1, nodes=2, **trouble)
+        result = SoakResult(seed=1, nodes=2, **trouble)
         assert not result.good
         assert "FAILED" in as_text(result)

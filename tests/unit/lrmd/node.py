@@ -16,10 +16,9 @@ from lrmd.events import (
     DropResource,
     Effect,
     Event,
-    Leftover,
     NoteOperation,
     Recovered,
-    Report,
+    ReportResult,
     SavedHead,
     SavedResource,
     SaveHead,
@@ -29,6 +28,7 @@ from lrmd.events import (
     SpawnAgent,
     SupervisorConnected,
     ToSupervisor,
+    UnfinishedOperation,
     ViewChanged,
 )
 from lrmd.executor import Executor
@@ -99,7 +99,7 @@ class Node:
     def recover(self, alive: tuple[int, ...] = ()) -> None:
         """Start on what the run directory holds; agents of the runs in `alive` are still there."""
         leftovers = tuple(
-            Leftover(note.run_id, note.call_id, note.operation, 4711, note.started, note.run_id in alive)
+            UnfinishedOperation(note.run_id, note.call_id, note.operation, 4711, note.started, note.run_id in alive)
             for note in self.directory.notes.values()
         )
         self.give(
@@ -190,7 +190,7 @@ class Node:
                 self.running.pop(effect.run_id, None)
             case SignalGroup():
                 self.signals.append((effect.run_id, effect.signal))
-            case Report():
+            case ReportResult():
                 self.reports.append(effect.message)
             case SetTimer():
                 self.timers[effect.name] = effect.at

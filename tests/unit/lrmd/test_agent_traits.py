@@ -9,7 +9,7 @@ import pytest
 from lrmd.agent_traits import Described, NoTraits, describe
 from lrmd.classes.agent_class import Launch
 from lrmd.messages import AgentName, AgentTraits
-from lrmd.traits_keeper import TraitsKeeper, is_own
+from lrmd.traits_keeper import TraitsCache, is_own
 
 AGENT = AgentName("ocf", "test", "Agent")
 
@@ -94,7 +94,7 @@ class Keeper:
         self.complaints: list[str] = []
         self.path = path
         self.path.write_text("")
-        self.keeper = TraitsKeeper(
+        self.keeper = TraitsCache(
             lambda run_id, _launch: self.runs.append(run_id), lambda _agent, why: self.complaints.append(why)
         )
 

@@ -10,7 +10,7 @@ from ipc.secret_files import MARK, NoSecret, secret_path
 from lrmd.agent_environment import base_environment, device_input, exit_reason, ocf_environment, positional_arguments
 from lrmd.agents import AgentFinder, SecretMissing
 from lrmd.class_codes import to_ocf
-from lrmd.classes.agent_class import AgentNotFound, Answer, Launch
+from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.classes.lsb_header import metadata, read_header
 from lrmd.commands import provide_commands
 from lrmd.messages import AgentName, OcfExit, Operation, OperationStatus
@@ -47,7 +47,7 @@ def operation(
     return Operation("r", AgentName(standard, provider, kind), action, interval_ms, 20_000, parameters or {})
 
 
-def launch(found: Launch | Answer) -> Launch:
+def launch(found: Launch | ImmediateResult) -> Launch:
     assert isinstance(found, Launch)
     return found
 
@@ -119,7 +119,7 @@ def test_an_lsb_script_gets_status_for_monitor_and_knows_no_other_actions(tmp_pa
     agents = finder(tmp_path)
     path = script(tmp_path / "init.d/web", "")
     assert launch(agents.prepare(operation("lsb:web", "monitor"))).argv == (str(path), "status")
-    assert agents.prepare(operation("lsb:web", "promote")) == Answer(OcfExit.UNIMPLEMENTED)
+    assert agents.prepare(operation("lsb:web", "promote")) == ImmediateResult(OcfExit.UNIMPLEMENTED)
 
 
 def test_a_fence_device_starts_by_its_monitor_and_stops_without_a_process(tmp_path: Path) -> None:
@@ -128,19 +128,19 @@ def test_a_fence_device_starts_by_its_monitor_and_stops_without_a_process(tmp_pa
     start = launch(agents.prepare(operation("stonith:fence_lab", "start", {"ip": "10.0.0.9"})))
     assert start.standard_input == b"action=monitor\nip=10.0.0.9\n"
     assert launch(agents.prepare(operation("stonith:fence_lab", "monitor", interval_ms=60_000))).standard_input
-    assert agents.prepare(operation("stonith:fence_lab", "stop")) == Answer(OcfExit.OK)
-    assert agents.prepare(operation("stonith:fence_lab", "monitor")) == Answer(OcfExit.OK)
+    assert agents.prepare(operation("stonith:fence_lab", "stop")) == ImmediateResult(OcfExit.OK)
+    assert agents.prepare(operation("stonith:fence_lab", "monitor")) == ImmediateResult(OcfExit.OK)
 
 
 def test_the_device_for_the_nodes_own_watchdogs_is_there_without_a_package_and_switches_nothing(tmp_path: Path) -> None:
     agents = finder(tmp_path)
     assert "fence_watchdog" in [name.type for name in agents.find("stonith", "")]
-    assert agents.prepare(operation("stonith:fence_watchdog", "start")) == Answer(OcfExit.OK)
+    assert agents.prepare(operation("stonith:fence_watchdog", "start")) == ImmediateResult(OcfExit.OK)
     refused = agents.prepare(operation("stonith:fence_watchdog", "reboot"))
-    assert isinstance(refused, Answer)
+    assert isinstance(refused, ImmediateResult)
     assert refused.exit_code == OcfExit.GENERIC
     described = agents.prepare(operation("stonith:fence_watchdog", "meta-data"))
-    assert isinstance(described, Answer)
+    assert isinstance(described, ImmediateResult)
     assert parse_metadata(described.output).actions == ("monitor", "metadata")
 
 

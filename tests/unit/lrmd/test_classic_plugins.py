@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from crmsh.agents.metadata import agent_types
-from lrmd.classes.agent_class import AgentNotFound, Answer, Launch
+from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.classes.classic_plugins import DIRECTORY, ClassicPlugins
 from lrmd.messages import AgentName, OcfExit, Operation
 from stonith.metadata import parse_metadata
@@ -58,8 +58,8 @@ def test_each_action_is_one_of_the_command_and_the_parameters_are_in_its_environ
 
 
 def test_without_a_node_nothing_is_switched_and_what_it_can_t_do_is_said(plugins: ClassicPlugins) -> None:
-    assert plugins.prepare(operation("apcmaster"), "reboot") == Answer(OcfExit.ARGS)
-    assert plugins.prepare(operation("apcmaster"), "validate-all") == Answer(OcfExit.UNIMPLEMENTED)
+    assert plugins.prepare(operation("apcmaster"), "reboot") == ImmediateResult(OcfExit.ARGS)
+    assert plugins.prepare(operation("apcmaster"), "validate-all") == ImmediateResult(OcfExit.UNIMPLEMENTED)
 
 
 @pytest.mark.parametrize("kind", ["external/ghost", "ghost", "rhcs", "external/../external/ipmi"])

@@ -12,7 +12,7 @@ from ipc.doors import Who
 from ipc.note import Note
 from ipc.unix import Connection
 from lrmd.agents import AgentFinder
-from lrmd.clients import Clients
+from lrmd.clients import ExecutorClients
 from lrmd.messages import (
     AgentName,
     Agents,
@@ -27,7 +27,7 @@ from lrmd.messages import (
     Refused,
     RunOnce,
 )
-from lrmd.questions import OPEN_MAX, Questions, Run
+from lrmd.questions import OPEN_MAX, ToolQuestions, ToolRun
 from lrmd.wire import decode_from_executor, encode
 
 DUMMY = AgentName("ocf", "heartbeat", "Dummy")
@@ -61,19 +61,19 @@ class Executor:
     def __init__(self, path: Path, *, may_change_user: bool = True) -> None:
         directories = NodeDirectories(path, path, path, path)
         self.happened: list[str] = []
-        self.runs: list[Run] = []
+        self.runs: list[ToolRun] = []
         self.killed: list[int] = []
         self.notes: list[Note] = []
         finder = AgentFinder(directories, path, {"HOME": "/root", "OCF_ROOT": str(path)})
-        self.questions = Questions(finder, self._begin, self.killed.append, may_change_user=may_change_user)
-        self.clients = Clients(
+        self.questions = ToolQuestions(finder, self._begin, self.killed.append, may_change_user=may_change_user)
+        self.clients = ExecutorClients(
             lambda message: self.happened.append(type(message).__name__),
             self._on_controller,
             self.questions,
             self.notes.append,
         )
 
-    def _begin(self, run: Run) -> object:
+    def _begin(self, run: ToolRun) -> object:
         self.runs.append(run)
         return lambda: None
 

@@ -1,7 +1,7 @@
 """Resources whose state nobody asks for: deleted and cleaned up, or left running when the node left."""
 
 from ipc.supervision import StopEverything
-from lrmd.events import CrmdGone, Exit
+from lrmd.events import CrmdGone, EndExecutor
 from lrmd.messages import Forget
 from tests.unit.lrmd.node import STAMP, Node, operation
 
@@ -41,7 +41,7 @@ def test_where_it_does_not_run_the_executor_knows_nothing_more_of_it_and_the_nod
     assert len(node.finished()) == told
     assert node.directory.resources == {}
     node.give(StopEverything("the node leaves"))
-    assert [effect.code for effect in node.effects if isinstance(effect, Exit)] == [0]
+    assert [effect.code for effect in node.effects if isinstance(effect, EndExecutor)] == [0]
 
 
 def test_one_look_is_enough_where_the_agent_can_not_tell() -> None:
@@ -84,4 +84,4 @@ def test_forgotten_for_good_it_is_not_stopped_any_more_and_the_log_says_what_may
     assert node.directory.order == ()
     node.give(StopEverything("the node leaves"))
     assert node.begun == []
-    assert [effect.code for effect in node.effects if isinstance(effect, Exit)] == [0]
+    assert [effect.code for effect in node.effects if isinstance(effect, EndExecutor)] == [0]

@@ -18,16 +18,16 @@ from lrmd.events import (
     CrmdGone,
     CrmdMessage,
     Effect,
+    EndExecutor,
     Event,
-    Exit,
-    Leftover,
     LeftoverGone,
     Recovered,
-    Report,
+    ReportResult,
     SignalGroup,
     SpawnAgent,
     SupervisorConnected,
     SupervisorGone,
+    UnfinishedOperation,
     ViewChanged,
 )
 from lrmd.messages import Accepted, Acknowledge, Cancel, Execute, Finished, Forget, Hello, OcfExit, OrderStamp
@@ -87,15 +87,15 @@ class Life(Node):
                 record = self.directory.resources[name].started
                 if self.started_with[name] and not (record and record.ordered_next):
                     assert effect.operation.parameters == self.started_with[name]
-            case Report(Accepted() as message):
+            case ReportResult(Accepted() as message):
                 if self.ordered.get(message.request):
                     self.accepted.setdefault(message.call_id, False)
-            case Report(Finished() as message) if message.call_id in self.accepted:
+            case ReportResult(Finished() as message) if message.call_id in self.accepted:
                 self.accepted[message.call_id] = True
             case SignalGroup():
                 if effect.run_id in self.running:
                     self.agent_ends(effect.run_id, killed=True)
-            case Exit():
+            case EndExecutor():
                 self.exited = True
             case _:
                 pass
@@ -108,7 +108,7 @@ class Life(Node):
         leftovers = []
         for note in self.directory.notes.values():
             alive = note.run_id in self.running
-            leftovers.append(Leftover(note.run_id, note.call_id, note.operation, 1, note.started, alive))
+            leftovers.append(UnfinishedOperation(note.run_id, note.call_id, note.operation, 1, note.started, alive))
         self.leftovers = {each.run_id for each in leftovers if each.alive}
         records = tuple(self.directory.resources.values())
         for record in records:

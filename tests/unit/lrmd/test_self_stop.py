@@ -2,7 +2,7 @@
 
 from ipc.supervision import ExecutorState, StopEverything
 from lrmd.actions import expected_exit
-from lrmd.events import CrmdGone, Exit, RebootNode, SupervisorGone
+from lrmd.events import CrmdGone, EndExecutor, RebootNode, SupervisorGone
 from lrmd.messages import AgentName, Refused, ResourceTable
 from tests.unit.lrmd.node import Node, operation
 
@@ -16,8 +16,8 @@ def started(*names: str) -> Node:
     return node
 
 
-def exits(node: Node) -> list[Exit]:
-    return [effect for effect in node.effects if isinstance(effect, Exit)]
+def exits(node: Node) -> list[EndExecutor]:
+    return [effect for effect in node.effects if isinstance(effect, EndExecutor)]
 
 
 def test_without_a_controller_everything_is_stopped_in_reverse_order_of_start() -> None:
@@ -30,7 +30,7 @@ def test_without_a_controller_everything_is_stopped_in_reverse_order_of_start() 
         assert next(iter(node.running.values())).parameters == {"name": name}
         node.end(name)
     assert node.begun == ["web stop", "vip stop", "fs stop"]
-    assert exits(node) == [Exit(0, "the messaging layer died")]
+    assert exits(node) == [EndExecutor(0, "the messaging layer died")]
 
 
 def test_its_own_stops_tell_which_result_was_expected() -> None:
@@ -111,7 +111,7 @@ def test_a_stop_that_fails_asks_for_a_reboot_and_the_others_are_stopped_all_the_
     assert [effect.reason for effect in reboots] == ["vip could not be stopped: exit code 1 (the messaging layer died)"]
     assert "self-stop.failed" in node.notes()
     node.end("fs")
-    assert exits(node) == [Exit(1, "the messaging layer died; not stopped: vip")]
+    assert exits(node) == [EndExecutor(1, "the messaging layer died; not stopped: vip")]
     assert node.directory.order == ("vip",)
     assert node.directory.resources["vip"].unknown
 
@@ -142,7 +142,7 @@ def test_a_node_that_leaves_stops_what_is_left_and_ends() -> None:
     node.end("vip")
     node.end("fs")
     assert node.supervisor()[-1].message == ExecutorState(empty=True, settled=False)
-    assert exits(node) == [Exit(0, "the node leaves")]
+    assert exits(node) == [EndExecutor(0, "the node leaves")]
     order = [type(effect).__name__ for effect in node.effects if type(effect).__name__ in ("ToSupervisor", "Exit")]
     assert order[-2:] == ["ToSupervisor", "Exit"]
 
@@ -150,7 +150,7 @@ def test_a_node_that_leaves_stops_what_is_left_and_ends() -> None:
 def test_a_node_that_runs_nothing_ends_at_once() -> None:
     node = Node.ready()
     node.give(StopEverything("the node leaves"))
-    assert exits(node) == [Exit(0, "the node leaves")]
+    assert exits(node) == [EndExecutor(0, "the node leaves")]
 
 
 def test_a_regular_stop_raises_no_alarm() -> None:
@@ -194,7 +194,7 @@ def test_what_is_not_managed_goes_on_when_the_node_leaves() -> None:
     assert not node.supervisor()[-1].message.empty
     node.end("vip")
     assert node.supervisor()[-1].message == ExecutorState(empty=True, settled=False)
-    assert exits(node) == [Exit(0, "the node leaves")]
+    assert exits(node) == [EndExecutor(0, "the node leaves")]
     assert not [name for name in node.timers if name.startswith("recurring:")]
     assert node.directory.order == ("vip",)
 
@@ -202,7 +202,7 @@ def test_what_is_not_managed_goes_on_when_the_node_leaves() -> None:
 def test_the_next_executor_knows_what_was_left_and_does_nothing_by_itself() -> None:
     old = started("vip")
     old.give(StopEverything("the node leaves", leave=("vip",)))
-    assert exits(old) == [Exit(0, "the node leaves")]
+    assert exits(old) == [EndExecutor(0, "the node leaves")]
     new = Node.ready(old.directory)
     (state,) = next(message for message in new.reports if isinstance(message, ResourceTable)).resources
     assert (state.resource, state.unknown) == ("vip", True)
@@ -233,4 +233,4 @@ def test_an_agent_that_hangs_for_an_unmanaged_resource_does_not_hold_the_node() 
     assert exits(node) == []
     node.advance(node.now + 20_000)
     assert node.supervisor()[-1].message.empty
-    assert exits(node) == [Exit(0, "the node leaves")]
+    assert exits(node) == [EndExecutor(0, "the node leaves")]

@@ -8,7 +8,7 @@ from crmd.classic.files import status_reader_of
 from lrmd.agent_traits import describe
 from lrmd.agents import AgentFinder
 from lrmd.classes import handover, lsb
-from lrmd.classes.agent_class import AgentNotFound, Answer, Launch
+from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.classes.systemd import unit_name
 from lrmd.messages import AgentName, OcfExit, Operation
 from lrmd.systemd import drop_in, init_script, operation
@@ -35,7 +35,7 @@ def finder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AgentFinder:
     return AgentFinder(directories_below(tmp_path), tmp_path / "commands", environment)
 
 
-def ask(finder: AgentFinder, standard: str, kind: str, action: str) -> Launch | Answer:
+def ask(finder: AgentFinder, standard: str, kind: str, action: str) -> Launch | ImmediateResult:
     return finder.prepare(Operation("r", AgentName(standard, "", kind), action, 0, 1000, {}))
 
 
@@ -48,7 +48,7 @@ def test_units_are_listed_by_the_names_that_a_configuration_gives_them(finder: A
 @pytest.mark.parametrize(("kind", "said"), [("web", "Serves &lt;pages&gt;"), ("worker@7", "Worker %i")])
 def test_a_unit_describes_itself(finder: AgentFinder, kind: str, said: str) -> None:
     answer = ask(finder, "systemd", kind, "meta-data")
-    assert isinstance(answer, Answer)
+    assert isinstance(answer, ImmediateResult)
     assert said in answer.output
     assert describe(answer.output).traits.restart_parameters is None
 
@@ -64,14 +64,14 @@ def test_an_operation_runs_beside_the_executor(finder: AgentFinder) -> None:
     assert isinstance(launch, Launch)
     assert (launch.module, launch.argv[1:]) == ("lrmd.systemd.operation", ("monitor", "web.service"))
     assert program(launch.module) is operation.main
-    assert ask(finder, "systemd", "web", "promote") == Answer(OcfExit.UNIMPLEMENTED)
+    assert ask(finder, "systemd", "web", "promote") == ImmediateResult(OcfExit.UNIMPLEMENTED)
 
 
 def test_without_systemd_nothing_of_it_runs(finder: AgentFinder) -> None:
     drop_in.UNITS.rmdir()
     with pytest.raises(AgentNotFound, match="systemd does not run on this node, where process 1 is "):
         ask(finder, "systemd", "web", "start")
-    assert ask(finder, "systemd", "web", "stop") == Answer(OcfExit.OK)
+    assert ask(finder, "systemd", "web", "stop") == ImmediateResult(OcfExit.OK)
 
 
 def test_a_service_is_the_script_of_that_name_before_the_unit(finder: AgentFinder, tmp_path: Path) -> None:
@@ -210,7 +210,7 @@ def test_a_script_whose_package_masks_the_unit_holds_up_no_group(finder: AgentFi
     (init_d.parent / "lib/systemd/system/common.service").symlink_to("/dev/null")
     script(init_d / "common", HANDS_OVER)
     answers = [ask(finder, "lsb", "common", action) for action in ("start", "monitor", "stop")]
-    assert answers == [Answer(OcfExit.OK), Answer(OcfExit.UNIMPLEMENTED), Answer(OcfExit.OK)]
+    assert answers == [ImmediateResult(OcfExit.OK), ImmediateResult(OcfExit.UNIMPLEMENTED), ImmediateResult(OcfExit.OK)]
 
 
 @pytest.mark.parametrize("standard", ["lsb", "service", "heartbeat"])

@@ -7,7 +7,7 @@ import pytest
 from ocf import Filesystem
 from ocf.agent import Exit
 from ocf.devices import tag_of
-from ocf.mount_identity import Wanted, is_surely_other
+from ocf.mount_identity import WantedMount, is_surely_other
 from ocf.mount_sources import is_other_source, is_other_type
 from ocf.mounts import mount_of, mounted_at, mounted_below, parse_mountinfo
 from tests.unit.ocf.call import call
@@ -88,7 +88,7 @@ def test_types_differ_only_where_the_kernel_knows_them_by_their_own_name() -> No
 
 def test_a_bound_directory_is_told_from_a_filesystem_that_came_from_elsewhere() -> None:
     mounts = parse_mountinfo(MOUNTINFO)
-    wanted = Wanted("/sub", "none", bind=True)
+    wanted = WantedMount("/sub", "none", bind=True)
     bound, alien = mounted_at(mounts, "/srv/bound"), mounted_at(mounts, "/srv/a b")
     assert bound is not None
     assert alien is not None

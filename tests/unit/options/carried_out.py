@@ -17,12 +17,12 @@ from cib.requests import Request
 from cib.settings import set_property
 from cib.typed.status_view import resource_history
 from crmd.daemon.daily_check import DailyCheck
-from crmd.daemon.input_keeper import InputKeeper
+from crmd.daemon.input_keeper import InputWriter
 from crmd.daemon.pe_inputs import InputFiles
 from crmd.events import ClientAsked, FromHeartbeat
 from crmd.messages import ApplyCib, Fence
 from heartbeat.messages import SelfReset, SelfResets
-from lab.simulator.agents import Fault
+from lab.simulator.agents import AgentFault
 from lab.simulator.stage import Stage
 from lrmd.messages import OcfExit, OperationStatus
 from tests.transcripts.pengine.clusters import read
@@ -312,7 +312,7 @@ def how_many_of_three_inputs_are_kept(setting):
 
     async def keep(directory: Path) -> int:
         written: asyncio.Queue = asyncio.Queue()
-        keeper = InputKeeper(InputFiles(directory), written.put_nowait)
+        keeper = InputWriter(InputFiles(directory), written.put_nowait)
         for number in range(3):
             keeper.keep(number, "input", b"<cib/>", 1, limit)
         keeper.keep(3, "error", b"<cib/>", 1, 1)  # when this one is written, those before it are
@@ -336,7 +336,7 @@ def _starts(cluster: Watched) -> dict[str, int]:
 @effect("cluster", "start-failure-is-fatal", {None: {"n3": 1, "n1": 1}, "false": {"n3": 2}})
 def where_a_resource_is_started_whose_first_start_fails(setting):
     cluster = Watched(f"{UNFENCED} {setting}; {A}; {ON_N3}")
-    cluster.machines["n3"].resources.faults["a", "start"] = Fault("fail", 1)
+    cluster.machines["n3"].resources.faults["a", "start"] = AgentFault("fail", 1)
     return _starts(cluster.up(for_s=5))
 
 
@@ -416,7 +416,7 @@ class _Promoting(Watched):
         super().fault_of(node, operation)
         if operation.action in ("promote", "demote", "stop"):
             self.monitor_says = OcfExit.RUNNING_PROMOTED if operation.action == "promote" else OcfExit.OK
-        return Fault("fail", 1, self.monitor_says) if operation.interval_ms and self.monitor_says else None
+        return AgentFault("fail", 1, self.monitor_says) if operation.interval_ms and self.monitor_says else None
 
 
 @effect(

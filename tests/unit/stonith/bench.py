@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 
 from ipc.units import Milliseconds, WallSeconds
-from stonith.device import Device, FenceAction, Level
+from stonith.device import Device, FenceAction, TopologyLevel
 from stonith.events import (
     AgentRan,
     DevicesChanged,
@@ -11,8 +11,8 @@ from stonith.events import (
     FencerEffect,
     FenceRequested,
     FencerEvent,
+    FencerMembers,
     FencingDone,
-    MembersChanged,
     RunAgent,
     SendFencer,
 )
@@ -47,8 +47,8 @@ class Bench:
         self.out = [effect for event in events for effect in self.fencer.handle(event, Milliseconds(self.now))]
         return self.out
 
-    def configure(self, *devices: Device, levels: tuple[Level, ...] = (), metadata: str = METADATA) -> None:
-        self.give(MembersChanged(("n1", "n2", "n3")))
+    def configure(self, *devices: Device, levels: tuple[TopologyLevel, ...] = (), metadata: str = METADATA) -> None:
+        self.give(FencerMembers(("n1", "n2", "n3")))
         self.give(DevicesChanged(devices, levels))
         for run in self.runs():
             self.give(AgentRan(run.run, 0, metadata, "", WALL))
@@ -58,7 +58,7 @@ class Bench:
 
     def confirm(self, target: str, number: int = 9) -> None:
         """A person says that a node is down, which the members do not hear."""
-        self.give(MembersChanged(tuple(name for name in ("n1", "n2", "n3") if name != target)))
+        self.give(FencerMembers(tuple(name for name in ("n1", "n2", "n3") if name != target)))
         self.give(FenceConfirmed(number, target, "admin", WALL))
 
     def runs(self) -> list[RunAgent]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from stonith.events import AgentRan, FenceConfirmed, HistoryCleaned, MembersChanged, PeerSaid
+from stonith.events import AgentRan, FenceConfirmed, FencerMembers, HistoryCleaned, PeerSaid
 from stonith.messages import FenceRecord, FencerMessage, ShareRecords
 from tests.unit.stonith.bench import WALL, Bench, static
 
@@ -24,7 +24,7 @@ def history() -> Bench:
     bench = Bench()
     bench.configure(static("ipmi"))
     bench.confirm("n3")
-    bench.give(MembersChanged(("n1", "n2", "n3")))
+    bench.give(FencerMembers(("n1", "n2", "n3")))
     bench.ask("off", "n2")
     return bench
 
@@ -55,7 +55,7 @@ def test_a_member_that_was_away_does_not_bring_it_back_and_learns_of_it() -> Non
     bench.give(HistoryCleaned(""))
     bench.give(PeerSaid("n5", ShareRecords(old)))
     assert [record.target for record in bench.fencer.records()] == ["n2"]
-    bench.give(MembersChanged(("a", "n1", "n2", "n3")))
+    bench.give(FencerMembers(("a", "n1", "n2", "n3")))
     (message,) = shared(bench)
     assert message.cleaned, "though another of the old members tells the records"
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from ipc.timers import SetTimer
 from ipc.units import Milliseconds
-from stonith.device import Device, Level
-from stonith.events import AgentRan, DevicesChanged, ExecutorLost, FenceRequested, MembersChanged, PeerSaid
+from stonith.device import Device, TopologyLevel
+from stonith.events import AgentRan, DevicesChanged, ExecutorLost, FenceRequested, FencerMembers, PeerSaid
 from stonith.fencer import Fencer
 from stonith.messages import ForwardRequest, ForwardResult
 from tests.unit.stonith.bench import METADATA, WALL, Bench, Largest, static
@@ -56,7 +56,7 @@ def test_what_waits_goes_on_when_the_one_before_it_is_given_up() -> None:
 
 def test_a_dead_executor_does_not_fail_what_it_never_ran() -> None:
     bench = two_targets(pcmk_off_retries="1")
-    bench.give(MembersChanged(("n1",)))
+    bench.give(FencerMembers(("n1",)))
     bench.ask("off", "n3", 2)
     bench.give(ExecutorLost())
     assert [(done.target, done.ok) for done in bench.done()] == [("n2", False)]
@@ -66,7 +66,7 @@ def test_a_dead_executor_does_not_fail_what_it_never_ran() -> None:
 def listing() -> Bench:
     bench = Bench()
     bench.configure(Device("virt", "fence_lab", {}))
-    bench.give(MembersChanged(("n1",)))
+    bench.give(FencerMembers(("n1",)))
     bench.ask("off", "n2", 1)
     assert bench.run().action == "list"
     return bench
@@ -111,7 +111,7 @@ def test_on_that_works_on_the_node_itself_only_is_run_there_and_nowhere_else() -
     asker, target = Bench(), Bench(fencer=Fencer("n2", Largest()))
     for bench in (asker, target):
         bench.configure(static("scsi"), metadata=ON_TARGET)
-        bench.give(MembersChanged(("n1", "n2")))
+        bench.give(FencerMembers(("n1", "n2")))
     asker.ask("on")
     assert not asker.runs()
     (send,) = [send for send in asker.sent() if isinstance(send.message, ForwardRequest)]
@@ -133,7 +133,9 @@ def test_a_switch_is_told_to_give_a_node_its_ports_back_by_another_one() -> None
 
 def test_every_device_that_took_something_gives_it_back_whatever_the_levels_say() -> None:
     target = Bench(fencer=Fencer("n2", Largest()))
-    target.configure(static("scsi-a"), static("scsi-b"), levels=(Level("n2", 1, ("scsi-a",)),), metadata=ON_TARGET)
+    target.configure(
+        static("scsi-a"), static("scsi-b"), levels=(TopologyLevel("n2", 1, ("scsi-a",)),), metadata=ON_TARGET
+    )
     target.ask("on")
     assert target.run().device == "scsi-a"
     target.answer(0)
@@ -152,7 +154,7 @@ def test_a_device_that_is_corrected_during_an_attempt_is_tried_as_soon_as_that_f
     bench.give(AgentRan(run, 1, "", "no route", WALL))
     assert bench.run().parameters["ip"] == "10.0.0.2"
     assert not bench.done()
-    bench.give(MembersChanged(("n1",)))
+    bench.give(FencerMembers(("n1",)))
     bench.give(AgentRan(run + 1, 1, "", "still none", WALL))
     assert [done.ok for done in bench.done()] == [False], "once for each change"
 

@@ -4,16 +4,16 @@ import pytest
 
 from ipc.timers import SetTimer, TimerFired
 from ipc.units import Milliseconds, WallSeconds
-from stonith.device import Device, Level
+from stonith.device import Device, TopologyLevel
 from stonith.events import (
     AgentRan,
     DevicesChanged,
     ExecutorLost,
     FenceConfirmed,
     FenceRequested,
+    FencerMembers,
     FencingDone,
     KillAgent,
-    MembersChanged,
     PeerSaid,
     SendFencer,
 )
@@ -74,7 +74,7 @@ def test_when_all_fails_here_other_members_are_asked_and_then_the_reason_is_told
 def test_an_agent_that_did_not_end_is_a_failure() -> None:
     bench = Bench()
     bench.configure(static("ipmi", pcmk_off_retries="1"))
-    bench.give(MembersChanged(("n1", "n2")))
+    bench.give(FencerMembers(("n1", "n2")))
     bench.ask()
     bench.answer(None)
     assert [done.ok for done in bench.done()] == [False]
@@ -83,7 +83,7 @@ def test_an_agent_that_did_not_end_is_a_failure() -> None:
 def test_success_that_comes_after_the_outcome_was_told_is_ignored() -> None:
     bench = Bench()
     bench.configure(static("ipmi", pcmk_off_retries="1"))
-    bench.give(MembersChanged(("n1", "n2")))
+    bench.give(FencerMembers(("n1", "n2")))
     bench.ask()
     run = bench.run().run
     bench.give(TimerFired(f"fence:run:{run}"))
@@ -144,7 +144,7 @@ def test_pcmk_reboot_action_replaces_the_agents_word() -> None:
 
 def test_all_devices_of_a_level_have_to_succeed_and_reboot_is_off_for_all_first() -> None:
     bench = Bench()
-    levels = (Level("n2", 2, ("ipmi",)), Level("n2", 1, ("psu1", "psu2")))
+    levels = (TopologyLevel("n2", 2, ("ipmi",)), TopologyLevel("n2", 1, ("psu1", "psu2")))
     bench.configure(static("ipmi"), static("psu1"), static("psu2"), levels=levels)
     bench.ask("reboot")
     order = []
@@ -157,7 +157,7 @@ def test_all_devices_of_a_level_have_to_succeed_and_reboot_is_off_for_all_first(
 
 def test_a_level_that_fails_gives_way_to_the_next() -> None:
     bench = Bench()
-    levels = (Level("n2", 1, ("psu1", "psu2")), Level("n2", 2, ("ipmi",)))
+    levels = (TopologyLevel("n2", 1, ("psu1", "psu2")), TopologyLevel("n2", 2, ("ipmi",)))
     bench.configure(static("ipmi"), static("psu1"), static("psu2", pcmk_off_retries="1"), levels=levels)
     bench.ask("off")
     bench.answer(0)
@@ -178,7 +178,7 @@ def test_a_device_is_asked_for_its_list_when_the_configuration_has_none() -> Non
 def test_a_device_whose_list_lacks_the_target_is_not_used() -> None:
     bench = Bench()
     bench.configure(Device("virt", "fence_lab", {}))
-    bench.give(MembersChanged(("n1", "n2")))
+    bench.give(FencerMembers(("n1", "n2")))
     bench.ask()
     bench.answer(0, "n7\n")
     (done,) = bench.done()
@@ -239,7 +239,7 @@ def test_a_member_that_leaves_while_it_was_asked_is_replaced_by_the_next() -> No
     bench = Bench()
     bench.configure()
     bench.ask("off", "n1")
-    bench.give(MembersChanged(("n1", "n3")))
+    bench.give(FencerMembers(("n1", "n3")))
     (send,) = [s for s in bench.sent() if isinstance(s.message, ForwardRequest)]
     assert send.to == ("n3",)
 
@@ -250,7 +250,7 @@ def test_what_a_member_was_asked_is_asked_again_in_a_new_view() -> None:
     bench.configure()
     bench.ask("off", "n1")
     (asked,) = [s for s in bench.sent() if isinstance(s.message, ForwardRequest)]
-    bench.give(MembersChanged(("n1", "n2")))
+    bench.give(FencerMembers(("n1", "n2")))
     assert [s for s in bench.sent() if isinstance(s.message, ForwardRequest)] == [asked]
 
 
@@ -276,7 +276,7 @@ def test_an_answer_to_an_earlier_life_of_the_controller_counts_for_nothing() -> 
         each.ask("off", target)
         keys.append(each.asked())
     assert keys[0] != keys[1]
-    bench.give(MembersChanged(("n1", "n2", "n3")))
+    bench.give(FencerMembers(("n1", "n2", "n3")))
     bench.give(PeerSaid("n2", ForwardResult(keys[0], True, "ipmi", "")))
     assert bench.done() == []
 
@@ -324,7 +324,7 @@ def test_new_members_get_the_history_from_one_of_the_old_ones() -> None:
     bench.configure(static("ipmi"))
     bench.ask()
     bench.answer(0)
-    bench.give(MembersChanged(("n1", "n2", "n3", "n4")))
+    bench.give(FencerMembers(("n1", "n2", "n3", "n4")))
     (send,) = bench.sent()
     assert send.to == ("n4",)
     assert isinstance(send.message, ShareRecords)
@@ -351,7 +351,7 @@ def test_what_a_lost_member_had_asked_for_does_not_stay_pending() -> None:
     bench.configure()
     bench.give(PeerSaid("n3", ShareRecords((record("n3"),))))
     assert [r.state for r in bench.fencer.records()] == ["pending"]
-    bench.give(MembersChanged(("n1", "n2")))
+    bench.give(FencerMembers(("n1", "n2")))
     assert [r.state for r in bench.fencer.records()] == ["failed"]
 
 

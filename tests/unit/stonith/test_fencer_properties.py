@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds, WallSeconds
-from stonith.device import Device, Level
+from stonith.device import Device, TopologyLevel
 from stonith.events import (
     AgentRan,
     DevicesChanged,
@@ -15,9 +15,9 @@ from stonith.events import (
     FenceConfirmed,
     FenceRequested,
     FencerEvent,
+    FencerMembers,
     FencingDone,
     KillAgent,
-    MembersChanged,
     PeerSaid,
     RunAgent,
     SendFencer,
@@ -104,8 +104,8 @@ class World:
                 self.fire_what_is_due()
             case 9:
                 self.asked_by_peers.clear()
-                self.give(MembersChanged(("n1",)))
-                self.give(MembersChanged(NODES))
+                self.give(FencerMembers(("n1",)))
+                self.give(FencerMembers(NODES))
             case 10 if self.chance.random() < 0.3:
                 self.running.clear()
                 self.give(ExecutorLost())
@@ -114,9 +114,9 @@ class World:
                 target = self.chance.choice(NODES)
                 self.open[self.last] = (target, "off")
                 self.believed.add(target)
-                self.give(MembersChanged(tuple(name for name in NODES if name in ("n1", target) and name != target)))
+                self.give(FencerMembers(tuple(name for name in NODES if name in ("n1", target) and name != target)))
                 self.give(FenceConfirmed(self.last, target, "test", WALL))
-                self.give(MembersChanged(NODES))
+                self.give(FencerMembers(NODES))
             case _:
                 pass
 
@@ -159,8 +159,8 @@ def test_every_request_is_answered_once_and_success_has_a_cause(
         Device("static", "fence_b", {"pcmk_host_list": "n1 n2", "pcmk_delay_max": "3s"}),
         Device("any", "fence_c", {"pcmk_host_check": "none", "pcmk_off_retries": "1"}),
     )
-    levels = (Level("n2", 1, ("static", "any")), Level("n2", 2, ("list",))) if with_levels else ()
-    world.give(MembersChanged(NODES))
+    levels = (TopologyLevel("n2", 1, ("static", "any")), TopologyLevel("n2", 2, ("list",))) if with_levels else ()
+    world.give(FencerMembers(NODES))
     world.give(DevicesChanged(all_devices[:devices], levels, concurrent))
     for _ in range(60):
         world.step()

@@ -11,7 +11,7 @@ from stonith.hosts import (
     parse_host_map,
     parse_list_output,
 )
-from stonith.metadata import ASSUMED, Metadata, MetadataError, parse_metadata
+from stonith.metadata import ASSUMED, FenceAgentMetadata, MetadataError, parse_metadata
 
 AGENT = """<?xml version="1.0"?>
 <resource-agent name="fence_lab" shortdesc="test">
@@ -47,7 +47,7 @@ def test_a_device_with_a_list_of_hosts_is_not_asked_for_one() -> None:
 
 
 def test_an_agent_without_list_is_asked_for_the_state_and_one_without_both_fences_anybody() -> None:
-    assert host_check(device(), Metadata(("off", "status"), ())) == "status"
+    assert host_check(device(), FenceAgentMetadata(("off", "status"), ())) == "status"
     assert host_check(device(), ASSUMED) == "none"
 
 

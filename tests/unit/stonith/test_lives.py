@@ -1,14 +1,14 @@
 """A node that is back: which of its lives is meant, which one a device ended, and whether anything is left to do."""
 
 from ipc.timers import SetTimer, TimerFired
-from stonith.device import Level
+from stonith.device import TopologyLevel
 from stonith.events import (
     AgentRan,
     ExecutorLost,
     FencedAlive,
     FenceRequested,
+    FencerMembers,
     FencingDone,
-    MembersChanged,
     PeerSaid,
 )
 from stonith.fencer import Fencer
@@ -16,9 +16,9 @@ from stonith.messages import ForwardRequest, ForwardResult, ShareRecords
 from tests.unit.stonith.bench import WALL, Bench, Largest, static
 
 
-def view(*members: str, life: int) -> MembersChanged:
+def view(*members: str, life: int) -> FencerMembers:
     """A view in which n2 was last seen in this life."""
-    return MembersChanged(members, (("n1", 1), ("n2", life), ("n3", 1)))
+    return FencerMembers(members, (("n1", 1), ("n2", life), ("n3", 1)))
 
 
 def test_a_node_that_is_back_in_a_new_life_before_a_device_began_is_not_fenced() -> None:
@@ -102,10 +102,10 @@ def test_a_request_for_a_life_that_is_over_is_refused_and_given_to_nobody_else()
 
     asking = Bench()
     asking.configure()
-    asking.give(MembersChanged(("n1", "n3", "n4"), (("n2", 4),)))
+    asking.give(FencerMembers(("n1", "n3", "n4"), (("n2", 4),)))
     asking.ask()
     key = asking.asked()
-    asking.give(MembersChanged(("n1", "n2", "n3", "n4"), (("n2", 5),)))
+    asking.give(FencerMembers(("n1", "n2", "n3", "n4"), (("n2", 5),)))
     asking.give(PeerSaid("n3", ForwardResult(key, False, "", "it is back in a new life")))
     assert [done.ok for done in asking.done()] == [False]
     assert not [send for send in asking.sent() if isinstance(send.message, ForwardRequest)]
@@ -169,7 +169,7 @@ def test_a_node_that_asked_for_its_own_reset_and_still_runs_says_so_too() -> Non
 
 def test_the_last_try_of_the_last_supply_ends_the_life_that_is_there_when_it_begins():
     bench = Bench()
-    bench.configure(static("a"), static("b"), levels=(Level("n2", 1, ("a", "b")),))
+    bench.configure(static("a"), static("b"), levels=(TopologyLevel("n2", 1, ("a", "b")),))
     bench.give(view("n1", "n3", life=4))
     bench.ask()
     bench.answer(0)
@@ -182,7 +182,7 @@ def test_the_last_try_of_the_last_supply_ends_the_life_that_is_there_when_it_beg
 
 def test_a_life_that_was_ended_while_another_request_waited_is_ended_for_both():
     bench = Bench()
-    bench.configure(static("a"), static("b"), levels=(Level("n2", 1, ("a", "b")),))
+    bench.configure(static("a"), static("b"), levels=(TopologyLevel("n2", 1, ("a", "b")),))
     bench.give(view("n1", "n3", life=4))
     bench.ask(number=1)
     first = bench.run()
@@ -200,9 +200,9 @@ def both_at_one_device() -> Bench:
     bench.configure(
         static("power-a", "n2 n3"),
         static("power-b", "n2 n3"),
-        levels=tuple(Level(name, 1, ("power-a", "power-b")) for name in ("n2", "n3")),
+        levels=tuple(TopologyLevel(name, 1, ("power-a", "power-b")) for name in ("n2", "n3")),
     )
-    bench.give(MembersChanged(("n1",), (("n1", 1), ("n2", 4), ("n3", 1))))
+    bench.give(FencerMembers(("n1",), (("n1", 1), ("n2", 4), ("n3", 1))))
     bench.ask(target="n3", number=1)
     return bench
 

@@ -8,7 +8,7 @@ from ipc.note import Note
 from ipc.timers import SetTimer, TimerFired
 from ipc.units import Milliseconds
 from stonith.device import Device
-from stonith.events import DevicesChanged, FencingDone, MembersChanged, OwnReset, OwnResetsKnown, PeerSaid, ResetOrdered
+from stonith.events import DevicesChanged, FencerMembers, FencingDone, OwnReset, OwnResetsKnown, PeerSaid, ResetOrdered
 from stonith.fencer import Fencer
 from stonith.messages import ForwardRequest, ForwardResult, ResetYourself
 from tests.unit.stonith.bench import Bench, Largest, static
@@ -28,7 +28,7 @@ def bench(
     made = Bench()
     made.configure(*devices)
     made.give(DevicesChanged(devices, watchdog_ms=watchdog_ms, watchdog_hosts=hosts))
-    made.give(MembersChanged(("n1",), LIVES), OwnResetsKnown((promise,) if promise else ()))
+    made.give(FencerMembers(("n1",), LIVES), OwnResetsKnown((promise,) if promise else ()))
     return made
 
 
@@ -92,7 +92,7 @@ def test_who_is_back_has_not_reset_itself() -> None:
     made = bench()
     made.ask("reboot")
     together = OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, None),))
-    made.give(MembersChanged(("n1", "n2"), LIVES), together)
+    made.give(FencerMembers(("n1", "n2"), LIVES), together)
     assert [(done.ok, done.reason) for done in made.done()] == [(False, "it is back")]
 
 
@@ -105,7 +105,7 @@ def test_a_majority_that_falls_apart_does_not_wait_on() -> None:
 
 def test_a_node_that_is_heard_is_told_to_reset_itself() -> None:
     made = bench()
-    made.give(MembersChanged(("n1", "n2"), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, None),)))
+    made.give(FencerMembers(("n1", "n2"), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, None),)))
     made.ask("reboot")
     (asked,) = [send for send in made.sent() if isinstance(send.message, ForwardRequest)] or [None]
     assert asked is None, "a node does not fence itself"
@@ -113,14 +113,14 @@ def test_a_node_that_is_heard_is_told_to_reset_itself() -> None:
     assert order.to == ("n2",)
 
     target = Bench(fencer=Fencer("n2", Largest()))
-    target.give(MembersChanged(("n1", "n2"), LIVES))
+    target.give(FencerMembers(("n1", "n2"), LIVES))
     target.give(PeerSaid("n1", ResetYourself(6)))
     assert target.out == [], "that was an earlier life"
     target.give(PeerSaid("n1", order.message))
     assert [type(effect) for effect in target.out] == [ResetOrdered]
 
     made.now = 9000
-    made.give(MembersChanged(("n1",), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, Milliseconds(9000)),)))
+    made.give(FencerMembers(("n1",), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, Milliseconds(9000)),)))
     assert not made.done()
     assert [done.ok for done in strike(made, 9000 + 2 * WATCHDOG_MS)] == [True]
 
@@ -128,16 +128,16 @@ def test_a_node_that_is_heard_is_told_to_reset_itself() -> None:
 def test_another_member_waits_for_the_reset_of_the_one_that_asked_for_its_own() -> None:
     """A DC on which a stop failed can't tell the outcome: whoever is DC by then hears it of the member."""
     made = bench()
-    made.give(MembersChanged(("n1", "n2"), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, None),)))
+    made.give(FencerMembers(("n1", "n2"), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, None),)))
     made.give(PeerSaid("n2", ForwardRequest("n2.1", "n2", "reboot", 60_000, "crmd", 7)))
     assert [send.message for send in made.sent() if isinstance(send.message, ResetYourself)] == [ResetYourself(7)]
-    made.give(MembersChanged(("n1",), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, Milliseconds(2000)),)))
+    made.give(FencerMembers(("n1",), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, Milliseconds(2000)),)))
     assert [(done.id, done.ok, done.life) for done in strike(made, 60_000)] == [(0, True, 7)]
 
 
 def test_of_a_third_ones_request_that_one_waits_itself() -> None:
     made = bench()
-    made.give(MembersChanged(("n1", "n3"), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, Milliseconds(1)),)))
+    made.give(FencerMembers(("n1", "n3"), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, Milliseconds(1)),)))
     made.give(PeerSaid("n3", ForwardRequest("n3.1", "n2", "reboot", 60_000, "crmd", 7)))
     (answer,) = [send.message for send in made.sent() if isinstance(send.message, ForwardResult)]
     assert not answer.ok

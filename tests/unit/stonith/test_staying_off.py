@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import pytest
 
-from stonith.device import Device, Level
-from stonith.metadata import ASSUMED, Metadata, parse_metadata
+from stonith.device import Device, TopologyLevel
+from stonith.metadata import ASSUMED, FenceAgentMetadata, parse_metadata
 from stonith.plan import alternatives
 
 FABRIC = '<action name="on" automatic="1"/><action name="off" /><action name="status" /><action name="list" />'
@@ -16,15 +16,15 @@ POWER = '<action name="on" automatic="0"/><action name="off" /><action name="reb
 KDUMP = '<action name="off" /><action name="monitor" />'
 
 
-def described(actions: str) -> Metadata:
+def described(actions: str) -> FenceAgentMetadata:
     return parse_metadata(f"<resource-agent><actions>{actions}</actions></resource-agent>")
 
 
-def reboot(*devices: tuple[str, Metadata, dict[str, str]]) -> str:
+def reboot(*devices: tuple[str, FenceAgentMetadata, dict[str, str]]) -> str:
     """The steps of a reboot by one level of these devices."""
     found = [Device(name, f"fence_{name}", parameters) for name, _, parameters in devices]
     known = {f"fence_{name}": metadata for name, metadata, _ in devices}
-    (way,) = alternatives("reboot", found, [Level("n2", 1, tuple(each.id for each in found))], known)
+    (way,) = alternatives("reboot", found, [TopologyLevel("n2", 1, tuple(each.id for each in found))], known)
     return " ".join(f"{step.action}:{step.device.id}" for step in way)
 
 

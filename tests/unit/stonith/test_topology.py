@@ -9,8 +9,8 @@ import pytest
 from cib.document import Document
 from crmd.recorded.fencing_link import devices_of
 from ipc.note import Note
-from stonith.device import Device, Level
-from stonith.events import AgentRan, DevicesChanged, MembersChanged
+from stonith.device import Device, TopologyLevel
+from stonith.events import AgentRan, DevicesChanged, FencerMembers
 from stonith.topology import levels_for
 from tests.unit.stonith.bench import METADATA, WALL, Bench, static
 
@@ -63,9 +63,9 @@ def test_a_level_without_a_usable_index_still_needs_all_its_devices() -> None:
 
 def test_levels_that_name_a_node_go_before_those_that_mean_it_otherwise() -> None:
     named, by_pattern, by_attribute = (
-        Level("N2", 2, ("a", "b")),
-        Level("^n", 1, ("c",), "pattern"),
-        Level("n3", 2, ("d",), "attribute"),
+        TopologyLevel("N2", 2, ("a", "b")),
+        TopologyLevel("^n", 1, ("c",), "pattern"),
+        TopologyLevel("n3", 2, ("d",), "attribute"),
     )
     levels = (named, by_attribute, by_pattern)
     assert levels_for("n2", levels) == [named]
@@ -74,9 +74,9 @@ def test_levels_that_name_a_node_go_before_those_that_mean_it_otherwise() -> Non
 
 
 def test_a_pattern_that_cannot_be_read_blocks_fencing_by_single_devices_and_says_so() -> None:
-    broken = Level("n[2", 1, ("a", "b"), "pattern")
+    broken = TopologyLevel("n[2", 1, ("a", "b"), "pattern")
     bench = Bench()
-    bench.give(MembersChanged(("n1",)))
+    bench.give(FencerMembers(("n1",)))
     bench.give(DevicesChanged((static("a"), static("b")), (broken,)))
     reason = r"target-pattern 'n\[2' of fencing level 1 \(a,b\) can't be read.*is not closed"
     assert [note.level for note in bench.out if isinstance(note, Note) and re.search(reason, note.text)] == ["error"]
@@ -89,8 +89,8 @@ def test_a_pattern_that_cannot_be_read_blocks_fencing_by_single_devices_and_says
 
 
 def test_a_pattern_that_cannot_be_read_does_not_block_nodes_with_levels_of_their_own() -> None:
-    own = Level("n2", 1, ("a",))
-    assert levels_for("n2", (Level("n[2", 1, ("a", "b"), "pattern"), own)) == [own]
+    own = TopologyLevel("n2", 1, ("a",))
+    assert levels_for("n2", (TopologyLevel("n[2", 1, ("a", "b"), "pattern"), own)) == [own]
 
 
 @pytest.mark.parametrize(

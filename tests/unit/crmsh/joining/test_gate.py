@@ -14,7 +14,7 @@ from crmsh.joining import gate
 from crmsh.joining.invitation import TRIES, Invitation
 from crmsh.joining.messages import PROTOCOL, Knock, LetIn, Machine, Welcome
 from crmsh.joining.secured import NotTrusted, RefusedThere, connect, server_side
-from crmsh.joining.token import FINGERPRINT_BYTES, SECRET_BYTES, Token
+from crmsh.joining.token import FINGERPRINT_BYTES, SECRET_BYTES, JoinToken
 from ipc.directories import NodeDirectories
 
 SECRET = bytes(SECRET_BYTES)
@@ -26,12 +26,12 @@ class Open:
 
     def __init__(self, invitation: Invitation) -> None:
         context, fingerprint = server_side("n1")
-        self.token = Token(fingerprint, SECRET)
+        self.token = JoinToken(fingerprint, SECRET)
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.port = self._listener.getsockname()[1]
         self.reason = ""
         nowhere = Path("/nonexistent")
-        waiting = gate.Gate(NodeDirectories(nowhere, nowhere, nowhere, nowhere), invitation, context)
+        waiting = gate.JoinListener(NodeDirectories(nowhere, nowhere, nowhere, nowhere), invitation, context)
         self._thread = threading.Thread(target=lambda: setattr(self, "reason", waiting.run(self._listener)))
         self._thread.start()
 
@@ -56,7 +56,7 @@ def opened() -> Iterator[Open]:
 
 def test_a_new_machine_says_nothing_to_another_node_than_the_one_that_invited(opened: Open) -> None:
     with pytest.raises(NotTrusted):
-        connect("127.0.0.1", opened.port, Token(bytes(FINGERPRINT_BYTES), SECRET))
+        connect("127.0.0.1", opened.port, JoinToken(bytes(FINGERPRINT_BYTES), SECRET))
 
 
 def test_guessing_ends_the_gate(opened: Open) -> None:

@@ -12,7 +12,7 @@ from crmsh.backend import FileBackend
 from crmsh.joining.messages import Interface
 from crmsh.levels import cluster_init
 from crmsh.levels.dispatch import run_line
-from crmsh.levels.framework import Session
+from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 
 ROOM, CABLE = Interface("eth0", "10.0.0.1", 24, 1500), Interface("eth1", "10.1.0.1", 16, 1500)
@@ -47,7 +47,7 @@ def init(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Init:
     def entered(options: str = "", answers: Sequence[str] | None = None) -> tuple[list[object], str]:
         begun.clear()
         said = io.StringIO()
-        session = Session(Here("/nonexistent"), display="plain", out_stream=said, err_stream=said)
+        session = ShellSession(Here("/nonexistent"), display="plain", out_stream=said, err_stream=said)
         given = iter(answers or ())
         if answers is not None:
             session.ask = lambda question: next(given)

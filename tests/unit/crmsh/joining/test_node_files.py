@@ -11,7 +11,7 @@ import pytest
 
 from crmsh.ground.failure import Failure
 from crmsh.joining.messages import File
-from crmsh.joining.node_files import Entrance, shared_files
+from crmsh.joining.node_files import JoinFiles, shared_files
 from heartbeat.events import DurableState
 from heartbeat.state_file import read_state, write_state
 from ipc.directories import NodeDirectories
@@ -41,7 +41,7 @@ def content(machine: NodeDirectories) -> dict[str, bytes]:
 
 
 def test_another_clusters_files_are_kept_beside_and_its_promises_hold(machine: NodeDirectories) -> None:
-    entrance = Entrance(machine)
+    entrance = JoinFiles(machine)
     entrance.put(FILES)
     assert (machine.config / "ha.cf").read_bytes() == b"new"
     assert (machine.state / "secrets/db/password").stat().st_mode & 0o777 == 0o600
@@ -53,12 +53,12 @@ def test_another_clusters_files_are_kept_beside_and_its_promises_hold(machine: N
         "old",
         "old",
     ]
-    assert not Entrance(machine).is_open
+    assert not JoinFiles(machine).is_open
 
 
 def test_a_join_that_failed_leaves_everything_as_it_was(machine: NodeDirectories) -> None:
     before = content(machine)
-    entrance = Entrance(machine)
+    entrance = JoinFiles(machine)
     entrance.put(FILES)
     machine.cib.mkdir()  # the node has run meanwhile
     (machine.cib / "cib.xml").write_text("of the other cluster")
@@ -68,9 +68,9 @@ def test_a_join_that_failed_leaves_everything_as_it_was(machine: NodeDirectories
 
 def test_one_that_was_killed_is_taken_back_by_the_next(machine: NodeDirectories) -> None:
     before = content(machine)
-    Entrance(machine).put(FILES)
+    JoinFiles(machine).put(FILES)
     (machine.config / "authkeys").unlink()
-    late = Entrance(machine)
+    late = JoinFiles(machine)
     assert late.is_open
     late.take_back()
     assert content(machine) == before
@@ -96,20 +96,20 @@ def test_it_can_be_killed_after_any_move(
         patched.setattr(os, "rename", until_killed(os.rename))
         patched.setattr(os, "replace", until_killed(os.replace))
         with suppress(KeyboardInterrupt):
-            Entrance(machine).put(FILES)
-    Entrance(machine).take_back()
+            JoinFiles(machine).put(FILES)
+    JoinFiles(machine).take_back()
     assert content(machine) == before
 
 
 def test_no_file_is_put_outside_its_place(machine: NodeDirectories) -> None:
     for name in ("../escaped", "/etc/escaped", "", "a/../../escaped"):
         with pytest.raises(Failure, match="sent a file with the name"):
-            Entrance(machine).put([File("config", name, b"x", 0o600)])
+            JoinFiles(machine).put([File("config", name, b"x", 0o600)])
     assert not (machine.config.parent / "escaped").exists()
 
 
 def test_a_new_node_gets_what_all_nodes_have_in_common(machine: NodeDirectories) -> None:
-    Entrance(machine).put([*FILES, File("config", "remote/ca.pem", b"ca", 0o644)])
+    JoinFiles(machine).put([*FILES, File("config", "remote/ca.pem", b"ca", 0o644)])
     assert {(file.place, file.name, file.mode) for file in shared_files(machine)} == {
         ("config", "authkeys", 0o600),
         ("config", "remote/ca.pem", 0o644),
@@ -120,7 +120,7 @@ def test_a_new_node_gets_what_all_nodes_have_in_common(machine: NodeDirectories)
 def test_what_was_never_begun_is_not_taken_back(machine: NodeDirectories) -> None:
     (machine.state / "heartbeat.state").write_text("torn")
     before = content(machine)
-    entrance = Entrance(machine)
+    entrance = JoinFiles(machine)
     with pytest.raises(Failure, match="wrote"):
         entrance.put(FILES)
     entrance.take_back()

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from crmsh.joining.token import FINGERPRINT_BYTES, SECRET_BYTES, NoToken, Token
+from crmsh.joining.token import FINGERPRINT_BYTES, SECRET_BYTES, JoinToken, NoToken
 
-TOKEN = Token(bytes(range(FINGERPRINT_BYTES)), bytes(range(100, 100 + SECRET_BYTES)))
+TOKEN = JoinToken(bytes(range(FINGERPRINT_BYTES)), bytes(range(100, 100 + SECRET_BYTES)))
 
 
 def test_a_token_can_be_typed_as_people_type() -> None:
-    assert Token.parse(TOKEN.text) == TOKEN
-    assert Token.parse(f" {TOKEN.text.upper().replace('-', ' ')}\n") == TOKEN
+    assert JoinToken.parse(TOKEN.text) == TOKEN
+    assert JoinToken.parse(f" {TOKEN.text.upper().replace('-', ' ')}\n") == TOKEN
 
 
 def test_a_slip_is_told_before_anything_is_sent() -> None:
@@ -22,7 +22,7 @@ def test_a_slip_is_told_before_anything_is_sent() -> None:
         ("", "0 letters"),
     ):
         with pytest.raises(NoToken, match=why):
-            Token.parse(text)
+            JoinToken.parse(text)
 
 
 def test_an_error_does_not_show_the_secret() -> None:
