@@ -37,8 +37,8 @@ from console.engine import Engine
 from console.origin import Contact, Outlined, Reading
 from console.picture import Watcher
 from console.web.application import application
-from console.web.entrance import ENTER, OwnAuthenticator
 from console.web.guard import RequestGuard
+from console.web.own_login import ENTER, OwnAuthenticator
 from crmd.messages import AskOutline, Outline
 from crmd.serving.outline import outline
 from crmsh.status.followed_document import FollowedDocument

@@ -55,9 +55,9 @@ from cib.replication.events import (
 )
 from cib.replication.history import HistoryPoint, Stamp
 from cib.replication.holding import Holding, ReplicaSettings
-from cib.replication.keeper import RETRY_TIMER, Persister
-from cib.replication.outbox import OpenWrites, Waiting
+from cib.replication.open_writes import OpenWrites, Waiting
 from cib.replication.parts import ConfigurationParts
+from cib.replication.persister import RETRY_TIMER, Persister
 from cib.replication.sequencer import COMMIT_TIMER, GATHER_TIMER, GROUP_TIMER, Sequencer
 from ipc import exit_codes
 from ipc.note import Note
@@ -106,7 +106,7 @@ class Replica:
         parts.digest()
         parts.is_valid()
         self._holding = Holding(parts, point, validator)
-        self._keeper = Persister(point if kept else None, settings)
+        self._persister = Persister(point if kept else None, settings)
         self._outbox = OpenWrites(settings.node, settings.incarnation, settings.deadline_ms)
         self._role = RoleChanged("none")
         self._sequencer: Sequencer | None = None
@@ -132,7 +132,7 @@ class Replica:
     @property
     def disk_failure(self) -> str:
         """Why the disk refused the last write; empty: it did not."""
-        return self._keeper.failure
+        return self._persister.failure
 
     @property
     def in_step(self) -> bool:
@@ -150,11 +150,11 @@ class Replica:
                 effects = self._timer(event.name, now)
             case Persisted():
                 effects = [
-                    *self._keeper.persisted(event.token, self._holding.parts, self.point),
+                    *self._persister.persisted(event.token, self._holding.parts, self.point),
                     *self._disk_changed(now),
                 ]
             case PersistFailed():
-                failed = self._keeper.failed(event.token, event.reason, now)
+                failed = self._persister.failed(event.token, event.reason, now)
                 effects = [*failed, *self._disk_changed(now)]
             case RoleChanged():
                 effects = self._role_changed(event, now)
@@ -209,7 +209,7 @@ class Replica:
     def _become_sequencer(self, role: RoleChanged, now: Milliseconds) -> list[Effect]:
         self._in_step = True
         self._outbox.go_past(self._holding.last_write_of(self._settings.node))
-        self._sequencer = Sequencer(self._settings, self._holding, self._keeper, role)
+        self._sequencer = Sequencer(self._settings, self._holding, self._persister, role)
         effects = self._sequencer.start(now)
         effects.append(InStep(role.view, role.round, self._holding.version))
         for forward in self._outbox.outstanding():
@@ -284,9 +284,9 @@ class Replica:
         self._in_step = True
         self._outbox.go_past(self._holding.last_write_of(self._settings.node))
         effects: list[Effect] = [InStep(self._role.view, self._role.round, self._holding.version)]
-        kept = self._keeper.kept
+        kept = self._persister.kept
         if kept is None or (kept.stamp, kept.confirmed, kept.digest) != (point.stamp, point.confirmed, point.digest):
-            effects += self._keeper.keep(self._holding.parts, point, None)
+            effects += self._persister.keep(self._holding.parts, point, None)
         else:
             effects += self._disk_changed(now)
         return effects + [SendTo((self._role.dc,), forward) for forward in self._outbox.outstanding()]
@@ -308,7 +308,7 @@ class Replica:
             return self._out_of_step(error, now)
         effects: list[Effect] = []
         if message.configuration_digest:
-            effects += self._keeper.keep(self._holding.parts, self.point, message.patch)
+            effects += self._persister.keep(self._holding.parts, self.point, message.patch)
         return [*effects, Changed(message.patch, self._holding.version)]
 
     def _out_of_step(self, error: PatchError | OldDataError, now: Milliseconds) -> list[Effect]:
@@ -392,7 +392,7 @@ class Replica:
             return [*taken, *self._now_in_step(self._holding.point, now)]
         taken = self._holding.take(parts, bringer.point, bringer.settled, count_past=True)
         self._in_step = False
-        return [*taken, *self._keeper.keep(self._holding.parts, self.point, None), AdoptionEnded(ok=True)]
+        return [*taken, *self._persister.keep(self._holding.parts, self.point, None), AdoptionEnded(ok=True)]
 
     def _unreadable(self, bringer: Snapshot | Adopt, problem: str, now: Milliseconds) -> list[Effect]:
         if isinstance(bringer, Snapshot):
@@ -432,9 +432,9 @@ class Replica:
             return self._sequencer.own_disk_changed(now)
         if not self._in_step:
             return []
-        kept = self._keeper.kept
-        if self._keeper.failure:
-            refusal = NotKept(self._stamp, self._holding.version.configuration, self._keeper.failure)
+        kept = self._persister.kept
+        if self._persister.failure:
+            refusal = NotKept(self._stamp, self._holding.version.configuration, self._persister.failure)
             return [SendTo((self._role.dc,), refusal)]
         if kept is None or kept.stamp != self.point.stamp:
             return []
@@ -448,7 +448,7 @@ class Replica:
         if name == GROUP_TIMER:
             return self._sequencer.group_over(now) if self._sequencer is not None else []
         if name == RETRY_TIMER:
-            return list(self._keeper.retry(self._holding.parts, self.point))
+            return list(self._persister.retry(self._holding.parts, self.point))
         if name == NEED_TIMER:
             if self._in_step or self._role.role != "member":
                 return []

@@ -58,7 +58,7 @@ class Settled(msgspec.Struct, frozen=True):
 
 
 class Announce(msgspec.Struct, frozen=True, tag=True):
-    """DC to members, when it takes office: this is the document that all of us have from now on.
+    """DC to members, when it begins its term: this is the document that all of us have from now on.
 
     A member that has another one asks for it with Need.
     """

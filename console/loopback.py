@@ -13,8 +13,8 @@ from console.engine import Engine
 from console.origin import opened
 from console.picture import Watcher
 from console.web.application import application
-from console.web.entrance import ENTER, OwnAuthenticator
 from console.web.guard import RequestGuard
+from console.web.own_login import ENTER, OwnAuthenticator
 from console.web.server import configuration
 
 ADDRESS = "127.0.0.1"

@@ -26,11 +26,11 @@ from crmsh.simulation.standstill import standstills
 from crmsh.simulation.summary import TransitionSummary, summarize
 from crmsh.status.finding import Finding
 from crmsh.status.health import findings, findings_at_a_glance
+from crmsh.status.idle_resources import names_to_explain
 from crmsh.status.model import ClusterStatus
 from crmsh.status.readable_part import without_guesses
 from crmsh.status.reader import glance_at, operations_of, status_in
 from crmsh.status.served import decided
-from crmsh.status.standing_still import names_to_explain
 from ipc import exit_codes
 from pengine.collector import paused_collector
 from pengine.document.state import ClusterState, LocationDefinition

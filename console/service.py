@@ -1,7 +1,7 @@
 """`python -m console.service HANDED SERVING`: answers browsers on a node, without any rights.
 
-The keeper starts it with two structs of `console.keeper.serving` as JSON. It becomes the user that it is told before it
-reads anything from outside, and ends with the keeper.
+The privileged process starts it with two structs of `console.privileged.serving` as JSON. It becomes the user that it
+is told before it reads anything from outside, and ends with the privileged process.
 """
 
 from __future__ import annotations
@@ -16,14 +16,14 @@ import msgspec
 from uvicorn import Server
 
 from console.engine import Engine
-from console.keeper.client import PrivilegedClient
-from console.keeper.serving import Handed, Serving
+from console.privileged.client import PrivilegedClient
+from console.privileged.serving import Handed, Serving
 from console.web import pages
 from console.web.application import application
 from console.web.below_path import BelowPath
-from console.web.callers import ConnectionLimits
-from console.web.door import let_callers_in
+from console.web.connection_limits import ConnectionLimits
 from console.web.guard import RequestGuard
+from console.web.listener import let_callers_in
 from console.web.login import NodeAuthenticator
 from console.web.peers import Peers, show_nodes
 from console.web.server import configuration
@@ -32,12 +32,12 @@ from crmd.remote_access.limits import block_of
 
 
 async def serve(handed: Handed, how: Serving) -> None:
-    """Until the keeper is gone, or this process is ended."""
-    keeper, engine = PrivilegedClient(socket.socket(fileno=handed.channel)), Engine()
+    """Until the privileged process is gone, or this process is ended."""
+    privileged, engine = PrivilegedClient(socket.socket(fileno=handed.channel)), Engine()
     listener = socket.socket(fileno=handed.port)
-    peers = Peers(keeper, listener.getsockname()[1], how.addresses)
-    subjects = Subjects(how.node, keeper, engine, peers)
-    guard = RequestGuard(application(engine, handed.memory), (), NodeAuthenticator(keeper, subjects))
+    peers = Peers(privileged, listener.getsockname()[1], how.addresses)
+    subjects = Subjects(how.node, privileged, engine, peers)
+    guard = RequestGuard(application(engine, handed.memory), (), NodeAuthenticator(privileged, subjects))
     answering = BelowPath(guard, how.path) if how.path else guard
     config = configuration(answering, certificate=f"/proc/self/fd/{handed.certificate}", proxy=how.proxy)
     config.load()
@@ -52,7 +52,9 @@ async def serve(handed: Handed, how: Serving) -> None:
     serving = asyncio.create_task(server.serve([]))
     callers = ConnectionLimits([block_of(how.proxy)] if how.proxy else ())
     taking = asyncio.create_task(let_callers_in(listener, server, callers))
-    await asyncio.wait((serving, taking, asyncio.create_task(keeper.gone.wait())), return_when=asyncio.FIRST_COMPLETED)
+    await asyncio.wait(
+        (serving, taking, asyncio.create_task(privileged.gone.wait())), return_when=asyncio.FIRST_COMPLETED
+    )
     taking.cancel()
     server.should_exit = True
     await serving
@@ -70,7 +72,7 @@ def _give_up_rights(uid: int, gid: int) -> None:
 
 def main(arguments: list[str]) -> int:
     """Return the exit status."""
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the keeper ends this process
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the privileged process ends this process
     handed, how = arguments
     asyncio.run(serve(msgspec.json.decode(handed, type=Handed), msgspec.json.decode(how, type=Serving)))
     return 0

@@ -6,8 +6,8 @@ it asks for into an outbox (`outbox`), and the controller gives that to the part
 
     what happened                   who deals with it
     a view came, a node left        local_member, member.membership, then dc.register
-    a DC is to be chosen            member.election; member.allegiance says whom this node obeys
-    the DC's orders, their results  member.node_side, then dc.results
+    a DC is to be chosen            member.election; member.accepted_dc says whom this node obeys
+    the DC's orders, their results  member.local_executor, then dc.results
     something is to be done         dc.execution, dc.fencing_orders
     a tool asks                     serving.requests; for what only the DC can do, dc.tool_requests
     a private attribute changes     serving.private_requests, dc.private_changes, member.private_attributes

@@ -18,18 +18,6 @@ from cib.document import Document
 from cib.replica import Replica
 from cib.replication.events import TIMER_PREFIX, RoleChanged
 from crmd import advice
-from crmd.cib_side import (
-    CibAdopted,
-    CibEffect,
-    ConfigurationHere,
-    DcWrite,
-    MarkWrite,
-    NodesCommitted,
-    OthersChanged,
-    ReplicaInStep,
-    ToolWrite,
-    WriteEnded,
-)
 from crmd.dc import emptying
 from crmd.dc.coordinator import Coordinator
 from crmd.dc.outbox import Happened
@@ -56,7 +44,19 @@ from crmd.events import (
     WorkedApart,
 )
 from crmd.local_member import LocalMember, PartEffect, PeerChanged
-from crmd.member.allegiance import OfferVerdict
+from crmd.local_replica import (
+    CibAdopted,
+    CibEffect,
+    ConfigurationHere,
+    DcWrite,
+    MarkWrite,
+    NodesCommitted,
+    OthersChanged,
+    ReplicaInStep,
+    ToolWrite,
+    WriteEnded,
+)
+from crmd.member.accepted_dc import OfferVerdict
 from crmd.member.election import (
     Candidacy,
     ElectionEffect,
@@ -65,9 +65,9 @@ from crmd.member.election import (
     VotedLate,
     WonElection,
 )
-from crmd.member.fence_side import FencingOver
-from crmd.member.member_side import OFFER_TIMER, LetGo
-from crmd.member.node_side import RanHere, TableHere
+from crmd.member.follower import OFFER_TIMER, LetGo
+from crmd.member.local_executor import RanHere, TableHere
+from crmd.member.local_fencer import FencingOver
 from crmd.member.shutdown import LEAVE_TIMER, EverythingStopped
 from crmd.messages import (
     ClusterState,
@@ -147,8 +147,8 @@ class Controller:
         self._take(event)
         self._carry_out()
         self._settle()
-        if member.fence_side.own_end:
-            member.leaving.fenced_alive(member.fence_side.own_end)
+        if member.local_fencer.own_end:
+            member.leaving.fenced_alive(member.local_fencer.own_end)
         if member.leaving.due and self.state is not State.STOPPING:
             self._input(FsaInput.LEAVE)
         member.leaving.tell_waits(gone=self.state is State.STOPPING)
@@ -251,7 +251,7 @@ class Controller:
             case ExecutorConnected():
                 member.node.executor_connected()
                 self._executor_replaced()
-                member.fence_side.executor_connected()
+                member.local_fencer.executor_connected()
                 member.fencing_checks.executor_connected()
             case FromExecutor(message):
                 member.node.from_executor(message, now)
@@ -266,9 +266,9 @@ class Controller:
             case ClientAsked():
                 member.asked(event, now)
             case FromStore(store_event):
-                member.cib_side.stored(store_event, now)
+                member.local_replica.stored(store_event, now)
             case WorkedApart(result):
-                member.cib_side.worked_apart(result, now)
+                member.local_replica.worked_apart(result, now)
             case ErrandDone(sender, number, reply):
                 self._outbox.say(sender, ForwardAnswer(number, reply))
             case WallClock(offset_ms):
@@ -322,7 +322,7 @@ class Controller:
             case StopRequested(reason):
                 member.leaving.asked(reason, now)
             case FilesTaken():
-                member.files.taken(message, member.follower.term, member.cib_side.disk_failure)
+                member.files.taken(message, member.follower.term, member.local_replica.disk_failure)
             case Delivered(sender, view, payload):
                 self._delivered(sender, view, payload)
             case _:
@@ -332,7 +332,7 @@ class Controller:
         self._timers.fired(name)
         now, timer, member = self._now, timer_of(name), self._member
         if timer is None:
-            core = member.cib_side if name.startswith(TIMER_PREFIX) else member.fence_side
+            core = member.local_replica if name.startswith(TIMER_PREFIX) else member.local_fencer
             core.fired(name, now)
         elif timer.whose is not Whose.DC:
             member.expired(timer, self.state, now, is_dc=self.is_dc)
@@ -370,8 +370,8 @@ class Controller:
         while dc is not None and dc is self._dc and dc.perform_next(self._now):
             self._carry_out()
             done = True
-        if self._member.cib_side.commit_due:
-            self._member.cib_side.commit(self._now)
+        if self._member.local_replica.commit_due:
+            self._member.local_replica.commit(self._now)
             self._carry_out()
             done = True
         return done
@@ -405,7 +405,7 @@ class Controller:
                 elif asked.origin:  # a tool is told in any case: the loss of the node that it had fenced ends the term
                     self._outbox.say(asked.origin, ForwardAnswer(asked.number, told_of_fencing(done)))
             case WriteForTool(number, requests, user, program, force):
-                member.cib_side.write(ToolWrite(number), requests, now, user=user, client=program, force=force)
+                member.local_replica.write(ToolWrite(number), requests, now, user=user, client=program, force=force)
             case (
                 WriteEnded() | OthersChanged() | ConfigurationHere() | ReplicaInStep() | CibAdopted() | NodesCommitted()
             ):
@@ -450,7 +450,7 @@ class Controller:
                 member.cib.numbers.look(self.document)
                 if dc is not None and member.membership.quorum.config_writes:
                     dc.coordinator.register.keep_numbers()
-                if member.fence_side.configure(now) and dc is not None:
+                if member.local_fencer.configure(now) and dc is not None:
                     dc.coordinator.execution.fencings.devices_changed()
             case ReplicaInStep(view, round_):
                 if dc is None and member.follower.in_step(view, round_):
@@ -502,7 +502,7 @@ class Controller:
             case FsaAction.FORGET_DC:
                 follower.forget_dc()
                 member.clients.no_dc()
-                member.cib_side.role(RoleChanged("none"), now)
+                member.local_replica.role(RoleChanged("none"), now)
             case FsaAction.OFFER:
                 self._begin_term()
             case FsaAction.WAIT_FOR_OFFER:
@@ -510,7 +510,7 @@ class Controller:
                 self._outbox.timer(OFFER_TIMER, now + self._settings.join_bound_ms)
             case FsaAction.REQUEST:
                 election.standing = Candidacy(is_dc=False, served=0)
-                member.cib_side.role(RoleChanged("none"), now)
+                member.local_replica.role(RoleChanged("none"), now)
                 member.clients.no_dc()
                 self._carry_out()
                 follower.answer_offer(member.is_leaving, now)

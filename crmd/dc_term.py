@@ -13,9 +13,8 @@ from msgspec.structs import replace
 
 from cib.replica_messages import Outcome
 from cib.typed.changes import classify
-from crmd.cib_side import DcWrite, OthersChanged, dc_role
 from crmd.dc.abort import abort_for
-from crmd.dc.adopted import FOREIGN_TIMER
+from crmd.dc.admission import GATE_TIMER
 from crmd.dc.coordinator import (
     BEAT_TIMER,
     BURST_TIMER,
@@ -27,12 +26,12 @@ from crmd.dc.coordinator import (
     Hold,
 )
 from crmd.dc.dampening import DAMPEN_TIMER
-from crmd.dc.duel import head_start_ms
 from crmd.dc.emptying import holds_back
 from crmd.dc.execution import PATIENCE_TIMER, Execution
 from crmd.dc.fencing_orders import FENCE_RETRY_TIMER, FENCED_HERE_TIMER
 from crmd.dc.file_changes import FILES_TIMER
-from crmd.dc.gate import GATE_TIMER
+from crmd.dc.foreign_operations import FOREIGN_TIMER
+from crmd.dc.head_start import head_start_ms
 from crmd.dc.join import JOIN_TIMER, Join
 from crmd.dc.outbox import (
     AdoptCib,
@@ -52,7 +51,8 @@ from crmd.dc.tool_requests import runs
 from crmd.dc.transition import ACTION_TIMER
 from crmd.events import ControllerSettings, StopWorker, ToPolicyEngine
 from crmd.local_member import LocalMember
-from crmd.member.fence_side import Asked, FencingOver
+from crmd.local_replica import DcWrite, OthersChanged, dc_role
+from crmd.member.local_fencer import Asked, FencingOver
 from crmd.messages import ClusterState, Failed, UpdateAttribute
 from crmd.outbox import Common, Outbox, take
 from crmd.peer_messages import (
@@ -210,9 +210,9 @@ class DcTerm:
         match effect:
             case Write(purpose, requests, force):
                 dc.write_begins(purpose)
-                self._member.cib_side.write(DcWrite(dc.term, purpose), requests, now, force=force)
+                self._member.local_replica.write(DcWrite(dc.term, purpose), requests, now, force=force)
             case AskSchedule(request, busy):
-                point = self._member.cib_side.point
+                point = self._member.local_replica.point
                 self._outbox.put(ToPolicyEngine(request, self._cib.wall, point.version, point.digest, busy))
             case FenceTarget(number, target, action, timeout_ms, delay_ms, why):
                 spare_ms = 0 if action == "on" or delay_ms else self._head_start_ms(target)
@@ -220,7 +220,7 @@ class DcTerm:
                 if action != "on" and target not in self._membership.names:
                     why = unheard(target, told) or why
                 asked = Asked(dc.term, number, why=why)
-                self._member.fence_side.request(asked, target, action, timeout_ms, delay_ms, now, spare_ms)
+                self._member.local_fencer.request(asked, target, action, timeout_ms, delay_ms, now, spare_ms)
             case FenceForTool():
                 self._fence_for_tool(dc, effect, now)
             case AskOwnTable():
@@ -228,7 +228,7 @@ class DcTerm:
             case TakeRole(members):
                 self._take_role(dc, members, now)
             case AdoptCib(document, point, settled):
-                self._member.cib_side.adopt(document, point, settled, now)
+                self._member.local_replica.adopt(document, point, settled, now)
             case _:
                 self._outbox.put(effect)
 
@@ -244,10 +244,10 @@ class DcTerm:
     def _fence_for_tool(self, dc: Coordinator, effect: FenceForTool, now: Milliseconds) -> None:
         asked = Asked(dc.term, effect.number, effect.origin, effect.asker)
         if effect.confirmed:
-            self._member.fence_side.confirm(asked, effect.target, now)
+            self._member.local_fencer.confirm(asked, effect.target, now)
             return
-        self._member.fence_side.request(asked, effect.target, effect.action, effect.timeout_ms, 0, now)
-        for name in self._member.fence_side.resets:
+        self._member.local_fencer.request(asked, effect.target, effect.action, effect.timeout_ms, 0, now)
+        for name in self._member.local_fencer.resets:
             if name.lower() == effect.target.lower():
                 dc.register.reset_by_tool(name, now)
 
@@ -255,7 +255,7 @@ class DcTerm:
         votes = self._cib.voters
         told = sum(name in votes for name in dc.answered)
         role = dc_role(dc.term, members, votes, self._membership.quorum, answered_majority=2 * told > len(votes))
-        self._member.cib_side.role(role, now)
+        self._member.local_replica.role(role, now)
 
     # what the DC hears
 

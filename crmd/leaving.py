@@ -11,11 +11,11 @@ from typing import Never
 
 from cib.typed.managed import unmanaged
 from cib.values.attribute_names import base_name, promotion_score_name
-from crmd.cib_side import LocalReplica, MarkWrite, NodeWrite
 from crmd.events import ControllerSettings, ToHeartbeat
-from crmd.member.member_side import Follower, LetGo
+from crmd.local_replica import LocalReplica, MarkWrite, NodeWrite
+from crmd.member.follower import Follower, LetGo
+from crmd.member.local_executor import LocalExecutor
 from crmd.member.membership import KnownMembership
-from crmd.member.node_side import LocalExecutor
 from crmd.member.shutdown import LEAVE_TIMER, EverythingStopped
 from crmd.outbox import Outbox
 from crmd.peer_messages import LEFT_RUNNING, OrderDone
@@ -36,7 +36,7 @@ class Leaving:
         node: LocalExecutor,
         member: Follower,
         cib: CibView,
-        cib_side: LocalReplica,
+        local_replica: LocalReplica,
         all_know: Callable[[str], bool],
     ) -> None:
         """`all_know` says whether all members have an ability."""
@@ -47,7 +47,7 @@ class Leaving:
         self._node = node
         self._member = member
         self._cib = cib
-        self._cib_side = cib_side
+        self._local_replica = local_replica
         self._all_know = all_know
         self.reason = ""
         """Why this node is to stop; empty: it is not."""
@@ -82,7 +82,7 @@ class Leaving:
             self._node.local_stop.begin(f"this node is to stop: {self.reason}")
 
     def _wish(self, now: Milliseconds) -> None:
-        self._cib_side.write(NodeWrite(), tuple(self._cib.ask_to_leave(self._me)), now)
+        self._local_replica.write(NodeWrite(), tuple(self._cib.ask_to_leave(self._me)), now)
 
     def _limit(self) -> Milliseconds | None:
         """When this node leaves by itself (shutdown-escalation)."""
@@ -157,7 +157,7 @@ class Leaving:
         if self._leaves and by.leave_running:
             self._let_go_by = by
             mark = self._cib.leave_running(self._me, self._leaves)
-            self._cib_side.write(MarkWrite(by.key), tuple(mark), now, force=True)
+            self._local_replica.write(MarkWrite(by.key), tuple(mark), now, force=True)
             return
         if self._leaves:
             names = ", ".join(left.id for left in self._leaves)

@@ -12,11 +12,6 @@ from typing import assert_never
 import msgspec
 
 from cib.replica import Replica
-from crmd.cib_side import (
-    CibEffect,
-    LocalReplica,
-    member_role,
-)
 from crmd.dc.outbox import Happened
 from crmd.events import (
     ClientAsked,
@@ -26,17 +21,22 @@ from crmd.events import (
     ToHeartbeat,
 )
 from crmd.leaving import Leaving
+from crmd.local_replica import (
+    CibEffect,
+    LocalReplica,
+    member_role,
+)
 from crmd.member.election import (
     Candidacy,
     Election,
     ElectionEffect,
 )
-from crmd.member.fence_side import FencingOver, LocalFencer
 from crmd.member.fencing_checks import FencingChecks
-from crmd.member.files_side import LocalFiles
-from crmd.member.member_side import OFFER_TIMER, Follower, LetGo
+from crmd.member.follower import OFFER_TIMER, Follower, LetGo
+from crmd.member.local_executor import LocalExecutor, NodeEffect
+from crmd.member.local_fencer import FencingOver, LocalFencer
+from crmd.member.local_files import LocalFiles
 from crmd.member.membership import KnownMembership, in_words
-from crmd.member.node_side import LocalExecutor, NodeEffect
 from crmd.member.shutdown import LEAVE_TIMER, LOCAL_STOP_TIMER
 from crmd.messages import (
     CheckFencing,
@@ -125,18 +125,18 @@ class LocalMember:
         self.started = now
         self.cib = cib = CibView(replica)
         self.membership = membership = KnownMembership()
-        self.cib_side = LocalReplica(outbox, replica, cib)
+        self.local_replica = LocalReplica(outbox, replica, cib)
         self.election = Election(outbox, me, settings.incarnation, now, settings.vote_bound_ms)
         self.node = node = LocalExecutor(outbox, me, settings.resend_ms)
         self.follower = follower = Follower(outbox, me, settings.incarnation, node, cib, settings.beat_ms)
-        self.fence_side = LocalFencer(outbox, fencer, cib, node.open_orders)
+        self.local_fencer = LocalFencer(outbox, fencer, cib, node.open_orders)
         self.fencing_checks = FencingChecks(outbox, me, cib, membership, node.open_orders)
         self.files = LocalFiles(outbox)
         self.clients = ToolRequests(
             outbox, me, settings.incarnation, cib, membership, node.open_orders, all_know, is_recorded
         )
         self.private = PrivateRequests(outbox, me, cib, membership, follower, self.clients)
-        self.leaving = Leaving(outbox, settings, membership, node, follower, cib, self.cib_side, all_know)
+        self.leaving = Leaving(outbox, settings, membership, node, follower, cib, self.local_replica, all_know)
 
     @property
     def is_leaving(self) -> bool:
@@ -145,7 +145,7 @@ class LocalMember:
 
     def go_on(self, now: Milliseconds) -> None:
         """Do what has waited for something that may have come about."""
-        self.follower.tell_of_fencing(self.fence_side.known(self.membership.lives))
+        self.follower.tell_of_fencing(self.local_fencer.known(self.membership.lives))
         self.fencing_checks.give_way(self.follower.fencing.resets)
         self.private.go_on(now)
         self.clients.go_on()
@@ -157,7 +157,7 @@ class LocalMember:
         self.follower.takes_files = message.takes_files
         self.cib.voters = message.nodes
         self.membership.welcomed(message)
-        self.fence_side.configure(now)
+        self.local_fencer.configure(now)
         if message.view is not None:
             # A controller that was killed may have waited until those that were lost have stopped what they run.
             view = ViewInstalled(message.view, message.quorum, message.down, message.lost, message.lost_at)
@@ -174,7 +174,7 @@ class LocalMember:
         self._outbox.note("notice", "view", in_words(message), view=view.number, quorate=message.quorum.quorate)
         self.node.local_stop.cancel()
         self._outbox.cancel(LOCAL_STOP_TIMER)
-        self.fence_side.members(view.names, self.membership.lives, now)
+        self.local_fencer.members(view.names, self.membership.lives, now)
         self._tell_own_resets(now)
         self._outbox.put(Happened(FsaInput.VIEW))
         self._reset_if_cut_off(message)
@@ -233,7 +233,7 @@ class LocalMember:
 
     def _tell_own_resets(self, now: Milliseconds) -> None:
         of = self.membership.own_resets
-        self.fence_side.own_resets(
+        self.local_fencer.own_resets(
             tuple(OwnReset(one.name, one.generation, one.after_ms, self.membership.without(one.name)) for one in of),
             now,
         )
@@ -275,13 +275,13 @@ class LocalMember:
     def executor_gone(self, state: State, now: Milliseconds) -> None:
         """lrmd ended."""
         self.node.executor_gone(leaving=state is State.STOPPING)
-        self.fence_side.executor_lost(now)
+        self.local_fencer.executor_lost(now)
         self.fencing_checks.executor_gone()
         self.clients.executor_gone()
 
     def ran(self, answer: Ran, now: Milliseconds) -> None:
         """An agent outside any history has ended: it concerns the part that had it run."""
-        if not self.fence_side.ran(answer, now) and not self.fencing_checks.ran(answer, now):
+        if not self.local_fencer.ran(answer, now) and not self.fencing_checks.ran(answer, now):
             self.clients.ran(answer)
 
     # tools
@@ -290,7 +290,7 @@ class LocalMember:
         """A tool on this node wants something."""
         match event.request:
             case FenceHistory() as wanted:
-                self._outbox.put(ToClient(event.client, self.fence_side.history(wanted, event.user, now)))
+                self._outbox.put(ToClient(event.client, self.local_fencer.history(wanted, event.user, now)))
             case CheckFencing(id=number) if not self._all_know(FENCING_CHECKS):
                 text = "this takes a cluster whose members are all up, have joined, and are of a version that can do it"
                 self._outbox.put(ToClient(event.client, Failed(number, exit_codes.UNAVAILABLE, text)))
@@ -305,7 +305,7 @@ class LocalMember:
             case Forward(number, QueryNode() as request, user):
                 self._outbox.say(sender, self.clients.read(number, request, user))
             case Forward(number, CheckFencing() as request):
-                self.fencing_checks.asked(sender, number, request, self.fence_side.resets, now)
+                self.fencing_checks.asked(sender, number, request, self.local_fencer.resets, now)
             case Forward(number, request, _, asker) if isinstance(request, Errand):
                 self._outbox.put(DoErrand(sender, number, request, asker))
             case ForwardAnswer(number) if number >= 0:
@@ -325,10 +325,10 @@ class LocalMember:
             case FetchCib(term):
                 if term == self.follower.term:
                     document = self.cib.document.to_compact_bytes()
-                    self._outbox.say(sender, CibHere(term, document, self.cib.point(), self.cib_side.settled))
+                    self._outbox.say(sender, CibHere(term, document, self.cib.point(), self.local_replica.settled))
             case JoinAck(term, private):
                 if self.follower.acknowledged(term, private):
-                    self.cib_side.role(member_role(term, self.cib.voters, self.membership.quorum), now)
+                    self.local_replica.role(member_role(term, self.cib.voters, self.membership.quorum), now)
             case DcStatus():
                 if self.follower.dc_status(sender, message, now) and self.follower.is_recorded:
                     self.was_recorded()
@@ -342,9 +342,9 @@ class LocalMember:
             case Recorded(keys):
                 self.node.recorder.recorded(keys)
             case OfReplica(inner):
-                self.cib_side.peer(sender, inner, now)
+                self.local_replica.peer(sender, inner, now)
             case OfFencer(inner):
-                self.fence_side.peer(sender, inner, now)
+                self.local_fencer.peer(sender, inner, now)
             case _:
                 assert_never(message)
 

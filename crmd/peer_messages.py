@@ -21,7 +21,7 @@ from stonith.messages import FencerMessage
 
 
 class Term(msgspec.Struct, frozen=True, order=True):
-    """One DC's time in office: compared by view, then by election round within the view."""
+    """The time of one DC: compared by view, then by election round within the view."""
 
     view: int
     round: int

@@ -83,7 +83,7 @@ class FsaAction(Enum):
     VOTE = "start the election of this view"
     RESIGN = "give up what only a DC does"
     FORGET_DC = "take orders from nobody"
-    OFFER = "take office: offer the members to join"
+    OFFER = "begin the term: offer the members to join"
     WAIT_FOR_OFFER = "wait for the winner's offer"
     REQUEST = "tell the DC this node's state"
     SERVE = "take orders of the DC"

@@ -45,7 +45,7 @@ TOOLS = CARRIED_OUT | {
 """With those that work for longer than a start takes."""
 COMMANDS = TOOLS | {"crm": "crmsh.shell.crm:main", "heartbeat": "heartbeat.command:main"}
 ON_THIS_MACHINE = {
-    "console": "console.keeper.__main__:main",
+    "console": "console.privileged.__main__:main",
     "install": "crmsh.tools.placing:main_install",
     "uninstall": "crmsh.tools.placing:main_uninstall",
     "place": "crmsh.tools.placing:main_place",

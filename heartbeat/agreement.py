@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 
 import msgspec
 
+from heartbeat.durable_promises import DurablePromises
 from heartbeat.events import Persist, SendDatagram
 from heartbeat.messages import Member, View
 from heartbeat.packets import Accept, Install, Propose, RefusalReason, Refuse, ViewId, Withdraw, view_id
-from heartbeat.promises import DurablePromises
 from ipc.timers import SetTimer
 from ipc.units import Milliseconds
 

@@ -29,11 +29,11 @@ from heartbeat.supervision.events import (
     StopNodeAsked,
 )
 from ipc import unix
-from ipc.doors import Deed, may, those_who_may
 from ipc.note import Note
+from ipc.permissions import Deed, may, those_who_may
 from ipc.refusal import NotPermitted
 from ipc.supervision import Attach, ExecutorState, ProcessName, SupervisorToChild
-from ipc.visitors import UnprivilegedClients
+from ipc.unprivileged_clients import UnprivilegedClients
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode_first = msgspec.msgpack.Decoder(Attach | StatusQuery | StopNode | TakeFiles).decode

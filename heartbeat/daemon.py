@@ -44,7 +44,7 @@ from heartbeat.ha_cf import HaConfig
 from heartbeat.kept_promise import FAILED, forget, keep, kept
 from heartbeat.key_box import KeyLock
 from heartbeat.key_ring import KeyRing
-from heartbeat.last_will import LastWordsProcess
+from heartbeat.last_words_process import LastWordsProcess
 from heartbeat.link_watch import LinkWatch
 from heartbeat.links import UdpLink, open_links
 from heartbeat.log import Log

@@ -71,7 +71,7 @@ class DurableState(msgspec.Struct, frozen=True):
 class Booted(msgspec.Struct, frozen=True, tag=True):
     """The first event: begin a new life."""
 
-    haunted: bool = False
+    predecessor_alive: bool = False
     """An executor of an earlier heartbeat still stops what it ran here, and somebody tells the others so in that
     life's name. The new one is not heard of before lrmd is started, for which the shell waits until both are gone."""
     watchdog_ms: int = 0

@@ -16,7 +16,7 @@ from heartbeat.ha_cf_directives import ACCEPTED, DIRECTIVES, UNSUPPORTED, HaCfSo
 from heartbeat.ha_cf_values import BadValue
 from heartbeat.links_config import ArbiterPlace, Link, Mcast, describe
 from heartbeat.messages import ClusterSettings
-from heartbeat.tiebreak.known import Tiebreakers
+from heartbeat.tiebreak.evidence import Tiebreakers
 from heartbeat.timing import Timing
 from ipc.problems import Problem, Severity, is_plain, lines_of
 from ipc.saved_text import as_utf8

@@ -6,7 +6,7 @@ import msgspec
 
 from heartbeat.authkeys import AuthKeys
 from heartbeat.datagram_seal import SALT_BYTES, DatagramOpener, DatagramSealer, OpenedDatagram
-from heartbeat.last_will import LastWordsProcess
+from heartbeat.last_words_process import LastWordsProcess
 from heartbeat.messages import Member
 from heartbeat.packets import Packet
 from heartbeat.streams import StreamHub

@@ -22,11 +22,11 @@ from pathlib import Path
 
 import msgspec
 
+from heartbeat.last_words_plan import DISMISSAL, QUICK_MS, LastWordsPlan, pauses_ms
+from heartbeat.link_sender import open_way
 from heartbeat.lock_file import is_locked
 from heartbeat.packets import Remains
 from heartbeat.realtime import become_realtime, boot_clock
-from heartbeat.testament import DISMISSAL, QUICK_MS, LastWordsPlan, pauses_ms
-from heartbeat.ways import open_way
 from ipc.directories import NodeDirectories
 from ipc.note import Level, Note, render
 from ipc.output import follow_rotation
@@ -42,13 +42,13 @@ def main(arguments: list[str]) -> None:
     """Wait for the end of the messaging process; then say what is to be said. The lock is held until this one ends."""
     follow_rotation()
     with socket.socket(fileno=int(arguments[0])) as connection:
-        testament = await_end(connection)
-    if testament is not None and testament.emptying:
-        Speaker(testament, NodeDirectories.from_environment().run).speak()
+        plan = await_end(connection)
+    if plan is not None and plan.emptying:
+        Speaker(plan, NodeDirectories.from_environment().run).speak()
 
 
 def await_end(connection: socket.socket) -> LastWordsPlan | None:
-    """The last testament of a process that died; None when it left in good order, or had nothing to say."""
+    """The last plan of a process that died; None when it left in good order, or had nothing to say."""
     newest = None
     while True:
         message, descriptors, _, _ = socket.recv_fds(connection, 64, 1)
@@ -70,14 +70,14 @@ def await_end(connection: socket.socket) -> LastWordsPlan | None:
 class Speaker:
     """Sends each word once, in order: a second time it would be taken for a replay."""
 
-    def __init__(self, testament: LastWordsPlan, run: Path) -> None:
-        self._testament = testament
+    def __init__(self, plan: LastWordsPlan, run: Path) -> None:
+        self._plan = plan
         self._run = run
         self._free_since: int | None = None
         self._sockets: list[tuple[socket.socket, tuple[tuple[str, int], ...]]] = []
-        if testament.priority is not None:
-            become_realtime(testament.priority)
-        for way in testament.ways:
+        if plan.priority is not None:
+            become_realtime(plan.priority)
+        for way in plan.ways:
             with contextlib.suppress(OSError):  # a device that is gone; the others hear it on another link
                 self._sockets.append((open_way(way), way.targets))
 
@@ -85,18 +85,18 @@ class Speaker:
         """Until this node is empty, or nobody is there any more who would empty it."""
         self._note("warning", "last_words.begin", "heartbeat died: the others are told that this node is being emptied")
         remains: Remains = "emptying"
-        for word, pause_ms in zip(self._testament.emptying, pauses_ms(), strict=False):
+        for word, pause_ms in zip(self._plan.emptying, pauses_ms(), strict=False):
             self._send(word)
             remains = self._wait(pause_ms)
             if remains != "emptying":
                 break
         if remains == "empty":
             self._note("notice", "last_words.empty", "Nothing runs here any more: the others are told so")
-            self._repeat(self._testament.empty)
+            self._repeat(self._plan.empty)
         else:
             text = "Not everything here could be stopped: the others start it all the same, unless they fence this node"
             self._note("critical", "last_words.failed", text)
-            self._repeat(self._testament.failed)
+            self._repeat(self._plan.failed)
 
     def _wait(self, pause_ms: int) -> Remains:
         """What is left, as soon as that is certain, at the latest after the pause."""
@@ -137,7 +137,7 @@ class Speaker:
 
     def _note(self, level: Level, event: str, text: str) -> None:
         stamp = time.strftime("%Y-%m-%d %H:%M:%S")
-        line = f"{stamp} {self._testament.node} last_words[{os.getpid()}] {render(Note(level, event, text))}\n"
+        line = f"{stamp} {self._plan.node} last_words[{os.getpid()}] {render(Note(level, event, text))}\n"
         with contextlib.suppress(OSError):  # a full disk must not silence it
             os.write(2, line.encode(errors="replace"))
 

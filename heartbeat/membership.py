@@ -8,6 +8,7 @@ import msgspec
 from heartbeat.agreement import ROUND_TIMER, Agreed, Agreement, AgreementEffect, RoundFailed
 from heartbeat.clique import Candidate, choose, is_clique
 from heartbeat.detector import Detector
+from heartbeat.durable_promises import DurablePromises
 from heartbeat.events import Persist, SendDatagram
 from heartbeat.messages import Member, View
 from heartbeat.packets import (
@@ -21,9 +22,8 @@ from heartbeat.packets import (
     Withdraw,
     view_id,
 )
-from heartbeat.promises import DurablePromises
-from heartbeat.succession import Installed, note_installed, succeed
 from heartbeat.timing import Timing
+from heartbeat.view_change import Installed, note_installed, succeed
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer
 from ipc.units import Milliseconds

@@ -10,6 +10,7 @@ from heartbeat.announcer import EARLY_TIMER, Announcer, HeartbeatExtras, Words
 from heartbeat.departed import Departed
 from heartbeat.detector import TIMER_PREFIX as DETECTOR_TIMERS
 from heartbeat.detector import Detector
+from heartbeat.durable_promises import DurablePromises
 from heartbeat.emptying import TIMER_PREFIX as EMPTYING_TIMERS
 from heartbeat.emptying import Emptying
 from heartbeat.events import (
@@ -55,7 +56,8 @@ from heartbeat.messages import (
     Welcome,
 )
 from heartbeat.packets import UNDERSTANDS_LAST_WORDS, Heartbeat, LastWord, NodeStatus, Packet, view_id
-from heartbeat.promises import DurablePromises
+from heartbeat.quorum_state import TIMER_PREFIX as STANDING_TIMERS
+from heartbeat.quorum_state import QuorumState
 from heartbeat.self_reset import PeerPromises, Promise
 from heartbeat.session import Session
 from heartbeat.session_messages import (
@@ -70,9 +72,6 @@ from heartbeat.session_messages import (
     SessionEvent,
     StreamBroken,
 )
-from heartbeat.standing import TIMER_PREFIX as STANDING_TIMERS
-from heartbeat.standing import QuorumState
-from heartbeat.succession import Installed
 from heartbeat.supervision.events import (
     SUPERVISOR_TIMERS,
     Begin,
@@ -92,9 +91,10 @@ from heartbeat.supervision.events import (
     ToController,
 )
 from heartbeat.supervision.supervisor import Supervisor
-from heartbeat.tiebreak.known import Tiebreakers
+from heartbeat.tiebreak.evidence import Tiebreakers
 from heartbeat.timing import Timing
 from heartbeat.versions import Strangers, is_understood, why_to_leave
+from heartbeat.view_change import Installed
 from ipc.limits import MESSAGE_BYTES_MAX
 from ipc.note import Note
 from ipc.supervision import ProcessName, ViewState
@@ -162,7 +162,7 @@ class HeartbeatNode:
         self._promise = Promise(name, timing.keepalive_ms, timing.deadtime_ms)
         self._peer_promises = PeerPromises()
         self._resets_told: tuple[SelfReset, ...] = ()
-        self._haunted = False
+        self._predecessor_alive = False
         self._peer_states: dict[Member, PeerState] = {}
         self._dc = ""
         self._peers_changed = False
@@ -241,8 +241,8 @@ class HeartbeatNode:
                 return [CloseLink(peer, link, "this node begins a new life")]
             case PeerLinkUp() | PeerLinkDown() | SegmentReceived():
                 return self._converse(event, now)
-            case Booted(haunted, watchdog_ms):
-                self._haunted = haunted
+            case Booted(predecessor_alive, watchdog_ms):
+                self._predecessor_alive = predecessor_alive
                 self._promise.armed(watchdog_ms)
                 return [*self._standing.notes(self._configured), *self._begin_life(), *self._supervise(Begin(), now)]
             case ArbiterSaid(answer):
@@ -304,15 +304,15 @@ class HeartbeatNode:
 
     def _executor_began(self, process: ProcessName, now: Milliseconds) -> list[Effect]:
         """Nothing of an earlier heartbeat is at work here any more."""
-        if not self._haunted or process != "lrmd":
+        if not self._predecessor_alive or process != "lrmd":
             return []
-        self._haunted = False
+        self._predecessor_alive = False
         return self._live_if_ready(now) if self._life is Life.BEGINNING else []
 
     def _live_if_ready(self, now: Milliseconds) -> list[Effect]:
         """While an earlier life is spoken for, this one is silent: its first packet would silence the other."""
         generation = self._promises.synced.generation
-        if self._haunted or generation < self._promises.asked.generation:
+        if self._predecessor_alive or generation < self._promises.asked.generation:
             return []
         return self._live(Member(self._name, generation), now)
 

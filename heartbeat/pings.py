@@ -1,7 +1,7 @@
 """Reachability of the addresses that ha.cf's `ping` and `ping_group` lines name, by ICMP echo.
 
-What follows from it is decided by `heartbeat.tiebreak.witness`. An address that this node answers itself, or that is a
-peer's, tells nothing of the network and does not count there.
+What follows from it is decided by `heartbeat.tiebreak.ping_node`. An address that this node answers itself, or that is
+a peer's, tells nothing of the network and does not count there.
 """
 
 import socket

@@ -5,7 +5,7 @@ view, into two halves that both believe in themselves. The rules for two nodes a
 """
 
 from heartbeat.messages import NO_QUORUM, Quorum, QuorumBasis, View
-from heartbeat.tiebreak.known import NOTHING, Evidence
+from heartbeat.tiebreak.evidence import NOTHING, Evidence
 from ipc.units import Milliseconds
 
 _WAY_OUT = "if {0} is off for good: stonith_admin --confirm={0}"

@@ -6,7 +6,8 @@ It knows nothing of clusters and imports nothing of ours; see docs/design/contra
 - `markup`: texts in XML
 - `frames`: length-prefixed frames over any byte stream
 - `unix`: asyncio Unix sockets with checked peer credentials
-- `doors`: the table of who may do what, `credentials`: who somebody is, `visitors`: how much room he gets
+- `permissions`: the table of who may do what, `credentials`: who somebody is, `unprivileged_clients`: how much room he
+  gets
 - `rights`: going on as another user, `refusal`: the answer to who may not
 - `blocking`: the same client without asyncio, for tools and agents
 - `directories`: where a node keeps its files

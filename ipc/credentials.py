@@ -8,7 +8,7 @@ import struct
 from dataclasses import dataclass
 from pathlib import Path
 
-from ipc.doors import Who
+from ipc.permissions import Who
 
 GROUP = "haclient"
 """Members of this group may talk to the daemons, as with the classic stack."""

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Self
 
 from ipc.credentials import group_id, peer_credentials, who_is
-from ipc.doors import Door, Who, may_enter
 from ipc.frames import MAX_FRAME_BYTES, READ_BYTES, FrameReader, FrameTooLarge, encode_frame
 from ipc.limits import MIB
 from ipc.modes import make_directory
+from ipc.permissions import Door, Who, may_enter
 
 BACKLOG = 128
 

@@ -1,15 +1,15 @@
 """Who is connected to the executor's socket: one controller, and tools that only ask.
 
-What somebody may do is decided by who the kernel says he is (`ipc.doors`), not by the name that he gives.
+What somebody may do is decided by who the kernel says he is (`ipc.permissions`), not by the name that he gives.
 """
 
 from collections.abc import Callable
 from typing import Protocol
 
-from ipc.doors import Deed, may, those_who_may
 from ipc.note import Note
+from ipc.permissions import Deed, may, those_who_may
 from ipc.unix import Connection
-from ipc.visitors import UnprivilegedClients
+from ipc.unprivileged_clients import UnprivilegedClients
 from lrmd.messages import ControllerToExecutor, ExecutorToController, Hello, ListAgents, Refused, RunOnce
 from lrmd.questions import TOOL_ACTIONS, ToolQuestions
 from lrmd.wire import MalformedExecutorMessage, decode_from_controller, encode

@@ -67,7 +67,7 @@ from lrmd.questions import FIRST_QUESTION, ToolQuestions, ToolRun
 from lrmd.run_directory import RunDirectory
 from lrmd.runs import DEFAULT_TIMEOUT_MS
 from lrmd.supervisor_link import SupervisorLink
-from lrmd.traits_keeper import LIMIT_S, TraitsCache, is_own
+from lrmd.traits_cache import LIMIT_S, TraitsCache, is_own
 
 LOCK_ATTEMPTS = 5
 LOCK_INTERVAL_S = 0.05

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from ipc.credentials import Credentials
-from ipc.doors import Deed, may
+from ipc.permissions import Deed, may
 from ipc.secret_files import MARK
 from ipc.unix import Connection
 from lrmd.agent_processes import METADATA_BYTES, OUTPUT_BYTES, ProcessEnd
@@ -22,7 +22,7 @@ from lrmd.wire import encode
 TOOL_ACTIONS = frozenset({"meta-data", "validate-all"})
 """What a tool may have run."""
 FIRST_QUESTION = 1 << 61
-"""Runs with an id from here on, up to those of `traits_keeper`, are tools' questions; no note is written of them."""
+"""Runs with an id from here on, up to those of `traits_cache`, are tools' questions; no note is written of them."""
 OPEN_MAX = 16
 """Agents that run for one user at the same time."""
 _OF_ROOT = ("HOME", "USER", "LOGNAME")

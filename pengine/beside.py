@@ -1,8 +1,8 @@
 """What of a graph may begin beside operations that are in flight.
 
 A decision goes by the results that are known. Of a resource with an operation in flight the next one is not: nothing is
-done for it, nor for what is tied to it, its island (`pengine.resting.islands`). For other islands the decision is the
-same before and after that result. What concerns more than islands waits.
+done for it, nor for what is tied to it, its component (`pengine.resting.components`). For other components the decision
+is the same before and after that result. What concerns more than components waits.
 """
 
 from __future__ import annotations
@@ -12,37 +12,37 @@ from collections.abc import Collection
 import msgspec
 
 from pengine.graph import CRM_EVENT, PSEUDO_EVENT, Action, Busy, Graph, Synapse
-from pengine.resting.islands import Islands
+from pengine.resting.components import Components
 from pengine.resting.resources import may_rest
 from pengine.run.working import Cluster
 
 _OF_NODES = ("stonith", "do_shutdown")
 
 
-def beside(graph: Graph, cluster: Cluster, islands: Islands, busy: Collection[Busy]) -> Graph:
+def beside(graph: Graph, cluster: Cluster, components: Components, busy: Collection[Busy]) -> Graph:
     """Return what may begin now; that is everything where nothing is in flight."""
     if not busy:
         return graph
     held: set[str] = set()
     for one in busy:
-        island = islands.of(one.resource)
-        if island is None or islands.ambiguous or not may_rest(cluster):
+        component = components.of(one.resource)
+        if component is None or components.ambiguous or not may_rest(cluster):
             return msgspec.structs.replace(graph, synapses=())
-        held.add(island.name)
+        held.add(component.name)
     nodes = {one.node for one in busy}
     waiting = [
         action.id
         for synapse in graph.synapses
         for action in synapse.actions
-        if action.kind != PSEUDO_EVENT and _waits(action, islands, held, nodes)
+        if action.kind != PSEUDO_EVENT and _waits(action, components, held, nodes)
     ]
     return msgspec.structs.replace(graph, synapses=_without(graph.synapses, waiting))
 
 
-def _waits(action: Action, islands: Islands, held: Collection[str], nodes: Collection[str]) -> bool:
+def _waits(action: Action, components: Components, held: Collection[str], nodes: Collection[str]) -> bool:
     if action.resource is not None:
-        island = islands.of(action.resource.id)
-        return island is None or island.name in held
+        component = components.of(action.resource.id)
+        return component is None or component.name in held
     return action.kind != CRM_EVENT or action.task not in _OF_NODES or action.node_name in nodes
 
 

@@ -1,8 +1,8 @@
 """Decides about one document again and again, as it changes, and goes only into what may have changed.
 
-After each run it is remembered which islands (see `islands`) are at rest: nothing has to be done for them, and they say
-nothing that has to be told. The next run leaves them out, unless something about them is another than it was: their
-configuration, their history, their failures, their promotion scores, or any node. What one island rests on is
+After each run it is remembered which components (see `components`) are at rest: nothing has to be done for them, and
+they say nothing that has to be told. The next run leaves them out, unless something about them is another than it was:
+their configuration, their history, their failures, their promotion scores, or any node. What one component rests on is
 
 | what | compared |
 |---|---|
@@ -22,8 +22,8 @@ from collections.abc import Collection
 
 from cib.values.attribute_names import base_name
 from pengine.document.state import ClusterState, NodeStatus
-from pengine.resting.islands import Island, Islands
-from pengine.resting.remembered_islands import NodeFacts, Rest, gone_nodes, node_facts, rests_of
+from pengine.resting.components import Component, Components
+from pengine.resting.remembered_components import NodeFacts, Rest, gone_nodes, node_facts, rests_of
 from pengine.resting.state_changes import changed_resources, same_configuration, same_surroundings
 from pengine.run.leaving_instances import Departure
 from pengine.run.left_out import LeftOut
@@ -41,54 +41,54 @@ class SuccessiveDecisions:
 
     def __init__(self) -> None:
         self._last: ClusterState | None = None
-        self._islands: Islands | None = None
+        self._components: Components | None = None
         self._resting: dict[str, Rest] = {}
         self._nodes: list[NodeFacts] = []
         self._taken: dict[str, dict[int, int]] = {}
 
     @property
     def resting(self) -> int:
-        """How many islands the next decision may leave out."""
+        """How many components the next decision may leave out."""
         return len(self._resting)
 
     @property
-    def islands(self) -> Islands:
+    def components(self) -> Components:
         """Those of the last state that was decided about."""
-        assert self._islands is not None
-        return self._islands
+        assert self._components is not None
+        return self._components
 
     def decide(self, state: ClusterState, now: int) -> Outcome:
         """Return what `scheduler.schedule` would; placements, scores and ledger are those of what was not left out."""
-        last, before = self._last, self._islands
+        last, before = self._last, self._components
         self._last = None  # should this fail, the next decision begins anew
-        islands = before
+        components = before
         if last is None or before is None or not same_configuration(last, state):
-            islands = Islands(state)
-        assert islands is not None
+            components = Components(state)
+        assert components is not None
         awake: set[str] | None = None
         if last is not None and before is not None:
-            awake = self._awake(before, islands, last, state)
-        outcome = self._decide_part(state, now, islands, awake) if awake is not None else None
+            awake = self._awake(before, components, last, state)
+        outcome = self._decide_part(state, now, components, awake) if awake is not None else None
         if outcome is None:
-            outcome = self._decide_all(state, now, islands)
-        self._last, self._islands = state, islands
+            outcome = self._decide_all(state, now, components)
+        self._last, self._components = state, components
         return outcome
 
-    def _decide_all(self, state: ClusterState, now: int, islands: Islands) -> Outcome:
+    def _decide_all(self, state: ClusterState, now: int, components: Components) -> Outcome:
         self._resting = {}
         cluster = read_cluster(state, now)
-        cluster.left_out = LeftOut([], islands.positions)
+        cluster.left_out = LeftOut([], components.positions)
         self._nodes = node_facts(cluster)
         outcome = finish(cluster)
-        self._remember(cluster, islands)
+        self._remember(cluster, components)
         return outcome
 
-    def _decide_part(self, state: ClusterState, now: int, islands: Islands, awake: set[str]) -> Outcome | None:
-        """Decide about some islands; None where the others can't be left out after all."""
+    def _decide_part(self, state: ClusterState, now: int, components: Components, awake: set[str]) -> Outcome | None:
+        """Decide about some components; None where the others can't be left out after all."""
         resting = {name: rest for name, rest in self._resting.items() if name not in awake}
         if not resting:
             return None
-        cluster = self._read_part(state, now, islands, resting)
+        cluster = self._read_part(state, now, components, resting)
         nodes = node_facts(cluster)
         if nodes != self._nodes:
             gone = gone_nodes(self._nodes, nodes)
@@ -97,16 +97,16 @@ class SuccessiveDecisions:
             fencing = cluster.options.fencing_enabled
             later = {name: rest.without(gone, fencing=fencing) for name, rest in resting.items()}
             # Nothing has changed about what rested until now: the look at its parameters need not be repeated.
-            confirmed = {name for rest in resting.values() for name in rest.island.primitives}
+            confirmed = {name for rest in resting.values() for name in rest.component.primitives}
             resting = {name: rest for name, rest in later.items() if rest is not None}
-            cluster = self._read_part(state, now, islands, resting, confirmed)
+            cluster = self._read_part(state, now, components, resting, confirmed)
             # What was there, which is read now, may be a reason to fence them.
             nodes = node_facts(cluster)
             still_gone = gone_nodes(self._nodes, nodes)
             if not resting or still_gone is None or [one.name for one in still_gone] != [one.name for one in gone]:
                 return None
         left_out = [one for rest in resting.values() for one in rest.left_out]
-        cluster.left_out = LeftOut(left_out, islands.positions)
+        cluster.left_out = LeftOut(left_out, components.positions)
         outcome = finish(cluster)
         if any(node.online and not before.online for node, before in zip(cluster.nodes, nodes, strict=False)):
             return None  # a remote node or guest comes up now, and everything has to be probed there
@@ -119,31 +119,39 @@ class SuccessiveDecisions:
             if _that_took(before) != _that_took(cluster.taken):
                 return None
         self._resting, self._nodes = resting, nodes
-        self._remember(cluster, islands)
+        self._remember(cluster, components)
         return outcome
 
     def _read_part(
-        self, state: ClusterState, now: int, islands: Islands, resting: dict[str, Rest], confirmed: Collection[str] = ()
+        self,
+        state: ClusterState,
+        now: int,
+        components: Components,
+        resting: dict[str, Rest],
+        confirmed: Collection[str] = (),
     ) -> Cluster:
         """Read all that does not rest, and of clones that rest the instances that have to go."""
-        part = _part(state, islands, resting, self._nodes)
+        part = _part(state, components, resting, self._nodes)
         departures = _departures(state, resting, self._nodes)
         return read_cluster(part, now, departures=departures, confirmed=confirmed)
 
-    def _awake(self, before: Islands, islands: Islands, last: ClusterState, state: ClusterState) -> set[str] | None:
-        """Return the islands for which something has changed, or that do not rest; None where it may be everything."""
-        if islands.ambiguous or not same_surroundings(last, state):
+    def _awake(
+        self, before: Components, components: Components, last: ClusterState, state: ClusterState
+    ) -> set[str] | None:
+        """Return the components for which something has changed, or that do not rest; None where it may be
+        everything."""
+        if components.ambiguous or not same_surroundings(last, state):
             return None
         awake: set[str] = set()
-        if islands is before:
-            awake.update(name for name in islands.all if name not in self._resting)
+        if components is before:
+            awake.update(name for name in components.all if name not in self._resting)
         else:
-            if not before.same_everywhere(islands) or any(rest.by_load for rest in self._resting.values()):
+            if not before.same_everywhere(components) or any(rest.by_load for rest in self._resting.values()):
                 return None
-            awake.update(name for name in self._resting if name not in islands.all)
-            for name, island in islands.all.items():
+            awake.update(name for name in self._resting if name not in components.all)
+            for name, component in components.all.items():
                 rest = self._resting.get(name)
-                if rest is None or not rest.island.same_as(island):
+                if rest is None or not rest.component.same_as(component):
                     awake.add(name)
         for old, new in zip(last.node_status, state.node_status, strict=True):
             if old is new:
@@ -152,24 +160,26 @@ class SuccessiveDecisions:
             if names is None:
                 return None
             index = next((node.index for node in self._nodes if node.name == new.name), -1)
-            found = [islands.of(name) for name in names]
-            for name in {island.name for island in found if island is not None}:
+            found = [components.of(name) for name in names]
+            for name in {component.name for component in found if component is not None}:
                 rest = self._resting.get(name)
-                if rest is not None and index in rest.leaving and not _has_history(new, rest.island):
+                if rest is not None and index in rest.leaving and not _has_history(new, rest.component):
                     self._resting[name] = rest.released(index)
                 else:
                     awake.add(name)
         return awake
 
-    def _remember(self, cluster: Cluster, islands: Islands) -> None:
-        """Add the islands that rest to those that rested before; note what the others take."""
-        found = rests_of(cluster, islands, self._resting, self._nodes)
+    def _remember(self, cluster: Cluster, components: Components) -> None:
+        """Add the components that rest to those that rested before; note what the others take."""
+        found = rests_of(cluster, components, self._resting, self._nodes)
         self._resting.update(found)
         resting = {one.name for rest in found.values() for one in rest.left_out}
         self._taken = {name: taken for name, taken in cluster.taken.items() if name not in resting}
 
 
-def _part(state: ClusterState, islands: Islands, resting: dict[str, Rest], nodes: list[NodeFacts]) -> ClusterState:
+def _part(
+    state: ClusterState, components: Components, resting: dict[str, Rest], nodes: list[NodeFacts]
+) -> ClusterState:
     """Return the state without what rests."""
     asleep: set[str] = set()
     outermost: set[str] = set()
@@ -178,13 +188,13 @@ def _part(state: ClusterState, islands: Islands, resting: dict[str, Rest], nodes
     names = {node.index: node.name for node in nodes}
     present = set[str]()
     for name, rest in resting.items():
-        asleep |= rest.island.primitives
+        asleep |= rest.component.primitives
         if rest.moving:
             present.add(name)
             for index in rest.moving:
-                leaving.setdefault(names[index], set()).update(rest.island.primitives)
+                leaving.setdefault(names[index], set()).update(rest.component.primitives)
         else:
-            outermost.update(definition.id for definition in rest.island.resources)
+            outermost.update(definition.id for definition in rest.component.resources)
     return ClusterState(
         source=None,
         attributes=state.attributes,
@@ -192,7 +202,9 @@ def _part(state: ClusterState, islands: Islands, resting: dict[str, Rest], nodes
         nodes=state.nodes,
         resources=tuple(definition for definition in state.resources if definition.id not in outermost),
         constraints=tuple(
-            item for item, island in islands.constraints if island is None or island not in resting or island in present
+            item
+            for item, component in components.constraints
+            if component is None or component not in resting or component in present
         ),
         tags=state.tags,
         resource_defaults=state.resource_defaults,
@@ -225,9 +237,9 @@ def _departures(state: ClusterState, resting: dict[str, Rest], nodes: list[NodeF
     return {rest.left_out[0].name: rest.departure(order) for rest in resting.values() if rest.moving}
 
 
-def _has_history(status: NodeStatus, island: Island) -> bool:
-    """Say whether anything is known of an island on a node."""
-    return any(base_name(history.id) in island.primitives for history in status.resources)
+def _has_history(status: NodeStatus, component: Component) -> bool:
+    """Say whether anything is known of a component on a node."""
+    return any(base_name(history.id) in component.primitives for history in status.resources)
 
 
 def _that_took(taken: dict[str, dict[int, int]]) -> dict[str, dict[int, int]]:

@@ -102,7 +102,7 @@ class Worker:
             return wire.Refused(request.request, f"nothing can be decided: {error}")
         # Whoever carries the graph out has no use for what is outside of it.
         graph = msgspec.structs.replace(outcome.graph, outside=())
-        graph = with_announcements(beside(graph, outcome.cluster, self._decisions.islands, request.busy))
+        graph = with_announcements(beside(graph, outcome.cluster, self._decisions.components, request.busy))
         graph = with_early_stops(graph, outcome.cluster)
         return wire.Outcome(request.request, graph, tuple(outcome.notes), tuple(outcome.plans))
 

@@ -1,7 +1,7 @@
 """The history of a CIB: which configuration version followed which, under which quorum; and which of several wins.
 
 A history is a chain of configuration versions. Each is named by its digest, knows its predecessor's, and carries the
-stamp (view number, election round) of the quorate DC under which it was last confirmed. A DC that takes office in a
+stamp (view number, election round) of the quorate DC under which it was last confirmed. A DC that begins its term in a
 quorate view stamps its newest version anew before anything counts as kept under it; without that, a change that was
 kept by a majority in an earlier view could later lose to one that was written, but never kept, in between. What a
 partition writes by force, without the right to write, is not confirmed: it counts only among histories that are equal

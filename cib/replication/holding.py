@@ -34,7 +34,7 @@ class ReplicaSettings(msgspec.Struct, frozen=True):
     configuration_max: int = CONFIGURATION_BYTES_MAX
     """A change that makes the configuration larger than so many bytes is refused."""
     document_max: int = DOCUMENT_BYTES_MAX
-    """So many bytes the document may have with its status; see `cib.tree.room`."""
+    """So many bytes the document may have with its status; see `cib.tree.size_limit`."""
     apart_from: int = 256 * 1024
     """So many bytes are examined and read outside of the event (`cib.replication.apart`): each of it takes about 10
     ms."""

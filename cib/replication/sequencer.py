@@ -32,9 +32,9 @@ from cib.replication.batch import Batch, ExamineApart, origin_of
 from cib.replication.events import TIMER_PREFIX, Changed, Committed, Effect, RoleChanged, SendTo
 from cib.replication.history import Stamp, WriteId, confirm
 from cib.replication.holding import Holding, ReplicaSettings
-from cib.replication.keeper import Persister
+from cib.replication.persister import Persister
 from cib.tree.elements import Attributes, attributes_of
-from cib.tree.room import SizeLimit
+from cib.tree.size_limit import SizeLimit
 from cib.values.version import CibVersion, ConfigurationVersion
 from ipc.timers import SetTimer
 from ipc.units import Milliseconds
@@ -62,11 +62,11 @@ QUEUE_MAX = 8192
 class Sequencer:
     """Exists from when this node becomes DC until it is not; all its promises end with it."""
 
-    def __init__(self, settings: ReplicaSettings, holding: Holding, keeper: Persister, role: RoleChanged) -> None:
+    def __init__(self, settings: ReplicaSettings, holding: Holding, persister: Persister, role: RoleChanged) -> None:
         assert role.role == "dc"
         self._settings = settings
         self._holding = holding
-        self._keeper = keeper
+        self._persister = persister
         self._role = role
         self._queue: dict[WriteId, Forward] = {}
         self._gathering = False
@@ -84,7 +84,7 @@ class Sequencer:
         """This DC's term."""
         return Stamp(self._role.view, self._role.round)
 
-    # taking office
+    # beginning a term
 
     def start(self, now: Milliseconds) -> list[Effect]:
         """Tell all members which document holds from now on."""
@@ -116,7 +116,7 @@ class Sequencer:
         if point.stamp >= self.stamp and point.confirmed == point.version.configuration:
             return []
         self._holding.point = confirm(self._holding.point, self.stamp, self._role.members)
-        return list(self._keeper.keep(self._holding.parts, self._holding.point, None))
+        return list(self._persister.keep(self._holding.parts, self._holding.point, None))
 
     def _announce(self, members: tuple[str, ...]) -> list[Effect]:
         if not members:
@@ -301,7 +301,7 @@ class Sequencer:
             forced_version = not self._role.config_writes
             self._holding.advance(settled, digest, self._role.members, forced=forced_version)
             if configuration:
-                effects += self._keeper.keep(self._holding.parts, self._holding.point, patch)
+                effects += self._persister.keep(self._holding.parts, self._holding.point, patch)
             if others := self._others():
                 effects.append(SendTo(others, Update(self.stamp, patch, settled, digest, forced_version)))
             effects.append(Changed(patch, self._holding.version))
@@ -337,14 +337,14 @@ class Sequencer:
         return self._acknowledge(now)
 
     def own_disk_changed(self, now: Milliseconds) -> list[Effect]:
-        """The keeper was told that a write ended, in one way or the other."""
+        """The persister was told that a write ended, in one way or the other."""
         self._note_own_disk()
         return self._acknowledge(now)
 
     def _note_own_disk(self) -> None:
-        node, kept = self._settings.node, self._keeper.kept
-        if self._keeper.failure:
-            self._acknowledgements.refused(node, self._keeper.failure)
+        node, kept = self._settings.node, self._persister.kept
+        if self._persister.failure:
+            self._acknowledgements.refused(node, self._persister.failure)
         # What was written under an earlier stamp would not win against what others wrote since: it does not count.
         elif kept is not None and kept.stamp == self._holding.point.stamp:
             self._acknowledgements.kept(node, self._kept_version(kept.version.configuration, kept.confirmed))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 
 from cib.tree.xml import Element, elements, new_element
-from cib.upgrade.told import UpgradeReports
+from cib.upgrade.reports import UpgradeReports
 
 
 def spell_out_locations(configuration: Element, prefix: str, told: UpgradeReports) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cib.tree.xml import Element, name_of, remove_element
-from cib.upgrade.told import UpgradeReports
+from cib.upgrade.reports import UpgradeReports
 
 _GONE_CLASSES = frozenset({"nagios", "upstart"})
 _REFERENCES = ("rsc", "with-rsc", "first", "then")

@@ -20,7 +20,7 @@ from cib.catalogue.former_names import (
     fencing_parameter,
 )
 from cib.tree.xml import Element, elements, name_of, new_element, remove_element, replace_element
-from cib.upgrade.told import UpgradeReports
+from cib.upgrade.reports import UpgradeReports
 from cib.values.reports import Report
 
 _SETS = ("cluster_property_set", "instance_attributes", "meta_attributes")

@@ -12,7 +12,7 @@ from cib.catalogue.former_names import CLUSTER_NAMES_OF_3
 from cib.tree.xml import Element, elements, name_of, new_element, remove_element, replace_element
 from cib.upgrade.constraints import spell_out_locations
 from cib.upgrade.removals import remove_unsupported
-from cib.upgrade.told import UpgradeReports
+from cib.upgrade.reports import UpgradeReports
 from cib.values.reports import Report
 from cib.values.scalars import ValueFormatError, parse_score
 

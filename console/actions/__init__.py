@@ -4,9 +4,9 @@
 |---|---|
 | `orders` | what there is to be done, the line of the shell for it, and its doing |
 | `preview` | what an order would lead to, found out on a copy |
-| `trying`, `without_status` | backends: a copy in memory, and any other one for changes of the configuration alone |
-| `agreement` | the signed proof of what somebody was shown |
-| `desk` | orders that were given, what came of them, and taking them back |
+| `dry_run`, `without_status` | backends: a copy in memory, and any other one for changes of the configuration alone |
+| `confirmation` | the signed proof of what somebody was shown |
+| `order_queue` | orders that were given, what came of them, and taking them back |
 
 All of it works on a `crmsh.backend.Backend`: a file, or the cluster as the one who gives the order may change it.
 """

@@ -9,10 +9,10 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.requests import Request
 from cib.tree.xml import parse_xml
+from console.actions.dry_run import MemoryBackend
 from console.actions.jobs import DONE, FAILED, Change, Job
 from console.actions.kinds import Order, OrderKind, rehearse
 from console.actions.outcome import missed
-from console.actions.trying import MemoryBackend
 from crmd.client import Client, ClientError
 from crmsh.actions.outcome import Before, outcome
 from crmsh.actions.waiting import StillToDo, wait_until_idle

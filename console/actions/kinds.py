@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from console.actions.trying import MemoryBackend
+from console.actions.dry_run import MemoryBackend
 from crmsh.backend import Backend
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from functools import partial
 
+from console.actions.dry_run import MemoryBackend
 from console.actions.kinds import Order, OrderKind, Tell
-from console.actions.trying import MemoryBackend
 from console.actions.without_status import WithoutStatus
 from crmsh.actions.editing import ActionError, read_copy, set_property
 from crmsh.actions.fencing_test import ask_all_devices

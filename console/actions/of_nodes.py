@@ -6,8 +6,8 @@ from collections.abc import Callable
 from functools import partial
 
 from cib.document import Document
+from console.actions.dry_run import MemoryBackend
 from console.actions.kinds import Order, OrderKind, Tell
-from console.actions.trying import MemoryBackend
 from console.actions.without_status import WithoutStatus
 from crmd.client import Client, ClientError
 from crmsh.actions.editing import ActionError, read_copy

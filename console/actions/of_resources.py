@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from functools import partial
 
+from console.actions.dry_run import MemoryBackend
 from console.actions.kinds import Order, OrderKind, Tell
-from console.actions.trying import MemoryBackend
 from console.actions.without_status import WithoutStatus
 from crmd.client import ClientError
 from crmsh.actions.editing import ActionError, edit, read_copy

@@ -9,13 +9,13 @@ from msgspec.structs import replace
 
 from cib.configuration import cluster_options, fencing_devices
 from cib.document import Document
+from console.actions.dry_run import MemoryBackend
 from console.actions.kinds import Order, OrderKind, rehearse
 from console.actions.orders import command_of, damage_of, title_of
-from console.actions.trying import MemoryBackend
 from console.picture import Picture
 from crmsh.comparison import differences
 from crmsh.configuration.commit import touched_names
-from crmsh.configuration.letting_go import sentence
+from crmsh.configuration.removed_while_running import sentence
 from crmsh.configuration.sections import primitives
 from crmsh.configuration.show import text_of
 from crmsh.configuration.working_copy import WorkingCopy

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from cib.document import Document
 from cib.requests import Request
-from console.actions.trying import MemoryBackend
+from console.actions.dry_run import MemoryBackend
 from crmd.client import Client
 from crmsh.backend import Backend
 

@@ -11,7 +11,7 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests
 from cib.requests import Request
-from console.actions.trying import MemoryBackend
+from console.actions.dry_run import MemoryBackend
 from crmsh.actions.editing import edit, read_copy, set_property
 from crmsh.actions.nodes import change_attribute
 from crmsh.actions.parameters import set_meta_of

@@ -15,8 +15,8 @@ from console.picture import Picture
 from crmsh.ground.failure import Failure
 from crmsh.status.failures import FailureCount, failure_counts
 from crmsh.status.finding import RISK, WELL, WRONG
+from crmsh.status.idle_resources import listed
 from crmsh.status.model import ClusterStatus, NodeView, ResourceView
-from crmsh.status.standing_still import listed
 from ipc import exit_codes
 
 _LEVELS = (WRONG, BUSY, RISK, OFF, WELL)

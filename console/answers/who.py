@@ -11,8 +11,8 @@ from cib.access.lists import EXEMPT, Subject, are_in_force
 from cib.configuration import cluster_options
 from cib.document import Document
 from console.answers.permitted import PermittedTask, deeds
-from console.keeper.register import AccessRegister, ActiveLogin, Certificate, Person, TokenOf
 from console.picture import Picture
+from console.privileged.register import AccessRegister, ActiveLogin, Certificate, Person, TokenOf
 from crmsh.actions.access_roles import ALL, WORDS, role_of
 from crmsh.ground.failure import Failure
 from ipc import exit_codes

@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, clone, parse_xml, serialise
 from crmsh.configuration.commit import touched_names
-from crmsh.configuration.merging import Clash, Key, merged, put_object, says, top_objects
+from crmsh.configuration.merge_documents import Clash, Key, merged, put_object, says, top_objects
 from crmsh.configuration.sections import configuration_in
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError

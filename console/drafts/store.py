@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import time
 
+from console.actions.dry_run import MemoryBackend
 from console.actions.orders import Order, OrderKind, Tell
-from console.actions.trying import MemoryBackend
 from console.actions.without_status import WithoutStatus
 from console.drafts.draft import Draft, DraftStage, copy_of
 from console.drafts.masks import masks_left

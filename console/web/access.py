@@ -18,15 +18,15 @@ from starlette.routing import Route
 from console.answers.who import AccessScreen, members, named_by_lists, rights, who
 from console.answers.who import Groups as GroupsOf
 from console.engine import Engine
-from console.keeper.register import AccessRegister
 from console.picture import Picture
+from console.privileged.register import AccessRegister
 from console.web.account import END, AccountRoutes, Revocation
 from console.web.acting import Head
 from console.web.bodies import body_of, form_of
 from console.web.groups import Groups
 from console.web.pages import render
 from console.web.problems import API
-from console.web.visitor import visitor_of
+from console.web.request_context import context_of
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
 
@@ -86,20 +86,20 @@ class AccessRoutes:
     async def _page(
         self, request: Request, template: str, values: Callable[[Picture, AccessScreen], dict[str, object]]
     ) -> Response:
-        register, groups, user = *await self._known(request), visitor_of(request).user
+        register, groups, user = *await self._known(request), context_of(request).user
 
         def make() -> str:
-            picture = visitor_of(request).watcher.picture()
+            picture = context_of(request).watcher.picture()
             found = who(picture, register, user, groups)
             given: dict[str, object] = {"ending": None, "ended": None, "place": PLACE}
-            given["visitor"] = visitor_of(request)
+            given["visitor"] = context_of(request)
             return render(template, **(self._head(picture, request) | given | values(picture, found)))
 
         return HTMLResponse(await self._engine.run(make))
 
     async def _known(self, request: Request) -> tuple[AccessRegister, GroupsOf]:
         """Who gets in, and the groups of all of whom is to be told."""
-        register, visitor = await _account(request).register(), visitor_of(request)
+        register, visitor = await _account(request).register(), context_of(request)
         names = {visitor.user, *(person.name for person in register.people)}
         if register.whole:
             names |= {*await self._engine.run(lambda: named_by_lists(visitor.watcher.picture()))}
@@ -123,10 +123,10 @@ class AccessRoutes:
         return Response(msgspec.json.encode(await _end_now(request, ending)), media_type="application/json")
 
     async def _data(self, request: Request, answer: Callable[[Picture, AccessScreen], object]) -> Response:
-        register, groups, user = *await self._known(request), visitor_of(request).user
+        register, groups, user = *await self._known(request), context_of(request).user
 
         def make() -> bytes:
-            picture = visitor_of(request).watcher.picture()
+            picture = context_of(request).watcher.picture()
             return msgspec.json.encode(answer(picture, who(picture, register, user, groups)))
 
         return Response(await self._engine.run(make), media_type="application/json")
@@ -134,7 +134,7 @@ class AccessRoutes:
 
 def _account(request: Request) -> AccountRoutes:
     """Raises HTTPException where nobody has to log in."""
-    account = visitor_of(request).account
+    account = context_of(request).account
     if account is None:
         raise HTTPException(404, "Nobody has to log in here: who may do what is told by the console of a node")
     return account

@@ -8,9 +8,9 @@ from typing import Literal
 
 import msgspec
 
-from console.keeper.client import PrivilegedClient
-from console.keeper.messages import Refused
-from console.keeper.register import AccessRegister
+from console.privileged.client import PrivilegedClient
+from console.privileged.messages import Refused
+from console.privileged.register import AccessRegister
 from console.web.peers import Peers
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
@@ -33,7 +33,7 @@ class AccountRoutes:
 
     def __init__(
         self,
-        keeper: PrivilegedClient,
+        privileged: PrivilegedClient,
         peers: Peers,
         token: str,
         cookie: str,
@@ -41,19 +41,19 @@ class AccountRoutes:
         node: str,
     ) -> None:
         """`nodes`: tells those of the cluster, of which `node` is this one."""
-        self._keeper, self._peers, self._token, self._cookie = keeper, peers, token, cookie
+        self._privileged, self._peers, self._token, self._cookie = privileged, peers, token, cookie
         self._nodes, self._node = nodes, node
 
     async def register(self) -> AccessRegister:
         """Everybody, or himself alone. Raises Failure."""
-        found = await self._keeper.register(self._token)
+        found = await self._privileged.register(self._token)
         if isinstance(found, Refused):
             raise _failure(found)
         return await asyncio.to_thread(_read, found)
 
     async def end(self, ending: Revocation) -> dict[str, str]:
         """End it here, and tell the other nodes. Returns those that were not told, with the reason. Raises Failure."""
-        refused = await self._keeper.end(self._token, ending.kind, ending.name)
+        refused = await self._privileged.end(self._token, ending.kind, ending.name)
         if refused is not None:
             raise _failure(refused)
         return {} if ending.here else await self.tell_others(ending)

@@ -15,21 +15,21 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
-from console.actions.desk import TAKING_BACK, WORKING, Job, OrderQueue, Shown
 from console.actions.kinds import Order
+from console.actions.order_queue import TAKING_BACK, WORKING, Job, OrderQueue, Shown
 from console.actions.orders import KINDS
 from console.answers.choices import for_resource
 from console.answers.resources import row_of
 from console.engine import Engine
 from console.picture import Picture
-from console.web.agreeing import PATIENCE_S, Confirming, NotConfirmed, needs_login
 from console.web.bodies import body_of, form_of
+from console.web.confirming import PATIENCE_S, Confirming, NotConfirmed, needs_login
 from console.web.fencing import FencingRoutes
 from console.web.heads import Head as Head  # a part of this module for other screens
 from console.web.pages import address_of_order, render
 from console.web.patching import PatchingRoutes
 from console.web.problems import API, problem
-from console.web.visitor import RequestContext, visitor_of
+from console.web.request_context import RequestContext, context_of
 from crmsh.ground.failure import Failure
 from crmsh.status.locating import find_views
 from ipc import exit_codes
@@ -56,17 +56,17 @@ class Consent(msgspec.Struct, forbid_unknown_fields=True):
 class Acting:
     """The addresses."""
 
-    def __init__(self, engine: Engine, head: Head, desk: OrderQueue | None = None) -> None:
-        """`desk`: one that other screens give orders to as well."""
-        self._desk = desk or OrderQueue()
-        self._agreeing = Confirming(engine, self._desk)
+    def __init__(self, engine: Engine, head: Head, order_queue: OrderQueue | None = None) -> None:
+        """`order_queue`: one that other screens give orders to as well."""
+        self._order_queue = order_queue or OrderQueue()
+        self._agreeing = Confirming(engine, self._order_queue)
         self._engine, self._head = engine, head
 
     def routes(self) -> list[Route]:
         """For the application."""
-        screens = (FencingRoutes, PatchingRoutes)  # they give orders to the same desk
+        screens = (FencingRoutes, PatchingRoutes)  # they give orders to the same queue
         return [
-            *(route for screen in screens for route in screen(self._engine, self._head, self._desk).routes()),
+            *(route for screen in screens for route in screen(self._engine, self._head, self._order_queue).routes()),
             Route("/act", self._ask, methods=["GET"]),
             Route("/act", self._agree, methods=["POST"]),
             Route("/jobs/{name}", self._follow),
@@ -83,11 +83,11 @@ class Acting:
         if not given:
             return RedirectResponse("/", 303)  # somebody loads the answer to a form again
         why = given.pop("why", "")
-        order, visitor = _order(given | {"name": " ".join(request.query_params.getlist("name"))}), visitor_of(request)
+        order, visitor = _order(given | {"name": " ".join(request.query_params.getlist("name"))}), context_of(request)
         if not order.names and order.action in KINDS and KINDS[order.action].takes_many:
             return await self._engine.run(lambda: self._which(request, order))
         try:
-            self._desk.kind(order, visitor.user)
+            self._order_queue.kind(order, visitor.user)
             if _WAITS in request.headers:
                 return Response(status_code=204 if await self._agreeing.is_found(visitor, order) else 202)
             shown = await self._agreeing.shown(visitor, order, PATIENCE_S)
@@ -107,14 +107,14 @@ class Acting:
 
     def _which(self, request: Request, order: Order) -> Response:
         """Several resources at once."""
-        picture = visitor_of(request).watcher.picture()
+        picture = context_of(request).watcher.picture()
         rows = [(each, for_resource(picture, each, has_failed=False)) for each in picture.glance.resources]
         fitting = [row_of(view, {}) for view, orders in rows if _is_among(order.action, orders)]
         return self._page(request, picture, "which.html", words=KINDS[order.action].words, order=order, rows=fitting)
 
     def _without_waiting(self, order: Order, visitor: RequestContext, why: str) -> Response:
         """A page that needs nothing of what others wait for."""
-        shown = self._desk.unseen(order, visitor.user)
+        shown = self._order_queue.unseen(order, visitor.user)
         return HTMLResponse(render("waiting.html", shown=shown, why=why, login_is_old=needs_login(visitor, shown)))
 
     async def _agree(self, request: Request) -> Response:
@@ -126,7 +126,7 @@ class Acting:
             return RedirectResponse(address_of_order(missing.order, why=missing.why), 303)
         except Failure as failure:
             error = failure
-            return await self._engine.run(lambda: self._refused(request, visitor_of(request).watcher.picture(), error))
+            return await self._engine.run(lambda: self._refused(request, context_of(request).watcher.picture(), error))
         if isinstance(found, Job):
             is_patching = form.get("then") == "patching"
             return RedirectResponse(
@@ -138,8 +138,8 @@ class Acting:
         """What came of an order."""
 
         def make() -> Response:
-            visitor = visitor_of(request)
-            job = self._desk.job(request.path_params["name"], visitor.user)
+            visitor = context_of(request)
+            job = self._order_queue.job(request.path_params["name"], visitor.user)
             picture = visitor.watcher.picture()
             again = job.state == WORKING
             return self._page(request, picture, "job.html", job=job, is_taking_back=_is_taking_back(job), again=again)
@@ -158,10 +158,10 @@ class Acting:
     # --- for programs
 
     async def _preview(self, request: Request) -> Response:
-        order, visitor = await _decoded(request, Order), visitor_of(request)
+        order, visitor = await _decoded(request, Order), context_of(request)
 
         async def shown() -> Shown:
-            self._desk.kind(order, visitor.user)
+            self._order_queue.kind(order, visitor.user)
             found = await self._agreeing.shown(visitor, order, PROGRAM_S)
             if found is None:
                 raise Failure(exit_codes.TIMEOUT, f"what follows was not found out within {PROGRAM_S:g} s")
@@ -175,7 +175,7 @@ class Acting:
 
     async def _job(self, request: Request) -> Response:
         async def job() -> Job:
-            return self._desk.job(request.path_params["name"], visitor_of(request).user)
+            return self._order_queue.job(request.path_params["name"], context_of(request).user)
 
         return await _told(request, job())
 

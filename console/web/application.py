@@ -13,7 +13,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.actions.desk import OrderQueue
+from console.actions.order_queue import OrderQueue
 from console.answers.constraints import constraints
 from console.answers.details import resource_details
 from console.answers.events import events
@@ -26,7 +26,7 @@ from console.answers.services import chips
 from console.answers.troubles import health
 from console.drafts.store import APPLY, Drafts
 from console.engine import Engine
-from console.past.undoing import GO_BACK, TAKE_BACK, Undoing
+from console.history.undoing import GO_BACK, TAKE_BACK, Undoing
 from console.picture import NEWEST, Picture
 from console.web.access import AccessRoutes
 from console.web.acting import Acting
@@ -34,13 +34,13 @@ from console.web.clusters import Clusters
 from console.web.drafting import Drafting
 from console.web.elsewhere import Elsewhere
 from console.web.help import Help
+from console.web.history_pages import Past
 from console.web.incidents import IncidentRoutes
 from console.web.pages import STATIC, render
-from console.web.past import Past
 from console.web.problems import path_of, problem
+from console.web.request_context import context_of, place_of
 from console.web.stream import stream
-from console.web.supposing import Supposing
-from console.web.visitor import place_of, visitor_of
+from console.web.what_if import Supposing
 from crmsh.ground.failure import Failure
 from crmsh.simulation.explanation import text_lines
 from crmsh.simulation.plans import BLOCKED
@@ -85,19 +85,19 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
         return Route(f"{_API}{address}", tell)
 
     async def figures(request: Request) -> Response:
-        visitor = visitor_of(request)
+        visitor = context_of(request)
         follower = visitor.sight.follower if visitor.sight is not None else None
         disks = await follower.disks() if follower is not None and not follower.contact.is_lost else None
         found = await engine.run(lambda: metrics(visitor.watcher.picture(), disks))
         return Response(found, headers={"content-type": TYPE})
 
     drafts, undoing = Drafts(), Undoing()
-    desk = OrderQueue({APPLY: drafts.kind, TAKE_BACK: undoing.kind, GO_BACK: undoing.kind}, memory=memory)
+    order_queue = OrderQueue({APPLY: drafts.kind, TAKE_BACK: undoing.kind, GO_BACK: undoing.kind}, memory=memory)
     past = Past(engine, _head, undoing)
     return Starlette(
         routes=[
-            *Acting(engine, _head, desk).routes(),
-            *Drafting(engine, _head, drafts, desk).routes(),
+            *Acting(engine, _head, order_queue).routes(),
+            *Drafting(engine, _head, drafts, order_queue).routes(),
             *past.routes(),
             *(route for screen in _SCREENS for route in screen(engine, _head).routes()),
             page("/", "now.html", _now),
@@ -128,7 +128,7 @@ def application(engine: Engine, memory: int | None = None) -> Starlette:
 
 
 def _picture_for(address: str, request: Request) -> Picture:
-    watcher = visitor_of(request).watcher
+    watcher = context_of(request).watcher
     return watcher.overview() if address in _AT_A_GLANCE else watcher.picture()
 
 
@@ -142,8 +142,8 @@ def _head(picture: Picture, request: Request) -> dict[str, object]:
         "contact": contact,
         "others": [name for name in (*found.members, *found.missing) if contact and name != contact.node],
         "port": request.scope["server"][1],
-        "user": visitor_of(request).user,
-        "visitor": visitor_of(request),
+        "user": context_of(request).user,
+        "visitor": context_of(request),
         "here": place_of(request),
         "served": {getattr(route, "path", "") for route in request.app.routes},
     }

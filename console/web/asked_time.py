@@ -9,9 +9,9 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from cib.values.scalars import ValueFormatError
-from console.past.story import TimelineFilter
-from console.web.everywhere import HistoryPlace
-from crmsh.history.happening import KINDS, Kind
+from console.history.timeline import TimelineFilter
+from console.web.cluster_history import HistoryPlace
+from crmsh.history.timeline import KINDS, Kind
 from crmsh.history.times import parse_time
 
 DAY_S = 86_400.0

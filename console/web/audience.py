@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 import socket
 
-from console.keeper.client import PrivilegedClient
-from console.keeper.messages import Refused
+from console.privileged.client import PrivilegedClient
+from console.privileged.messages import Refused
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
 
@@ -16,8 +16,8 @@ SESSIONS_MAX = 20
 class Audience:
     """See `Connector`."""
 
-    def __init__(self, keeper: PrivilegedClient) -> None:
-        self._keeper = keeper
+    def __init__(self, privileged: PrivilegedClient) -> None:
+        self._privileged = privileged
         self._sessions: dict[str, str] = {}
         """Each with its address, the newest last."""
         self._connected = ""
@@ -38,7 +38,7 @@ class Audience:
         while True:
             while self._sessions:
                 token, address = next(reversed(self._sessions.items()))
-                answer = await self._keeper.connect(token, address)
+                answer = await self._privileged.connect(token, address)
                 if not isinstance(answer, Refused):
                     self._connected = token
                     return answer
@@ -50,4 +50,4 @@ class Audience:
 
     async def has_left(self) -> bool:
         """Whether there was a connection, for somebody who is not logged in any more."""
-        return bool(self._connected) and isinstance(await self._keeper.check(self._connected), Refused)
+        return bool(self._connected) and isinstance(await self._privileged.check(self._connected), Refused)

@@ -15,12 +15,12 @@ from starlette.routing import Route
 
 from console.answers.overview import Overview
 from console.engine import Engine
-from console.keeper.other_clusters import FILE, OtherCluster
+from console.privileged.other_clusters import FILE, OtherCluster
 from console.web.heads import Head
 from console.web.pages import render
 from console.web.peers import ask_console
 from console.web.problems import API
-from console.web.visitor import visitor_of
+from console.web.request_context import context_of
 from crmsh.ground.failure import Failure
 from crmsh.status.finding import WRONG
 
@@ -65,7 +65,7 @@ class Clusters:
         found = await self._headlines(request)
 
         def make() -> str:
-            head = self._head(visitor_of(request).watcher.overview(), request)
+            head = self._head(context_of(request).watcher.overview(), request)
             return render("clusters.html", place=PLACE, found=found, **head)
 
         return HTMLResponse(await self._engine.run(make))
@@ -75,7 +75,7 @@ class Clusters:
 
     async def _headlines(self, request: Request) -> Headlines:
         """Raises Failure, also for who may not read everything here."""
-        read, now = visitor_of(request).read, time.monotonic()
+        read, now = context_of(request).read, time.monotonic()
         if read is None:
             raise HTTPException(404, "No node is behind these pages: it knows of no other clusters")
         with open(await read(FILE, ""), "rb") as file:  # noqa: ASYNC230 - it is in memory

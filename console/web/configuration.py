@@ -10,9 +10,9 @@ from starlette.routing import Route
 from cib.tree.xml import Element
 from console.drafts.agents import agent_named, all_agents
 from console.drafts.texts import lines_of, object_of
-from console.drafts.wizardry import wizard_named
+from console.drafts.wizards import wizard_named
 from console.picture import Picture
-from console.web.draft_room import DraftContext
+from console.web.draft_context import DraftContext
 from console.web.problems import API
 from crmsh.configuration.as_json import values_of
 from crmsh.configuration.show import select, xml_of

@@ -8,8 +8,8 @@ from collections.abc import Iterable
 import msgspec
 from starlette.routing import BaseRoute, Route
 
-from console.actions.desk import Shown
 from console.actions.jobs import Job
+from console.actions.order_queue import Shown
 from console.actions.orders import Order
 from console.answers.constraints import Constraints
 from console.answers.details import ResourceDetails
@@ -20,18 +20,18 @@ from console.answers.nodes import Node, NodeDetails
 from console.answers.overview import Overview
 from console.answers.resources import Chosen, ResourceFilter
 from console.answers.troubles import Health
-from console.drafts.telling import DraftView
-from console.past.changes import Changes
-from console.past.decisions import Decision
-from console.past.lines import Lines
-from console.past.story import Story
-from console.past.versions import Versions
-from console.supposing.consequences import Supposed
+from console.drafts.views import DraftView
+from console.history.changes import Changes
+from console.history.decisions import Decision
+from console.history.lines import Lines
+from console.history.timeline import Story
+from console.history.versions import Versions
 from console.web.acting import Consent
 from console.web.clusters import Headlines
 from console.web.elsewhere import Seen
 from console.web.problems import API, ProblemDetails
-from console.web.supposing import Question
+from console.web.what_if import Question
+from console.what_if.consequences import Supposed
 from ipc.version import VERSION
 from pengine.explain.service_values import Service
 

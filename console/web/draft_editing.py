@@ -17,9 +17,9 @@ from console.drafts.editing import VIEWS, EditTarget, OpenedObject, form, lines,
 from console.drafts.forms import agent_of, as_stored, with_given
 from console.picture import Picture
 from console.web.bodies import form_of
-from console.web.draft_room import PLACE, DraftContext, reasons
+from console.web.draft_context import PLACE, DraftContext, reasons
 from console.web.problems import path_of
-from console.web.visitor import visitor_of
+from console.web.request_context import context_of
 from crmsh.configuration.sections import RESOURCES
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.errors import LanguageError
@@ -98,7 +98,7 @@ class Editing:
             parts=parts, name=there.name, kind=there.kind or subject.kind, text=text, why=why, wrong=wrong,
             draft=draft.name if draft else "",
             once=given.get("once") or secrets.token_hex(8), resources=copy.names(*RESOURCES), nodes=copy.node_names(),
-            open=[] if draft is not None else _open(self._room.drafts.of(visitor_of(request).user)),
+            open=[] if draft is not None else _open(self._room.drafts.of(context_of(request).user)),
         )  # fmt: skip
 
     async def _save(self, request: Request) -> Response:
@@ -108,7 +108,7 @@ class Editing:
         await self._know(request, subject)
 
         def make(picture: Picture) -> Response:
-            user, once, now = visitor_of(request).user, given.get("once", "")[:64], picture.copy.base
+            user, once, now = context_of(request).user, given.get("once", "")[:64], picture.copy.base
             if (done := self._room.drafts.sent(once, user)) is not None:
                 return RedirectResponse(f"{PLACE}/{done.name}", 303)
             copy, known = self._copy(request, picture), self._room.agents.of

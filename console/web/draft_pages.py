@@ -10,15 +10,15 @@ from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
+from console.drafts.browser_copy import BrowserCopy, bring_back, kept_of
 from console.drafts.editing import SETS
-from console.drafts.kept import BrowserCopy, bring_back, kept_of
 from console.drafts.removing import leave, remove
 from console.drafts.store import order_to_apply
 from console.picture import Picture
-from console.web.agreeing import PATIENCE_S, needs_login
 from console.web.bodies import form_of
-from console.web.draft_room import PLACE, DraftContext, reasons, status_of
-from console.web.visitor import visitor_of
+from console.web.confirming import PATIENCE_S, needs_login
+from console.web.draft_context import PLACE, DraftContext, reasons, status_of
+from console.web.request_context import context_of
 from crmsh.configuration.sections import kind_of, object_id
 from crmsh.configuration.show import select
 from crmsh.ground.errors import LanguageError
@@ -63,7 +63,7 @@ class DraftPages:
             drafts = [
                 {"id": each.name, "names": each.stage.names, "used": each.used, "applied": each.is_applied,
                  "clashes": place < COMPARED_MAX and len(each.view(picture.copy.base).clashes)}
-                for place, each in enumerate(self._room.drafts.of(visitor_of(request).user) if draft is None else ())
+                for place, each in enumerate(self._room.drafts.of(context_of(request).user) if draft is None else ())
             ]  # fmt: skip
             return self._room.page(
                 request,
@@ -74,7 +74,7 @@ class DraftPages:
                 more=len(found) - LISTED_MAX,
                 text=text,
                 draft=draft.name if draft is not None else "",
-                thrown=self._room.drafts.thrown(request.query_params.get("thrown", ""), visitor_of(request).user),
+                thrown=self._room.drafts.thrown(request.query_params.get("thrown", ""), context_of(request).user),
             )
 
         return await self._room.run(request, make)
@@ -109,7 +109,7 @@ class DraftPages:
             return self._room.page(
                 request, picture, "draft.html", status_of(refused) if refused is not None else 200, draft=told,
                 shown=shown, why_not=why_not, refused=reasons(refused) if refused is not None else [],
-                login_is_old=shown is not None and needs_login(visitor_of(request), shown),
+                login_is_old=shown is not None and needs_login(context_of(request), shown),
                 order=order_to_apply(draft) if is_waiting else None, again=is_waiting,
                 kept=msgspec.json.encode(kept_of(draft)).decode(),
             )  # fmt: skip
@@ -122,7 +122,7 @@ class DraftPages:
 
         def work(picture: Picture) -> str:
             if given.get("do") == "back":
-                self._room.drafts.have_back(request.path_params["draft"], visitor_of(request).user)
+                self._room.drafts.have_back(request.path_params["draft"], context_of(request).user)
             draft, now, name = self._room.draft(request), picture.copy.base, given.get("name", "")
             match given.get("do"):
                 case "back":
@@ -167,7 +167,7 @@ class DraftPages:
 
         def make(picture: Picture) -> Response:
             try:
-                draft = bring_back(self._room.drafts, kept, visitor_of(request).user, picture.copy.base)
+                draft = bring_back(self._room.drafts, kept, context_of(request).user, picture.copy.base)
             except (Failure, LanguageError) as error:
                 return self._room.page(
                     request, picture, "draftlost.html", status_of(error), why=reasons(error), text=kept.lines

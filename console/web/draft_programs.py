@@ -11,19 +11,19 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from console.actions.desk import Shown
+from console.actions.order_queue import Shown
 from console.drafts.draft import Draft
 from console.drafts.editing import EditTarget, opened, save
 from console.drafts.removing import remove
 from console.drafts.store import APPLY
 from console.drafts.texts import add_lines, object_of
 from console.picture import Picture
-from console.web.agreeing import NotConfirmed
 from console.web.bodies import body_of
 from console.web.configuration import LINES, XML, as_asked, etag
-from console.web.draft_room import DraftContext
+from console.web.confirming import NotConfirmed
+from console.web.draft_context import DraftContext
 from console.web.problems import API, path_of, problem
-from console.web.visitor import visitor_of
+from console.web.request_context import context_of
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
@@ -83,12 +83,12 @@ class DraftPrograms:
 
     async def _all(self, request: Request) -> Response:
         """Your drafts."""
-        mine = await self._room.run(request, lambda picture: self._room.drafts.of(visitor_of(request).user))
+        mine = await self._room.run(request, lambda picture: self._room.drafts.of(context_of(request).user))
         return _json({"drafts": [{"id": each.name, "names": each.stage.names, "used": each.used} for each in mine]})
 
     async def _begin(self, request: Request) -> Response:
         """A new one, with the lines that were sent."""
-        text, user = await _text(request), visitor_of(request).user
+        text, user = await _text(request), context_of(request).user
 
         def make(picture: Picture) -> str:
             draft = Draft(user, picture.copy.base)
@@ -110,7 +110,7 @@ class DraftPrograms:
 
     async def _drop(self, request: Request) -> Response:
         """Throw a draft away."""
-        name, user = request.path_params["draft"], visitor_of(request).user
+        name, user = request.path_params["draft"], context_of(request).user
         await self._room.run(request, lambda picture: self._room.drafts.drop(name, user))
         return Response(status_code=204)
 
@@ -195,10 +195,10 @@ class DraftPrograms:
     async def _commit(self, request: Request) -> Response:
         """Apply it. With `If-Match` only onto that version of the configuration."""
         told, wanted = _decoded(await _text(request), Commit), request.headers.get("if-match", "*")
-        agreement = self._room.desk.agreement(told.expect, visitor_of(request).user)
+        agreement = self._room.order_queue.agreement(told.expect, context_of(request).user)
         if agreement.order.action != APPLY or agreement.order.name.partition(".")[0] != self._room.draft(request).name:
             raise Failure(exit_codes.USAGE, "this agreement is about something else: ask for the effects of this draft")
-        if (known := self._room.desk.begun(agreement)) is not None:
+        if (known := self._room.order_queue.begun(agreement)) is not None:
             return _json(known)
         await self._room.know_draft(request)
 

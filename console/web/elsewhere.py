@@ -19,7 +19,7 @@ from console.engine import Engine
 from console.web.heads import Head
 from console.web.pages import render
 from console.web.problems import API
-from console.web.visitor import RequestContext, visitor_of
+from console.web.request_context import RequestContext, context_of
 from crmsh.ground.failure import Failure
 
 FRESH_S = 12
@@ -62,7 +62,7 @@ class Elsewhere:
         seen = await self._ask(request)
 
         def make() -> str:
-            head = self._head(visitor_of(request).watcher.picture(), request)
+            head = self._head(context_of(request).watcher.picture(), request)
             return render("elsewhere.html", place="/elsewhere", seen=seen, **head)
 
         return HTMLResponse(await self._engine.run(make))
@@ -72,7 +72,7 @@ class Elsewhere:
 
     async def _ask(self, request: Request) -> Seen:
         """Raises HTTPException where there is nobody to be asked."""
-        visitor, now = visitor_of(request), time.monotonic()
+        visitor, now = context_of(request), time.monotonic()
         if visitor.ask is None:
             raise HTTPException(404, "No cluster is behind these pages: there are no other nodes to ask")
         self._seen = {user: (at, task) for user, (at, task) in self._seen.items() if at > now - _KEPT_S}

@@ -7,15 +7,15 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.actions.desk import OrderQueue, Shown
 from console.actions.kinds import Order
+from console.actions.order_queue import OrderQueue, Shown
 from console.answers.fencing import Lost, fencing
 from console.engine import Engine
-from console.web.agreeing import needs_login
+from console.web.confirming import needs_login
 from console.web.heads import Head
 from console.web.pages import render
 from console.web.problems import API
-from console.web.visitor import RequestContext, visitor_of
+from console.web.request_context import RequestContext, context_of
 
 PLACE = "/fencing"
 
@@ -23,16 +23,16 @@ PLACE = "/fencing"
 class FencingRoutes:
     """Its page, and the same for programs."""
 
-    def __init__(self, engine: Engine, head: Head, desk: OrderQueue) -> None:
-        """`desk`: that of the other screens."""
-        self._engine, self._head, self._desk = engine, head, desk
+    def __init__(self, engine: Engine, head: Head, order_queue: OrderQueue) -> None:
+        """`order_queue`: that of the other screens."""
+        self._engine, self._head, self._order_queue = engine, head, order_queue
 
     def routes(self) -> list[Route]:
         """For the application."""
         return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._tell)]
 
     async def _show(self, request: Request) -> Response:
-        visitor = visitor_of(request)
+        visitor = context_of(request)
 
         def make() -> str:
             picture = visitor.watcher.picture()
@@ -45,7 +45,7 @@ class FencingRoutes:
         return HTMLResponse(await self._engine.run(make))
 
     async def _tell(self, request: Request) -> Response:
-        found = await self._engine.run(lambda: msgspec.json.encode(fencing(visitor_of(request).watcher.picture())))
+        found = await self._engine.run(lambda: msgspec.json.encode(fencing(context_of(request).watcher.picture())))
         return Response(found, media_type="application/json")
 
     def _word(self, lost: Lost, visitor: RequestContext) -> Shown | None:
@@ -53,4 +53,4 @@ class FencingRoutes:
         order = Order("node.confirm-off", lost.name)
         if all(choice.order != order for choice in lost.choices):
             return None
-        return self._desk.unseen(order, visitor.user)
+        return self._order_queue.unseen(order, visitor.user)

@@ -11,11 +11,11 @@ from starlette.responses import Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from console.web.bodies import body_of
-from console.web.callers import CALLER, Caller
-from console.web.once import Idempotency
+from console.web.connection_limits import CALLER, Caller
+from console.web.idempotency import Idempotency
 from console.web.problems import API, path_of, problem
-from console.web.shares import LoginQuotas, TooMuch
-from console.web.visitor import Authenticator, RequestContext
+from console.web.quotas import LoginQuotas, TooMuch
+from console.web.request_context import Authenticator, RequestContext
 from ipc.limits import CONFIGURATION_BYTES_MAX
 
 STATIC = "/static/"

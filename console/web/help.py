@@ -12,7 +12,7 @@ from console.web.description import describe
 from console.web.heads import Head
 from console.web.pages import render
 from console.web.problems import API
-from console.web.visitor import visitor_of
+from console.web.request_context import context_of
 
 
 class Help:
@@ -27,7 +27,7 @@ class Help:
 
     async def _show(self, request: Request) -> Response:
         def make() -> str:
-            picture = visitor_of(request).watcher.picture()
+            picture = context_of(request).watcher.picture()
             return render("help.html", place="/help", **self._head(picture, request))
 
         return HTMLResponse(await self._engine.run(make))

@@ -14,19 +14,19 @@ from starlette.requests import Request
 from console.answers.details import ResourceDetails, resource_details
 from console.answers.troubles import health
 from console.engine import Engine
-from console.past.changes import Changes, changes_in, compared, documents_of, for_others
-from console.past.decisions import Decision, decision_of, input_of
-from console.past.lines import Lines, all_lines, lines_of
-from console.past.memory import FileCache
-from console.past.pictures import picture_of
-from console.past.report import ReportPart, part_of, whole
-from console.past.shelf import NodeArchive
-from console.past.story import Story, story_of, together
-from console.past.undoing import Documents, Undoing
-from console.past.versions import Version, Versions, all_versions, covering, makers, number_of, versions_of
+from console.history.cache import FileCache
+from console.history.changes import Changes, changes_in, compared, documents_of, for_others
+from console.history.decisions import Decision, decision_of, input_of
+from console.history.lines import Lines, all_lines, lines_of
+from console.history.node_archive import NodeArchive
+from console.history.pictures import picture_of
+from console.history.report import ReportPart, part_of, whole
+from console.history.timeline import Story, story_of, together
+from console.history.undoing import Documents, Undoing
+from console.history.versions import Version, Versions, all_versions, covering, makers, number_of, versions_of
 from console.web.asked_time import asked_frame, frame_in, wanted_in
-from console.web.everywhere import HERE, ClusterHistory, HistoryPlace, path_here, place_of
-from console.web.visitor import visitor_of
+from console.web.cluster_history import HERE, ClusterHistory, HistoryPlace, path_here, place_of
+from console.web.request_context import context_of
 from crmsh.ground.failure import Failure
 from crmsh.simulation.explanation import text_lines
 
@@ -68,7 +68,7 @@ class HistoryAnswers:
 
     async def place(self, request: Request) -> HistoryPlace:
         """What there is to be asked."""
-        visitor = visitor_of(request)
+        visitor = context_of(request)
         return await self._everywhere.whole(await self._engine.run(lambda: place_of(visitor)))
 
     async def story(self, request: Request) -> Story:
@@ -77,7 +77,7 @@ class HistoryAnswers:
         wanted = wanted_in(request, place)
         path = path_here("history", **asked_frame(request, place), kind=",".join(wanted.kinds))
         found = await self._everywhere.ask(
-            request, place, path, Story, lambda shelf: story_of(shelf, wanted, self._memory)
+            request, place, path, Story, lambda archive: story_of(archive, wanted, self._memory)
         )
         if HERE in request.query_params and found.parts:
             return found.parts[0]
@@ -91,8 +91,8 @@ class HistoryAnswers:
         everything, node = bool(given.get("all")), given.get("node", "")
         path = path_here("log", **asked_frame(request, place), all=given.get("all"))
 
-        def own(shelf: NodeArchive) -> Lines:
-            return lines_of(shelf, since, until, everything=everything)
+        def own(archive: NodeArchive) -> Lines:
+            return lines_of(archive, since, until, everything=everything)
 
         if node:
             return await self._everywhere.ask_one(request, place, node, path, Lines, own)
@@ -106,7 +106,7 @@ class HistoryAnswers:
         current = b"" if place.source is not None else await self._engine.run(lambda: _document(request))
         found = await self._everywhere.ask(
             request, place, path_here("report", since=since, until=until), ReportPart,
-            lambda shelf: part_of(shelf, since, until, current),
+            lambda archive: part_of(archive, since, until, current),
         )  # fmt: skip
         if HERE in request.query_params and found.parts:
             return found.parts[0]
@@ -120,7 +120,7 @@ class HistoryAnswers:
         path = path_here(f"transitions/{quote(f'{node}:{number}', safe='')}")
         return await self._everywhere.ask_one(
             request, place, node, path, Decision,
-            lambda shelf: decision_of(shelf, number, self._memory),
+            lambda archive: decision_of(archive, number, self._memory),
         )  # fmt: skip
 
     async def then(self, request: Request) -> Then:
@@ -131,9 +131,9 @@ class HistoryAnswers:
             f"transitions/{quote(f'{node}:{number}', safe='')}/explanation/{quote(resource, safe='')}", node=about
         )
 
-        def own(shelf: NodeArchive) -> Then:
-            file = input_of(shelf, number)
-            picture = picture_of(shelf, file, self._memory)
+        def own(archive: NodeArchive) -> Then:
+            file = input_of(archive, number)
+            picture = picture_of(archive, file, self._memory)
             details = resource_details(picture, resource)
             lines = text_lines(picture.explanation(resource, about))
             return Then(f"{node}:{number}", picture.at, about, lines, details)
@@ -145,14 +145,14 @@ class HistoryAnswers:
         place = await self.place(request)
         found = await self._everywhere.ask(
             request, place, path_here("versions"), Versions,
-            lambda shelf: Versions(versions_of(shelf, self._memory), []),
+            lambda archive: Versions(versions_of(archive, self._memory), []),
         )  # fmt: skip
         missing = [*found.missing, *(one for part in found.parts for one in part.missing)]
         return Versions(all_versions(part.versions for part in found.parts), missing)
 
     async def makers(self, request: Request) -> dict[str, Version]:
         """Who has ordered what findings come of, and when, as far as this node knows it at once."""
-        visitor = visitor_of(request)
+        visitor = context_of(request)
 
         def wanted() -> tuple[set[str], tuple[int, int]]:
             picture = visitor.watcher.overview()
@@ -184,7 +184,7 @@ class HistoryAnswers:
         later = known.versions[: known.versions.index(chosen)]
         found = await self._version(request, place, chosen)
         current, is_writable = await self._engine.run(lambda: _configuration(request))
-        self._undoing.keep(visitor_of(request).user, found, later)
+        self._undoing.keep(context_of(request).user, found, later)
         in_force = current if is_writable else b""
         told = await self._everywhere.reader.run(lambda: changes_in(found, in_force, later, known.missing))
         other = request.query_params.get("with", "")
@@ -204,21 +204,21 @@ class HistoryAnswers:
     async def _documents(self, request: Request, place: HistoryPlace, node: str, name: str) -> Documents:
         path = path_here(f"versions/{quote(name, safe='')}/documents")
         return await self._everywhere.ask_one(
-            request, place, node, path, Documents, lambda shelf: documents_of(shelf, name, self._memory)
+            request, place, node, path, Documents, lambda archive: documents_of(archive, name, self._memory)
         )
 
 
 def _document(request: Request) -> bytes:
     """The whole document as it is now; empty where none is known."""
     try:
-        return visitor_of(request).watcher.picture().reading.document.to_bytes()
+        return context_of(request).watcher.picture().reading.document.to_bytes()
     except Failure:
         return b""
 
 
 def _configuration(request: Request) -> tuple[bytes, bool]:
     """That in force, and whether it can be changed from here."""
-    picture = visitor_of(request).watcher.picture()
+    picture = context_of(request).watcher.picture()
     return picture.reading.document.to_bytes_without_status(), not picture.read_only
 
 

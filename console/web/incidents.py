@@ -12,12 +12,12 @@ from starlette.routing import Route
 from console.answers.incidents import Record, record, told
 from console.engine import Engine
 from console.web.asked_time import frame_in
-from console.web.everywhere import HistoryPlace, place_of
+from console.web.cluster_history import HistoryPlace, place_of
 from console.web.heads import Head
+from console.web.history_pages import HISTORY
 from console.web.pages import render
-from console.web.past import HISTORY
 from console.web.problems import API
-from console.web.visitor import visitor_of
+from console.web.request_context import context_of
 from crmd.incidents.files import NodeIncidents
 from crmsh.actions.other_nodes import AT_ONCE
 from crmsh.ground.failure import Failure
@@ -63,7 +63,7 @@ class IncidentRoutes:
         return await self._page(request, "incident.html", it=told(near, now))
 
     async def _place(self, request: Request) -> HistoryPlace:
-        return await self._engine.run(lambda: place_of(visitor_of(request)))
+        return await self._engine.run(lambda: place_of(context_of(request)))
 
     async def _record(self, request: Request) -> Record:
         place = await self._place(request)
@@ -75,7 +75,7 @@ class IncidentRoutes:
 
     async def _gather(self, request: Request, place: HistoryPlace, since: int, until: int) -> incidents.Incidents:
         """Raises Failure."""
-        source, sight = place.source, visitor_of(request).sight
+        source, sight = place.source, context_of(request).sight
         if source is not None:
             return await self._engine.run(lambda: incidents.gather(source, place.nodes, since, until))
         if sight is None:
@@ -94,7 +94,7 @@ class IncidentRoutes:
 
     async def _page(self, request: Request, template: str, **values: object) -> Response:
         def make() -> str:
-            head = self._head(visitor_of(request).watcher.overview(), request)
+            head = self._head(context_of(request).watcher.overview(), request)
             return render(template, place=HISTORY, **head, **values)
 
         return HTMLResponse(await self._engine.run(make))

@@ -1,4 +1,5 @@
-"""Who is let in to the console of a node: whoever the keeper knows, by password, session, token or one-time address."""
+"""Who is let in to the console of a node: whoever the privileged process knows, by password, session, token or one-time
+address."""
 
 from __future__ import annotations
 
@@ -9,17 +10,17 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 
-from console.keeper.client import PrivilegedClient
-from console.keeper.messages import LoggedIn, Refused
-from console.keeper.sessions import VALID_S
+from console.privileged.client import PrivilegedClient
+from console.privileged.messages import LoggedIn, Refused
+from console.privileged.sessions import VALID_S
 from console.web.bodies import form_of
-from console.web.entrance import ENTER, cookie_of
-from console.web.farewells import ASKED, Logouts
+from console.web.logouts import ASKED, Logouts
+from console.web.own_login import ENTER, cookie_of
 from console.web.pages import render
 from console.web.problems import API, path_of, problem
 from console.web.programs import Programs
+from console.web.request_context import RequestContext, place_of
 from console.web.subjects import COOKIE, Subjects
-from console.web.visitor import RequestContext, place_of
 
 LOGIN, LOGOUT = "/login", "/logout"
 LOOK = "/look"
@@ -33,12 +34,12 @@ _WITHOUT_TLS = (
 
 
 class NodeAuthenticator:
-    """Asks the keeper about everybody."""
+    """Asks the privileged process about everybody."""
 
-    def __init__(self, keeper: PrivilegedClient, subjects: Subjects) -> None:
-        self._keeper, self._subjects = keeper, subjects
-        self._programs = Programs(keeper)
-        self._farewells = Logouts(keeper)
+    def __init__(self, privileged: PrivilegedClient, subjects: Subjects) -> None:
+        self._privileged, self._subjects = privileged, subjects
+        self._programs = Programs(privileged)
+        self._farewells = Logouts(privileged)
 
     async def let_in(self, request: Request) -> RequestContext | Response:
         """See `Entrance`."""
@@ -59,7 +60,7 @@ class NodeAuthenticator:
             if not isinstance(known, LoggedIn):
                 return _refusal(request, known)
             return await self._subjects.visitor(known, known.token, address_of(request))
-        found = await self._keeper.check(token) if token else None
+        found = await self._privileged.check(token) if token else None
         if path == ASKED:
             has_ended = isinstance(found, Refused) and found.reason == "ended"
             return problem(path, 410, "This login was ended") if has_ended else Response(status_code=204)
@@ -72,18 +73,18 @@ class NodeAuthenticator:
 
     async def _enter(self, request: Request, word: str, token: str) -> LoggedIn | Refused:
         looks_only = await self._looks_only(request, token, "root")
-        return await self._keeper.enter(word, address_of(request), looks_only=looks_only)
+        return await self._privileged.enter(word, address_of(request), looks_only=looks_only)
 
     async def _looks_only(self, request: Request, token: str, user: str) -> bool:
         """How a session begins: as the one that it follows, where somebody logs in again to do something."""
-        known = await self._keeper.check(token) if token else None
+        known = await self._privileged.check(token) if token else None
         return known.looks_only if isinstance(known, LoggedIn) and known.user == user else is_phone(request)
 
     async def _log_in(self, request: Request, token: str) -> Response:
         """By a password. Root has none: he gives the address that `crm console open` has printed, and stays here."""
         if request.method != "POST":
             to = _own_path(request.query_params.get("to", "/"))
-            known = await self._keeper.check(token) if token else None
+            known = await self._privileged.check(token) if token else None
             user = known.user if isinstance(known, LoggedIn) else ""
             return await self._page(to, user)
         form = await _form(request)
@@ -94,22 +95,22 @@ class NodeAuthenticator:
             answer = await self._enter(request, password.strip().partition(ENTER)[2], token)
         else:
             looks_only = await self._looks_only(request, token, user)
-            answer = await self._keeper.log_in(user, password, address_of(request), looks_only=looks_only)
+            answer = await self._privileged.log_in(user, password, address_of(request), looks_only=looks_only)
         return await self._answered(answer, _own_path(form.get("to", "/")), user)
 
     async def _log_out(self, request: Request, token: str) -> None:
-        known = await self._keeper.check(token)
+        known = await self._privileged.check(token)
         if not isinstance(known, LoggedIn):
             return
         visitor = await self._subjects.visitor(known, token, address_of(request))
-        await self._keeper.log_out(token)
+        await self._privileged.log_out(token)
         self._farewells.leave(known, visitor)
 
     async def _switch(self, request: Request, token: str) -> Response:
         form = await _form(request)
         if isinstance(form, Response):
             return form
-        answer = await self._keeper.switch(token, looks_only=form.get("orders") != "yes")
+        answer = await self._privileged.switch(token, looks_only=form.get("orders") != "yes")
         if isinstance(answer, Refused):
             return _refusal(request, None)
         return await self._answered(answer, _own_path(form.get("to", "/")))
@@ -124,7 +125,7 @@ class NodeAuthenticator:
         return page
 
     async def _page(self, to: str, user: str, text: str = "", status: int = 200) -> Response:
-        names = {"cluster": await self._keeper.cluster_name(), "node": self._subjects.node}
+        names = {"cluster": await self._privileged.cluster_name(), "node": self._subjects.node}
         return HTMLResponse(render("login.html", **names, to=to, text=text, user=user), status)
 
 

@@ -6,15 +6,15 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, Response
 from starlette.routing import Route
 
-from console.actions.desk import WORKING, Job, OrderQueue, Shown
 from console.actions.kinds import Order
+from console.actions.order_queue import WORKING, Job, OrderQueue, Shown
 from console.answers.patching import BEGIN, EMPTY, MOVING, patching
 from console.answers.patching import Patching as Progress
 from console.engine import Engine
-from console.web.agreeing import PATIENCE_S, Confirming
+from console.web.confirming import PATIENCE_S, Confirming
 from console.web.heads import Head
 from console.web.pages import render
-from console.web.visitor import visitor_of
+from console.web.request_context import context_of
 from crmsh.ground.failure import Failure
 
 _NEXT = {BEGIN: "node.standby", EMPTY: "node.online"}
@@ -24,17 +24,17 @@ _NEXT = {BEGIN: "node.standby", EMPTY: "node.online"}
 class PatchingRoutes:
     """Its page. What it orders goes the way of all orders, and leads back here."""
 
-    def __init__(self, engine: Engine, head: Head, desk: OrderQueue) -> None:
-        """`desk`: that of the other screens."""
-        self._engine, self._head, self._desk = engine, head, desk
-        self._agreeing = Confirming(engine, self._desk)
+    def __init__(self, engine: Engine, head: Head, order_queue: OrderQueue) -> None:
+        """`order_queue`: that of the other screens."""
+        self._engine, self._head, self._order_queue = engine, head, order_queue
+        self._agreeing = Confirming(engine, self._order_queue)
 
     def routes(self) -> list[Route]:
         """For the application."""
         return [Route("/patching/{name}", self._show)]
 
     async def _show(self, request: Request) -> Response:
-        visitor, name = visitor_of(request), request.path_params["name"]
+        visitor, name = context_of(request), request.path_params["name"]
         found = await self._engine.run(lambda: patching(visitor.watcher.picture(), name))
         job = self._job(request, found)
         is_back = job is not None and job.order.action == "node.online" and found.step == BEGIN
@@ -55,14 +55,14 @@ class PatchingRoutes:
 
     async def _next(self, request: Request, order: Order) -> Shown:
         """What the next step leads to; where that takes too long, it can be done without knowing."""
-        visitor = visitor_of(request)
+        visitor = context_of(request)
         shown = await self._agreeing.shown(visitor, order, PATIENCE_S)
-        return shown or self._desk.unseen(order, visitor.user)
+        return shown or self._order_queue.unseen(order, visitor.user)
 
     def _job(self, request: Request, found: Progress) -> Job | None:
         """The last order that was given here."""
         try:
-            job = self._desk.job(request.query_params.get("job", ""), visitor_of(request).user)
+            job = self._order_queue.job(request.query_params.get("job", ""), context_of(request).user)
         except Failure:
             return None
         return job if job.order.name == found.node else None

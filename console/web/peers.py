@@ -11,8 +11,8 @@ from collections.abc import Collection, Mapping
 import h11
 import msgspec
 
-from console.keeper.client import PrivilegedClient
-from console.keeper.messages import Refused
+from console.privileged.client import PrivilegedClient
+from console.privileged.messages import Refused
 from console.web.problems import ProblemDetails
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.failure import Failure
@@ -37,9 +37,9 @@ _STATUS = {
 class Peers:
     """The consoles of this cluster, which all answer at the same port."""
 
-    def __init__(self, keeper: PrivilegedClient, port: int, addresses: Mapping[str, str] | None = None) -> None:
+    def __init__(self, privileged: PrivilegedClient, port: int, addresses: Mapping[str, str] | None = None) -> None:
         """`addresses`: of the nodes whose names do not lead to them."""
-        self._keeper, self._port, self._addresses = keeper, port, addresses or {}
+        self._privileged, self._port, self._addresses = privileged, port, addresses or {}
 
     async def ask(self, node: str, path: str, cookie: str, nodes: Collection[str], order: bytes | None = None) -> bytes:
         """The answer of a node to GET, or to POST with an `order` as JSON. Raises Failure.
@@ -58,7 +58,7 @@ class Peers:
 
     async def _context(self) -> ssl.SSLContext:
         """Raises Failure."""
-        found = await self._keeper.authority()
+        found = await self._privileged.authority()
         if isinstance(found, Refused):
             raise Failure(exit_codes.CONFIG, f"other nodes can't be told from strangers: {found.text}")
         try:

@@ -11,8 +11,8 @@ import time
 from msgspec.structs import replace
 from starlette.requests import Request
 
-from console.keeper.client import PrivilegedClient
-from console.keeper.messages import LoggedIn, Refused
+from console.privileged.client import PrivilegedClient
+from console.privileged.messages import LoggedIn, Refused
 
 REMEMBERED_MAX = 100
 """So many of them need no new login with each request."""
@@ -21,8 +21,8 @@ REMEMBERED_MAX = 100
 class Programs:
     """Their sessions."""
 
-    def __init__(self, keeper: PrivilegedClient) -> None:
-        self._keeper = keeper
+    def __init__(self, privileged: PrivilegedClient) -> None:
+        self._privileged = privileged
         self._key = secrets.token_bytes(32)
         self._sessions: dict[bytes, str] = {}
         """By a digest of what they sent as Authorization."""
@@ -32,7 +32,7 @@ class Programs:
         given = request.headers["authorization"]
         key = hmac.digest(self._key, given.encode(), "sha256")
         session = self._sessions.get(key, "")
-        found: LoggedIn | Refused | None = await self._keeper.check(session) if session else None
+        found: LoggedIn | Refused | None = await self._privileged.check(session) if session else None
         if isinstance(found, LoggedIn):
             found = replace(found, token=found.token or session)
         else:
@@ -46,11 +46,11 @@ class Programs:
     async def _log_in(self, given: str, address: str) -> LoggedIn | Refused | None:
         kind, _, rest = given.partition(" ")
         if kind.lower() == "bearer":
-            return await self._keeper.use_token(rest.strip(), address)
+            return await self._privileged.use_token(rest.strip(), address)
         if kind.lower() != "basic":
             return None
         try:
             user, _, password = base64.b64decode(rest, validate=True).decode().partition(":")
         except (binascii.Error, UnicodeDecodeError):
             return None
-        return await self._keeper.log_in(user, password, address)
+        return await self._privileged.log_in(user, password, address)

@@ -9,7 +9,7 @@ from uvicorn import Config
 from uvicorn.protocols.http.h11_impl import H11Protocol, RequestResponseCycle
 from uvicorn.server import ServerState
 
-from console.web.callers import CALLER, CONNECTIONS_MAX, Caller
+from console.web.connection_limits import CALLER, CONNECTIONS_MAX, Caller
 
 HEAD_S = 10.0
 """Within this time a request has to have come with all its headers."""

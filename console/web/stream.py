@@ -16,8 +16,8 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import StreamingResponse
 
-from console.web.sight import UserFeed
-from console.web.visitor import visitor_of
+from console.web.request_context import context_of
+from console.web.user_feed import UserFeed
 
 TICK_S = 5.0
 STREAMS_MAX = 64
@@ -38,7 +38,7 @@ class Tick(msgspec.Struct, frozen=True):
 
 async def stream(request: Request) -> StreamingResponse:
     """All events until the browser has enough."""
-    visitor = visitor_of(request)
+    visitor = context_of(request)
     if visitor.sight is None:
         raise HTTPException(404, "No cluster is behind these pages: nothing happens by itself")
     if visitor.sight.streams >= STREAMS_MAX:

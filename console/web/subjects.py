@@ -8,18 +8,18 @@ import socket
 import time
 
 from cib.access.lists import EXEMPT, Subject
+from console.cluster_feed import ClusterFeed
 from console.engine import Engine
-from console.following import ClusterFeed
-from console.keeper.client import PrivilegedClient
-from console.keeper.messages import LoggedIn, Refused
 from console.picture import Picture
+from console.privileged.client import PrivilegedClient
+from console.privileged.messages import LoggedIn, Refused
 from console.web.account import AccountRoutes
 from console.web.audience import Audience
 from console.web.groups import Groups
-from console.web.onlooking import Onlooker
 from console.web.peers import Peers
-from console.web.sight import UserFeed
-from console.web.visitor import RequestContext
+from console.web.read_only import Onlooker
+from console.web.request_context import RequestContext
+from console.web.user_feed import UserFeed
 from crmd.client import Client
 from crmsh.backend import Backend, LiveBackend
 from crmsh.ground.failure import Failure
@@ -41,7 +41,7 @@ _RC = {
     "rights": exit_codes.INSUFFICIENT_PRIVILEGES,
     "missing": exit_codes.NO_SUCH,
 }
-"""What a reason of the keeper is to whoever asks."""
+"""What a reason of the privileged process is to whoever asks."""
 
 
 def cluster_nodes(picture: Picture) -> list[str]:
@@ -57,7 +57,7 @@ class OrderConnection(FramedSocket):
         self._connected = connected
 
     def close(self) -> None:
-        """The keeper has the same socket: closing it here alone would not end it."""
+        """The privileged process has the same socket: closing it here alone would not end it."""
         with contextlib.suppress(OSError):
             self._connected.shutdown(socket.SHUT_RDWR)
         super().close()
@@ -66,8 +66,8 @@ class OrderConnection(FramedSocket):
 class Subjects:
     """One subscription for each user, and one for all whom no list holds for, however many browsers look."""
 
-    def __init__(self, node: str, keeper: PrivilegedClient, engine: Engine, peers: Peers) -> None:
-        self.node, self._keeper, self._engine = node, keeper, engine
+    def __init__(self, node: str, privileged: PrivilegedClient, engine: Engine, peers: Peers) -> None:
+        self.node, self._privileged, self._engine = node, privileged, engine
         self._peers, self._groups = peers, Groups()
         self._sights: dict[str, tuple[UserFeed, asyncio.Task[None]]] = {}
         self._audiences: dict[str, Audience] = {}
@@ -77,7 +77,7 @@ class Subjects:
         user, cookie = known.user, f"{COOKIE}={token}"
         subject = "" if user in EXEMPT else user
         if subject not in self._sights:
-            self._audiences[subject] = Audience(self._keeper)
+            self._audiences[subject] = Audience(self._privileged)
             follower = ClusterFeed(self.node, self._audiences[subject], self._engine)
             self._sights[subject] = UserFeed(follower, self._engine), asyncio.create_task(follower.run())
         (sight, _), audience = self._sights[subject], self._audiences[subject]
@@ -86,7 +86,7 @@ class Subjects:
         await sight.follower.begin()
 
         async def still_holds() -> bool:
-            holds = isinstance(await self._keeper.check(token), LoggedIn)
+            holds = isinstance(await self._privileged.check(token), LoggedIn)
             if holds:
                 audience.meet(token, address)
             return holds
@@ -95,13 +95,13 @@ class Subjects:
             if known.looks_only:
                 text = _TOKEN_LOOKS_ONLY if known.is_program else _LOOKS_ONLY
                 raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
-            answer = await self._keeper.connect(token, address)
+            answer = await self._privileged.connect(token, address)
             if isinstance(answer, Refused):
                 raise Failure(exit_codes.DISCONNECT, answer.text)
             return LiveBackend(client=Client(lambda: OrderConnection(answer)))
 
         async def read(kind: str, name: str) -> int:
-            answer = await self._keeper.read(token, kind, name)
+            answer = await self._privileged.read(token, kind, name)
             if isinstance(answer, Refused):
                 raise Failure(_RC[answer.reason], answer.text)
             return answer
@@ -117,7 +117,7 @@ class Subjects:
         return RequestContext(
             watcher, user, known.session, sight, connect=connect, still_holds=still_holds, logged_in_at=known.at,
             looks_only=known.looks_only, read=read, ask=ask,
-            account=AccountRoutes(self._keeper, self._peers, token, cookie, nodes, self.node),
+            account=AccountRoutes(self._privileged, self._peers, token, cookie, nodes, self.node),
         )  # fmt: skip
 
     async def end(self) -> None:

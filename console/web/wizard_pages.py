@@ -11,7 +11,7 @@ from starlette.routing import Route
 
 from console.drafts.draft import Draft
 from console.drafts.fields import FieldGroup
-from console.drafts.wizardry import (
+from console.drafts.wizards import (
     all_wizards,
     fencing_parts,
     first_steps,
@@ -22,8 +22,8 @@ from console.drafts.wizardry import (
 )
 from console.picture import Picture
 from console.web.bodies import form_of
-from console.web.draft_room import PLACE, DraftContext, reasons
-from console.web.visitor import visitor_of
+from console.web.draft_context import PLACE, DraftContext, reasons
+from console.web.request_context import context_of
 from crmsh.actions.fencing_choice import choices
 from crmsh.agents.metadata import AgentMetadata, agent_types
 from crmsh.configuration.working_copy import WorkingCopy
@@ -64,7 +64,7 @@ class WizardPages:
     def _copy(self, request: Request, picture: Picture, draft: str) -> WorkingCopy:
         if not draft:
             return picture.copy
-        return self._room.drafts.find(draft, visitor_of(request).user).view(picture.copy.base).copy
+        return self._room.drafts.find(draft, context_of(request).user).view(picture.copy.base).copy
 
     async def _one(self, request: Request) -> Response:
         wizard = wizard_named(request.path_params["name"])
@@ -119,7 +119,7 @@ class WizardPages:
         name = given.get("draft") or request.query_params.get("draft", "")
 
         def make(picture: Picture) -> Response:
-            user, why, once = visitor_of(request).user, list[str](), given.get("once", "")[:64]
+            user, why, once = context_of(request).user, list[str](), given.get("once", "")[:64]
             if (done := self._room.drafts.sent(once, user)) is not None:
                 return RedirectResponse(f"{PLACE}/{done.name}", 303)
             now = picture.copy.base

@@ -27,7 +27,7 @@ from cib.replica import Replica, ReplicaSettings
 from cib.requests import Request
 from cib.schema import separate_validator, validate
 from cib.store import Store, reason_of
-from crmd.alerts.telling import Alerts
+from crmd.alerts.dispatcher import Alerts
 from crmd.asker import Asker
 from crmd.classic.first_import import IMPORT_CLIENT, FirstImport
 from crmd.controller import Controller
@@ -35,12 +35,12 @@ from crmd.corosync_conf import CorosyncConf
 from crmd.daemon.apart_worker import ApartWorker
 from crmd.daemon.daily_check import CHECK_CLIENT, DailyCheck
 from crmd.daemon.errands import Errands
-from crmd.daemon.input_keeper import InputWriter
+from crmd.daemon.event_loop import Pump, boottime_ms
+from crmd.daemon.input_writer import InputWriter
 from crmd.daemon.link import Link
 from crmd.daemon.pe_inputs import InputFiles
 from crmd.daemon.pengine_worker import PolicyWorker
 from crmd.daemon.persistence import Persistence
-from crmd.daemon.pump import Pump, boottime_ms
 from crmd.daemon.tools_process import ToolsProcess
 from crmd.events import (
     CibPatched,
@@ -68,7 +68,7 @@ from crmd.events import (
 )
 from crmd.incidents.files import DIRECTORY as INCIDENTS
 from crmd.incidents.files import IncidentFiles
-from crmd.incidents.keeper import IncidentTracker
+from crmd.incidents.tracker import IncidentTracker
 from crmd.log import NoteLog
 from crmd.messages import ClientRequest, Failed
 from crmd.remote_access.port import RemotePort

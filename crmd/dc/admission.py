@@ -1,62 +1,107 @@
-"""Which members are given nothing to run for a while, and what that means when they fall silent (pure)."""
+"""Who may be given something to run, and that everybody knows of it first.
+
+Two rules, and both are about a node that falls silent later: whoever is DC then must not take it for idle if it is not.
+
+*Every member knows.* What the DC records of the nodes (who takes part, who is given nothing) is in the CIB of every
+member before the first order that follows it. Otherwise a DC that is cut off, together with the node to which it has
+just given something, would leave others behind whose CIB still says that this node is down or idle.
+
+*Held back.* A member on which nothing runs, and which is to be reset all the same (a device was at it already when the
+node came back), is recorded as `join="pending"`, so that the policy engine gives it nothing, probes included. It is let
+in when the device has answered, and the node itself after that: the device may have reset this very life, and a dead
+node stays in the view for a moment.
+
+That a member has heard something is proven by its answer to a question that was sent after it: messages keep their
+order. Members of every release answer this question.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Iterable
 
-from cib.configuration import ClusterOptions
-from crmd.dc.join import JoinMember, JoinPhase
-from crmd.peer_messages import NO_TERM, JoinRequest
-from crmd.recorded.cib_view import NodeRow
+from cib.requests import Request
+from crmd.dc.outbox import DcOutbox
+from crmd.dc.resets import Resets
+from crmd.messages import QueryNode
+from crmd.peer_messages import Forward, Term
+from crmd.timers import Timer, Whose
+from ipc.units import Milliseconds
 
-
-def waits_for_quorum(request: JoinRequest, row: NodeRow | None, options: ClusterOptions) -> bool:
-    """Say whether a member of a view without quorum waits; `row` is what the CIB says of it.
-
-    Under `freeze` a part of the cluster without quorum goes on with what it has, moves included. A node that came up
-    in it may be one that the others have fenced or seen leave: they hold it for down, and would start what was moved
-    to it without fencing it again. A node on which something is active is none of these.
-    """
-    if request.met_quorum or options.no_quorum_policy != "freeze" or not options.stonith_enabled:
-        return False
-    return not request.table.active_order if request.table is not None else row is not None and row.pending
+GATE_TIMER = Timer(Whose.DC, "gate")
+_ROUND_BITS = 32
+_QUESTION = Request("query", xpath="/cib/status/heard")
+"""About something that is not there, so that the answer is short."""
 
 
-def runs_nothing(request: JoinRequest, row: NodeRow | None) -> bool:
-    """Say whether a member's executor has nothing active, nothing under way, and nothing that it is unsure of.
+class Admission:
+    """Owns the questions of one term, and who is held back."""
 
-    A request in short form tells of no change: then it is as the CIB says.
-    """
-    if request.in_flight:
-        return False
-    if request.table is None:
-        return row is not None and row.held
-    return not request.table.active_order and not any(state.unknown for state in request.table.resources)
+    def __init__(self, outbox: DcOutbox, term: Term, resets: Resets, bound_ms: int) -> None:
+        self._outbox = outbox
+        self._me = term.dc
+        self._resets = resets
+        self._bound_ms = bound_ms
+        # No answer to a question of an earlier round can be taken for one of this, nor for a tool's.
+        self._last = -(term.round << _ROUND_BITS)
+        self._awaited: dict[str, int] = {}
+        """Members that may not have heard yet what was recorded, with the question that will tell."""
+        self._held: dict[str, int] = {}
+        """Members that are held back; with the question that tells that they live, once it was asked, else 0."""
 
+    @property
+    def open(self) -> bool:
+        """Whether orders may go out."""
+        return not self._awaited
 
-def spared(
-    members: Collection[JoinMember], rows: Mapping[str, NodeRow], nodes: Collection[str], left: Collection[str]
-) -> tuple[str, ...]:
-    """Return the nodes that fell silent and run nothing, for certain, so that they need no fencing.
+    @property
+    def unheard(self) -> tuple[str, ...]:
+        """The members whose answer is missing."""
+        return tuple(self._awaited)
 
-    A node that is recorded as held back had nothing when it joined, and was given nothing in that term: the mark goes
-    from every member's CIB before the first order (`crmd.dc.gate`). Could a later DC have given it something, unseen by
-    us? Not one that is here: all members say that the last orders they took were of that very term. Nor one that is
-    silent, where all who are silent are such nodes, and the DC of that term is here: among them nothing runs that could
-    be moved, and whatever they start waits until we, who are members by their CIB, are confirmed as fenced.
-    """
-    silent = [
-        name
-        for name in dict.fromkeys((*nodes, *rows))
-        if name not in left
-        and all(entry.member.name != name for entry in members)
-        and ((row := rows.get(name)) is None or row.in_ccm or row.online or row.expected_member)
-    ]
-    terms = {
-        entry.request.served if entry.phase is JoinPhase.CONFIRMED and entry.request is not None else NO_TERM
-        for entry in members
-    }
-    term = terms.pop()
-    if terms or term == NO_TERM or all(entry.member.name != term.dc for entry in members):
-        return ()
-    return tuple(silent) if all(name in rows and rows[name].held for name in silent) else ()
+    def recorded(self, members: Iterable[str], now: Milliseconds) -> None:
+        """The CIB says something new of the nodes: these members have to know before anything is ordered."""
+        self._awaited = {name: self._ask(name) for name in members if name != self._me}
+        if self._awaited:
+            self._outbox.timer(GATE_TIMER, now + self._bound_ms)
+
+    def _ask(self, name: str) -> int:
+        self._last -= 1
+        self._outbox.say(name, Forward(self._last, QueryNode(0, name, _QUESTION), ""))
+        return self._last
+
+    def heard(self, name: str, number: int) -> str:
+        """A member answered; returns its name if it was held back and may be let in now, else nothing."""
+        # Numbers fall: an answer speaks for all questions before it.
+        if number <= self._awaited.get(name, number - 1):
+            del self._awaited[name]
+        asked = self._held.get(name, 0)
+        if not asked or number > asked or self._resets.under_way(name):
+            return ""
+        del self._held[name]
+        return name
+
+    def away(self, name: str) -> None:
+        """A member does not take part now; it will join again, or be lost."""
+        self._awaited.pop(name, None)
+        self._held.pop(name, None)
+
+    def hold(self, name: str) -> None:
+        """A member was recorded as one that is given nothing."""
+        self._held[name] = 0
+
+    def holds(self, name: str) -> bool:
+        """Whether a member is held back because of a reset."""
+        return name in self._held
+
+    @property
+    def held(self) -> tuple[str, ...]:
+        """Who is held back."""
+        return tuple(self._held)
+
+    def resets_changed(self) -> None:
+        """A fencer has begun or ended something: see who of those that are held back is alive."""
+        for name, asked in self._held.items():
+            if self._resets.under_way(name):
+                self._held[name] = 0
+            elif not asked:
+                self._held[name] = self._ask(name)

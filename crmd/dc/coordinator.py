@@ -142,7 +142,7 @@ class Coordinator:
         self._offset_ms = 0
         self._said: DcStatus | None = None
 
-    # taking office
+    # beginning a term
 
     def begin(
         self,
@@ -320,8 +320,8 @@ class Coordinator:
         return False
 
     def cib_here(self, sender: str, message: CibHere) -> None:
-        """The chosen CIB came. Nothing is agreed before it is this node's (`adopted`): it may take long to read, and
-        with the role of a DC the replica would begin from the document that it has."""
+        """The chosen CIB came. Nothing is agreed before it is this node's (`foreign_operations`): it may take long to
+        read, and with the role of a DC the replica would begin from the document that it has."""
         if sender == self._fetching and message.term == self.term:
             self._outbox.cancel(FETCH_TIMER)
             self._outbox.put(AdoptCib(message.document, message.point, message.settled))

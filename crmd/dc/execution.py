@@ -14,8 +14,8 @@ from typing import Literal
 from cib.values.attribute_names import failures_of
 from cib.values.scalars import INFINITY
 from crmd.dc.abort import Due
-from crmd.dc.adopted import ForeignOperations
 from crmd.dc.fencing_orders import FENCE_RETRY_TIMER, FencingOrders
+from crmd.dc.foreign_operations import ForeignOperations
 from crmd.dc.judgement import FailureOffsets, Judgement, in_words, is_unanswered_probe, judge
 from crmd.dc.load import Load
 from crmd.dc.outbox import ActionWritten, DcOutbox, Upkeep

@@ -98,7 +98,7 @@ class Join:
         known: dict[str, Member] | None = None,
         previous: Term = NO_TERM,
     ) -> None:
-        """Take office: offer to every member whose controller is there; wait for those that are being started.
+        """Begin the term: offer to every member whose controller is there; wait for those that are being started.
 
         `known` are the members whose state was recorded in this node's earlier term `previous`: they need not tell it
         all again.

@@ -1,7 +1,8 @@
 """The DC's register of nodes: what the CIB says of each, and who is given nothing for now.
 
 It is written when all members have told their state, and again when a reset of a member begins or ends. Who may be
-spared, and why, is in `crmd.dc.admission`; that every member knows of it before anything is ordered, in `crmd.dc.gate`.
+spared, and why, is in `crmd.dc.quarantine`; that every member knows of it before anything is ordered, in
+`crmd.dc.admission`.
 """
 
 from __future__ import annotations
@@ -10,11 +11,11 @@ from collections.abc import Iterable
 
 from cib.requests import Request as CibRequest
 from cib.values.attribute_names import SHUTDOWN, promotion_score_name
-from crmd.dc.admission import runs_nothing, spared, waits_for_quorum
+from crmd.dc.admission import Admission
 from crmd.dc.execution import Execution
-from crmd.dc.gate import Admission
 from crmd.dc.join import Join, JoinMember, JoinPhase
 from crmd.dc.outbox import DcOutbox, JoinRecorded, NodesEntered, Upkeep
+from crmd.dc.quarantine import runs_nothing, spared, waits_for_quorum
 from crmd.dc.resets import Resets
 from crmd.peer_messages import NODE_NUMBERS, FencingHere, JoinRequest, Term
 from crmd.recorded import shutdown_locks
@@ -224,7 +225,8 @@ class NodeRegister:
         return self._execution.fencings.fenced.get(member.name) == member.generation
 
     def _idle_and_gone(self, rows: dict[str, NodeRow], left: dict[str, int]) -> tuple[str, ...]:
-        """The nodes that fell silent and need no fencing, because they were given nothing (see `crmd.dc.admission`)."""
+        """The nodes that fell silent and need no fencing, because they were given nothing (see
+        `crmd.dc.quarantine`)."""
         names = spared(self._join.members, rows, self._cib.node_names(), left)
         for name in names:
             text = f"{name} fell silent before it was given anything to run: it needs no fencing"

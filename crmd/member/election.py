@@ -6,7 +6,7 @@ wins, and the lowest name among equals.
 
 A member that stays silent is waited for up to a bound, then left out. So two members may have counted different votes
 and name different winners; that is why a winner only offers, and why each member accepts one DC for each round (see
-`crmd.member.allegiance`). A vote of a later round takes everybody who sees it into that round.
+`crmd.member.accepted_dc`). A vote of a later round takes everybody who sees it into that round.
 """
 
 from __future__ import annotations

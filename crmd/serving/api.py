@@ -60,17 +60,17 @@ from crmd.messages import (
 from crmd.serving import audit
 from crmd.serving.disks import DiskReader
 from crmd.serving.fair_turns import FairTurns
+from crmd.serving.listener import LARGE_BYTES, Reception, ToolClient, subject_of, unread_text
 from crmd.serving.query_process import AT_ONCE, QueryProcesses
-from crmd.serving.reception import LARGE_BYTES, Reception, ToolClient, subject_of, unread_text
-from crmd.serving.shares import CONNECTIONS_MAX, NoRoom
+from crmd.serving.quotas import CONNECTIONS_MAX, NoRoom
 from crmd.serving.subscription import LocalCib, ReadableCib, Subscription
 from crmd.wire import MalformedClientMessage, decode_request
 from heartbeat.messages import Status
 from ipc import exit_codes, unix
-from ipc.doors import Deed, may, those_who_may
 from ipc.frames import MAX_FRAME_BYTES
 from ipc.limits import MIB, limits_of
 from ipc.note import Note
+from ipc.permissions import Deed, may, those_who_may
 
 MAX_OUTSTANDING = 64
 """Requests of one connection that wait for the controller at the same time."""

@@ -6,7 +6,7 @@ import errno
 import resource
 from collections.abc import Callable, Mapping
 
-from crmd.serving.shares import CONNECTIONS_MAX
+from crmd.serving.quotas import CONNECTIONS_MAX
 from ipc.note import Note
 
 OTHERS = 512

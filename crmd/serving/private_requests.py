@@ -15,7 +15,7 @@ from cib.access.lists import Subject
 from cib.access.private_attributes import rights_to
 from cib.errors import CibError
 from crmd.events import ClientAsked, ToClient
-from crmd.member.member_side import Follower
+from crmd.member.follower import Follower
 from crmd.member.membership import KnownMembership
 from crmd.member.private_attributes import excess
 from crmd.messages import ClientReply, Failed, PrivateValues, QueryPrivate, UpdateAttribute

@@ -58,7 +58,7 @@ METADATA_TIMEOUT_MS = 30_000
 NUMBER_BITS = 20
 """Room for the requests of one incarnation, which is a time in milliseconds: a million in the first one."""
 OPEN_MAX = 10_000
-"""Requests that may be open at the same time; one beyond is refused. Users have less (`crmd.serving.shares`)."""
+"""Requests that may be open at the same time; one beyond is refused. Users have less (`crmd.serving.quotas`)."""
 
 
 class WriteForTool(msgspec.Struct, frozen=True, tag=True):

@@ -14,10 +14,10 @@ from crmsh.configuration.plan import standstills_of
 from crmsh.configuration.verify import verify_cib
 from crmsh.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
 from crmsh.status.health import findings
+from crmsh.status.idle_resources import names_to_explain
 from crmsh.status.live_parts import live_parts
 from crmsh.status.model import ClusterStatus
 from crmsh.status.served import read_served
-from crmsh.status.standing_still import names_to_explain
 
 
 def examine(backend: Backend) -> tuple[ClusterStatus, list[Finding]]:

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from crmd.client import ClientError
 from crmsh.backend import Backend
 from crmsh.ground.remedy import Remedy, remedy
+from crmsh.joining.compatibility import compare, refused_nodes
 from crmsh.joining.machine import addresses_of
-from crmsh.joining.standing import compare, refused_nodes
 from crmsh.status.finding import REMEMBERED_S, RISK, UNSEEN, WELL, WRONG, Finding
 
 MACHINES_WELL = "links, disks, clocks and files of the nodes are as they should be"

@@ -27,7 +27,7 @@ from crmsh.configuration.units_check import check_units, units_of
 from crmsh.ground.remedy import Remedy, remedy
 from crmsh.joining.comparison import about_resolving
 from crmsh.status.finding import RISK, UNSEEN, WRONG, Finding
-from crmsh.status.standing_still import listed
+from crmsh.status.idle_resources import listed
 from ipc import exit_codes
 from lrmd.messages import Operation
 from ocf import arp

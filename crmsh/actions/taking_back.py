@@ -6,7 +6,7 @@ from cib.tree.xml import Element, descendants, parent_of, parse_xml, to_canonica
 from crmsh.actions.editing import ActionError
 from crmsh.backend import Backend
 from crmsh.configuration.commit import Conflict, commit
-from crmsh.configuration.merging import Clash, merged
+from crmsh.configuration.merge_documents import Clash, merged
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.secret_values import MASK, is_secret
 from ipc import exit_codes

@@ -36,10 +36,10 @@ from crmsh.adopting.our_files import (
 from crmsh.ground.failure import Failure
 from crmsh.ground.whole_files import write_whole
 from crmsh.joining import service
-from crmsh.joining.farewell import put_away
 from crmsh.joining.machine import interfaces
 from crmsh.joining.messages import File, Finding
 from crmsh.joining.node_files import AUTHKEYS, FROM_PACEMAKER, HA_CF, JoinFiles
+from crmsh.joining.node_removal import put_away
 from crmsh.placing import machine
 from ipc import exit_codes
 from ipc.directories import NodeDirectories

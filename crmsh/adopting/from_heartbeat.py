@@ -28,10 +28,10 @@ from crmsh.adopting.our_files import our_cib
 from crmsh.ground.failure import Failure
 from crmsh.ground.whole_files import write_whole
 from crmsh.joining import service
-from crmsh.joining.farewell import put_away
 from crmsh.joining.machine import addresses_of, interfaces
 from crmsh.joining.messages import File, Finding
 from crmsh.joining.node_files import AUTHKEYS, FROM_HEARTBEAT, HA_CF, JoinFiles
+from crmsh.joining.node_removal import put_away
 from crmsh.placing import machine
 from heartbeat.ha_cf import HaConfig, parse_ha_cf, read_ha_cf
 from heartbeat.links_config import Ucast

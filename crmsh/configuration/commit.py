@@ -8,7 +8,7 @@ from cib.patches.patch import Patch
 from cib.requests import Request
 from cib.tree.xml import Element, children, clone, to_canonical, without_status
 from crmsh.backend import Backend, read_cib
-from crmsh.configuration.merging import merged
+from crmsh.configuration.merge_documents import merged
 from crmsh.configuration.sections import CONTAINERS, RESOURCES, configuration_in, kind_of, object_id, objects_of
 from crmsh.configuration.working_copy import WorkingCopy
 

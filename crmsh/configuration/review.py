@@ -11,8 +11,8 @@ from cib.tree.xml import Element
 from cib.values.reports import Report
 from crmsh.backend import Backend
 from crmsh.configuration.agents_check import as_warnings, check_agents
-from crmsh.configuration.letting_go import let_go
 from crmsh.configuration.plan import interruptions, plan_of
+from crmsh.configuration.removed_while_running import let_go
 from crmsh.configuration.verify import verify
 from crmsh.configuration.working_copy import WorkingCopy
 

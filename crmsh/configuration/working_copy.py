@@ -13,12 +13,12 @@ from cib.patches.diff import compare_by_journal
 from cib.tree.elements import JournalEntry
 from cib.tree.schema_versions import version_of
 from cib.tree.xml import Element, children, clone, parent_of, parse_xml, tag_of, to_line
+from crmsh.configuration.constraints_follow import Around, Following, pattern_changes
 from crmsh.configuration.deciding import has_rule
-from crmsh.configuration.following import Around, Following, pattern_changes
 from crmsh.configuration.former_options import bring_up_to_date
 from crmsh.configuration.masked_values import unmask
 from crmsh.configuration.members import set_members
-from crmsh.configuration.merge import merge
+from crmsh.configuration.merge_options import merge
 from crmsh.configuration.name_index import NameIndex
 from crmsh.configuration.raw_xml import put_raw
 from crmsh.configuration.references import constraints_of, rename_references

@@ -18,7 +18,7 @@ from cib.tree.xml import MAX_BYTES
 from crmsh.ground.failure import Failure
 from crmsh.ground.packing import read_at_most
 from crmsh.history.kept_file import KeptFile
-from crmsh.status.deeds import deeds
+from crmsh.status.change_words import deeds
 from ipc import exit_codes
 
 

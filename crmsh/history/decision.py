@@ -5,8 +5,8 @@ from __future__ import annotations
 from cib.catalogue.runners import is_of_pacekeeper
 from cib.errors import CibError
 from crmsh.ground.failure import Failure
-from crmsh.history.done import listed
 from crmsh.history.kept_inputs import KeptInput
+from crmsh.history.transition_words import listed
 from crmsh.simulation.document import read_document
 from crmsh.simulation.explanation import explain
 from crmsh.simulation.plans import plans, subject_of

@@ -19,8 +19,8 @@ from crmd.incidents.records import Incident, Outage, merged
 from crmsh.actions.other_nodes import AT_ONCE
 from crmsh.ground.durations import in_words
 from crmsh.ground.failure import Failure
-from crmsh.history.done import listed
 from crmsh.history.source import INCIDENTS, HistorySource, NodeLogs
+from crmsh.history.transition_words import listed
 from ipc import exit_codes
 
 

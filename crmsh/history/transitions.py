@@ -8,9 +8,9 @@ from msgspec import Struct, field
 
 from crmsh.ground.durations import in_words
 from crmsh.ground.packing import plain_name
-from crmsh.history.done import FAILURES, NAMED_MAX, Orders
 from crmsh.history.kept_inputs import KeptInput
 from crmsh.history.log_entry import LogEntry
+from crmsh.history.transition_words import FAILURES, NAMED_MAX, Orders
 
 
 class LoggedRun(Struct):

@@ -7,6 +7,6 @@
 - `comparison`: what must be right between two machines, as findings with their remedies
 - `links`: which address of a new node belongs to which link, and its ha.cf
 - `new_cluster`: ha.cf and authkeys of a cluster that begins
-- `machine`, `probes`, `secured`, `node_files`, `service`: what touches this machine and the network for them
-- `gate`: the process that waits for a new node; `entering`: the new node's side
+- `machine`, `probes`, `connection`, `node_files`, `service`: what touches this machine and the network for them
+- `listener`: the process that waits for a new node; `entering`: the new node's side
 """

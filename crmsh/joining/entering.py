@@ -12,6 +12,7 @@ from crmsh.backend import Backend, BackendError
 from crmsh.ground.failure import Failure
 from crmsh.joining import service
 from crmsh.joining.comparison import about_clocks, about_paths, about_resolving, about_versions
+from crmsh.joining.connection import Host
 from crmsh.joining.links import translated
 from crmsh.joining.machine import addresses_of, own_address_to, this_machine
 from crmsh.joining.messages import (
@@ -32,7 +33,6 @@ from crmsh.joining.messages import (
 from crmsh.joining.node_files import HA_CF, JoinFiles
 from crmsh.joining.paths import PathTest
 from crmsh.joining.probes import Probes
-from crmsh.joining.secured import Host
 from crmsh.joining.token import JoinToken
 from crmsh.joining.visit import MEMBER_S, ends_of
 from crmsh.placing.machine import release_unit

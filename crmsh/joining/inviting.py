@@ -8,8 +8,8 @@ import signal
 import subprocess
 
 from crmsh.ground.failure import Failure
-from crmsh.joining.gate import open_gates
-from crmsh.joining.secured import PORT_DEFAULT
+from crmsh.joining.connection import PORT_DEFAULT
+from crmsh.joining.listener import open_gates
 from crmsh.joining.service import own_command
 from ipc import exit_codes
 from ipc.directories import NodeDirectories

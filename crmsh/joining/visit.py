@@ -8,10 +8,10 @@ from collections.abc import Callable
 
 from crmsh.ground.failure import Failure
 from crmsh.joining.cluster_side import ClusterSide
+from crmsh.joining.connection import JoinConnection
 from crmsh.joining.messages import Admitted, Joined, LetIn, LinkOffer, Machine, PathsTried, Running, TryPaths
 from crmsh.joining.paths import MARKER_BYTES, PathTest
 from crmsh.joining.probes import PathEnds, Probes
-from crmsh.joining.secured import JoinConnection
 from ipc import exit_codes
 
 NEXT_S = 600.0

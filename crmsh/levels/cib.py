@@ -15,12 +15,12 @@ from crmsh.backend import Backend, BackendError
 from crmsh.caller.opening import file_backend, live_backend, open_backend
 from crmsh.caller.shadow_copies import make_shadow_directory, shadow_names, shadow_path
 from crmsh.comparison import configuration_differences
-from crmsh.configuration.letting_go import let_go, sentence
+from crmsh.configuration.removed_while_running import let_go, sentence
 from crmsh.ground.errors import did_you_mean
 from crmsh.ground.packing import read_file
 from crmsh.levels.editing import FORCE_WORDS
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
-from crmsh.shell.trial import DryRunBackend
+from crmsh.shell.dry_run_backend import DryRunBackend
 from ipc.directories import NodeDirectories
 
 LIVE, UNNAMED = "live", "tmp"

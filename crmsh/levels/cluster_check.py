@@ -11,9 +11,9 @@ from crmd.client import ClientError
 from crmsh.backend import BackendError
 from crmsh.ground.remedy import Remedy
 from crmsh.joining.comparison import about_resolving
+from crmsh.joining.compatibility import Aspect, compare, refused_nodes
 from crmsh.joining.machine import addresses_of, interfaces, other_software
 from crmsh.joining.messages import Finding
-from crmsh.joining.standing import Aspect, compare, refused_nodes
 from crmsh.joining.whole_packets import AddressPair, about_packets
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.status.finding import RISK, WELL, WRONG

@@ -11,12 +11,12 @@ from crmsh.backend import BackendError
 from crmsh.joining import service
 from crmsh.joining.cluster_side import ClusterSide
 from crmsh.joining.comparison import about_name
+from crmsh.joining.connection import PORT_DEFAULT, Host, NotTrusted, RefusedThere, connect
 from crmsh.joining.entering import JoinFindings, examine, has_joined, join_as_member, leave_no_trace
 from crmsh.joining.inviting import VALID_MIN, VALID_MIN_MAX, invite, withdraw
 from crmsh.joining.machine import other_software
 from crmsh.joining.messages import Finding
 from crmsh.joining.node_files import HA_CF, JoinFiles
-from crmsh.joining.secured import PORT_DEFAULT, Host, NotTrusted, RefusedThere, connect
 from crmsh.joining.token import JoinToken, NoToken
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person, refuse_file, with_answers

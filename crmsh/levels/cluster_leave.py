@@ -9,7 +9,7 @@ from crmsh.actions.editing import edit, read_copy
 from crmsh.actions.nodes import change_attribute, remove_node
 from crmsh.backend import BackendError, own_name
 from crmsh.joining import service
-from crmsh.joining.farewell import put_away
+from crmsh.joining.node_removal import put_away
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person, with_answers
 from crmsh.levels.waiting import wait_until_idle

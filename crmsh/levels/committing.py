@@ -8,11 +8,11 @@ from crmsh.backend import BackendError
 from crmsh.configuration.agents_check import check_agent
 from crmsh.configuration.commit import Conflict
 from crmsh.configuration.commit import commit as write
-from crmsh.configuration.letting_go import sentence
+from crmsh.configuration.removed_while_running import sentence
 from crmsh.configuration.review import agents_reports, consequences, problems, stopped_by
 from crmsh.language.words import split_words
+from crmsh.levels.dry_run import try_out
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.trying import try_out
 from crmsh.levels.waiting import followed
 from ipc.on_demand import on_demand
 

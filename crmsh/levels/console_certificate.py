@@ -12,7 +12,7 @@ from crmsh.levels.framework import CommandError, ShellSession
 from ipc.directories import NodeDirectories
 
 OWN = "console.pem"
-"""Beside ha.cf, as `console.keeper.certificate` looks for it."""
+"""Beside ha.cf, as `console.privileged.certificate` looks for it."""
 _USAGE = "console certificate FILE | --remove"
 _EXPECTED = "expected: the private key without a password, the certificate, and those between it and its CA, as PEM"
 _SOON = "the console shows it within a minute"

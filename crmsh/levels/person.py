@@ -6,7 +6,7 @@ import sys
 from functools import wraps
 
 from crmsh.levels.framework import YES, CommandError, Run, ShellSession
-from crmsh.shell.trial import DryRunBackend
+from crmsh.shell.dry_run_backend import DryRunBackend
 
 FORCE = ("-F", "--force")
 

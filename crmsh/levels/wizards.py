@@ -15,7 +15,7 @@ from crmsh.levels.committing import report_problems, write_copy
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.person import has_person
 from crmsh.shell.candidates import REQUIRED, source
-from crmsh.shell.trial import effects
+from crmsh.shell.dry_run_backend import effects
 from crmsh.wizards.definition import NamedParameter, UnknownWizard, Wizard, load, names, slots
 from crmsh.wizards.describing import as_entry, as_value, list_text, page_text
 from crmsh.wizards.filling import WizardError, fill, is_wanted, problem_of

@@ -6,7 +6,7 @@
 - `diversions`: how dpkg is told to leave them alone
 - `other_stack`: whether Pacemaker or Corosync run here
 - `node_unit`: the unit `heartbeat`, which the classic program has as well
-- `stand_ins`: Pacemaker's and Corosync's units, which start and stop our node; `following` is what they run
+- `stand_ins`: Pacemaker's and Corosync's units, which start and stop our node; `unit_ends` is what they run
 - `package_scripts`: how other packages are kept from stopping or disabling these units
 - `machine`: what an installation needs beside our own files; `system_files` has their text, `pages` the manual
 - `versions`: what an upgrade of the Debian package leaves until nobody uses it

@@ -1,7 +1,7 @@
 """Pacemaker's and Corosync's units, which stand for our node while this machine is one.
 
 `pcs`, crmsh, Ansible and people stop and start a cluster by these names, and would believe that it is stopped while our
-node runs on. `pacemaker` follows the unit `heartbeat`, and passes on what is asked of it (`following`); `corosync` only
+node runs on. `pacemaker` follows the unit `heartbeat`, and passes on what is asked of it (`unit_ends`); `corosync` only
 is there, as `pacemaker` needs it.
 """
 
@@ -12,9 +12,9 @@ import subprocess
 from contextlib import suppress
 from pathlib import Path
 
-from crmsh.placing.following import COROSYNC, PACEMAKER, SCRIPT_OF_PACKAGE
 from crmsh.placing.installation import interpreter
 from crmsh.placing.names import below
+from crmsh.placing.unit_ends import COROSYNC, PACEMAKER, SCRIPT_OF_PACKAGE
 from ipc.modes import make_directory
 
 UNITS = Path("/etc/systemd/system")

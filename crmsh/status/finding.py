@@ -33,7 +33,7 @@ class Finding(Struct, frozen=True):
     well_at: int = 0
     """Of what is well: when it was seen so, in seconds since the epoch; 0: just now, or that is not known."""
     deed: str = ""
-    """The change of the configuration that it comes of, in the words of `deeds`; empty: of none."""
+    """The change of the configuration that it comes of, in the words of `change_words`; empty: of none."""
 
     def line(self, now: int) -> str:
         """For people."""

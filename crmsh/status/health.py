@@ -13,11 +13,11 @@ from crmsh.ground.remedy import Remedy, remedy
 from crmsh.simulation.standstill import Standstill
 from crmsh.status.fencing_attempts import failed_attempts
 from crmsh.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
+from crmsh.status.idle_resources import Idle, idle_resources, listed
 from crmsh.status.model import ClusterStatus
 from crmsh.status.node_findings import about_fenced_nodes, about_fencing, about_nodes
 from crmsh.status.resource_findings import about_failures, about_resources
 from crmsh.status.service_findings import about_services, about_troubled, without_what_moves
-from crmsh.status.standing_still import Idle, idle_resources, listed
 from crmsh.status.told_once import is_told, with_doubts
 
 ALL_THERE = "all nodes are there and can run resources"

@@ -10,8 +10,8 @@ from cib.document import Document
 from cib.patches.patch import Modify, Patch
 from cib.typed.changes import NodeStateChanged, OperationRecorded, classify
 from cib.values.scalars import is_true
+from crmsh.status.change_words import deeds
 from crmsh.status.codes import rc_text, status_text
-from crmsh.status.deeds import deeds
 from crmsh.status.finding import RISK, WELL, WRONG
 
 _BY_ITSELF = frozenset({"", "crmd", "attrd"})

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from crmsh.ground.durations import in_words
 from crmsh.ground.remedy import Remedy, remedy
-from crmsh.status.deeds import switched_on
+from crmsh.status.change_words import switched_on
 from crmsh.status.fencing_attempts import Attempts
 from crmsh.status.finding import REMEMBERED_S, RISK, WRONG, Finding
 from crmsh.status.model import ClusterStatus, FencingView, NodeView

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from crmsh.ground.remedy import remedy
-from crmsh.status.deeds import switched_on
+from crmsh.status.change_words import switched_on
 from crmsh.status.finding import RISK, WRONG, Finding
+from crmsh.status.idle_resources import Idle, ended, newest_failure
 from crmsh.status.model import ClusterStatus, FailureView, ResourceView
-from crmsh.status.standing_still import Idle, ended, newest_failure
 
 _INFINITELY_OFTEN = 1_000_000
 _OFTEN, _JUST_NOW_S = 3, 120

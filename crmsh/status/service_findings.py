@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from crmsh.ground.remedy import remedy
 from crmsh.status.finding import RISK, UNSEEN, WRONG, Finding
+from crmsh.status.idle_resources import Idle, listed
 from crmsh.status.model import ClusterStatus
 from crmsh.status.service_words import headline
-from crmsh.status.standing_still import Idle, listed
 from pengine.explain.service_values import Service
 
 

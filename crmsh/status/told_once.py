@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from cib.values.reports import Report
 from crmsh.simulation.standstill import PLANNED
+from crmsh.status.idle_resources import Idle, listed
 from crmsh.status.model import ClusterStatus
-from crmsh.status.standing_still import Idle, listed
 
 _IN_VAIN = "The same is tried again and again"
 """So begins what the DC says of a transition that it repeats."""

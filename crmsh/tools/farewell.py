@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from crmsh.ground.failure import Failure
 from crmsh.joining import service
-from crmsh.joining.farewell import put_away
+from crmsh.joining.node_removal import put_away
 from ipc.directories import NodeDirectories
 
 

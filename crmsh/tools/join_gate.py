@@ -10,7 +10,7 @@ import os
 import sys
 
 from crmsh.ground.failure import Failure, in_words
-from crmsh.joining.gate import hold_open
+from crmsh.joining.listener import hold_open
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
 

@@ -3,15 +3,15 @@
 import os
 import sys
 
-from crmsh.placing import following
+from crmsh.placing import unit_ends
 
 
 def main(unit: str) -> None:
     """Let the other one follow. What systemd refuses goes into the journal, and is no failure of this unit."""
-    if unit == following.PACEMAKER:
-        refusal = following.pacemaker_ends()
+    if unit == unit_ends.PACEMAKER:
+        refusal = unit_ends.pacemaker_ends()
     else:
-        refusal = following.node_ends(ended_well=os.environ.get("SERVICE_RESULT") == "success")
+        refusal = unit_ends.node_ends(ended_well=os.environ.get("SERVICE_RESULT") == "success")
     if refusal:
         sys.stderr.write(f"{refusal}\n")
 

@@ -7,7 +7,7 @@ arbiter again takes its word back, and that counts once the other one has answer
 
 from heartbeat.messages import Member
 from heartbeat.packets import COUNTS_ON_ARBITER, NO_ARBITER, WITHOUT_ARBITER
-from heartbeat.tiebreak.known import VoteState
+from heartbeat.tiebreak.evidence import VoteState
 from heartbeat.tiebreak.messages import ArbiterAnswer, Ask
 from ipc.units import Milliseconds
 

@@ -17,20 +17,20 @@ import pengine.worker
 from cib.replica import Effect, Replica
 from cib.replica_messages import Announce, Update
 from cib.replication.history import HistoryPoint
-from cib.replication.keeper import KeeperEffect, Persister
 from cib.replication.parts import ConfigurationParts
+from cib.replication.persister import Persister, PersisterEffect
 from cib.requests import Request
 from cib.values.version import CibVersion
 from crmd.dc.fencing_orders import FencingOrders
 from crmd.dc.join import JoinMember
 from crmd.dc.transition import Transition
-from crmd.member.allegiance import AcceptedDc
+from crmd.member.accepted_dc import AcceptedDc
 from crmd.member.open_orders import OpenOrders
 from crmd.member.recorder import Recorder
 from crmd.recorded.cib_view import CibView
+from heartbeat.durable_promises import DurablePromises
 from heartbeat.events import Persist
 from heartbeat.messages import Quorum
-from heartbeat.promises import DurablePromises
 from heartbeat.quorum import QuorumCore
 from ipc.units import Milliseconds
 from lab.simulator.replacing import replaced
@@ -74,9 +74,9 @@ def acknowledge_before_fsync() -> AbstractContextManager[None]:
     """What is being written counts as kept, and is announced as such before the disk has it."""
     real = Persister._write  # noqa: SLF001
 
-    def write(keeper: Persister, parts: ConfigurationParts, point: HistoryPoint) -> list[KeeperEffect]:
-        effects = real(keeper, parts, point)
-        keeper.kept = keeper._writing  # noqa: SLF001
+    def write(persister: Persister, parts: ConfigurationParts, point: HistoryPoint) -> list[PersisterEffect]:
+        effects = real(persister, parts, point)
+        persister.kept = persister._writing  # noqa: SLF001
         return effects
 
     real_updated = Replica._updated  # noqa: SLF001
@@ -106,7 +106,7 @@ def vote_before_fsync() -> AbstractContextManager[None]:
 def stale_orders_accepted() -> AbstractContextManager[None]:
     """Neither the member nor its executor looks at who orders, and when that was."""
     return replaced(
-        (AcceptedDc, "obeys", lambda _allegiance, _term: True),
+        (AcceptedDc, "obeys", lambda _accepted_dc, _term: True),
         (OrderGate, "refusal", lambda _gate, _stamp, *, stops: None),
     )
 
@@ -169,7 +169,7 @@ def leftovers_not_awaited() -> AbstractContextManager[None]:
 
 def what_is_in_flight_is_decided_about() -> AbstractContextManager[None]:
     """The policy engine's graph has also what depends on operations that are in flight."""
-    return replaced((pengine.worker, "beside", lambda graph, _cluster, _islands, _busy: graph))
+    return replaced((pengine.worker, "beside", lambda graph, _cluster, _components, _busy: graph))
 
 
 CORES: dict[str, Callable[[], AbstractContextManager[None]]] = {

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from crmd.controller import Controller
 from crmd.dc.private_changes import PrivateChanges
-from crmd.member.member_side import Follower
+from crmd.member.follower import Follower
 from crmd.peer_messages import (
     NO_TERM,
     FilesAnswer,

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from heartbeat.last_words import LOOK_MS, SUCCESSOR_MS
+from heartbeat.last_words_plan import FINAL_WORDS, HOLDS_MS, QUICK_MS, pauses_ms
 from heartbeat.packets import LastWord, Remains
-from heartbeat.testament import FINAL_WORDS, HOLDS_MS, QUICK_MS, pauses_ms
 
 if TYPE_CHECKING:
     from collections.abc import Callable

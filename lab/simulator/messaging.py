@@ -29,7 +29,7 @@ from heartbeat.supervision.events import (
     TellExecutor,
     ToController,
 )
-from heartbeat.tiebreak.known import Tiebreakers
+from heartbeat.tiebreak.evidence import Tiebreakers
 from heartbeat.timing import Timing
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer
@@ -83,7 +83,7 @@ class MessagingProcess(SimulatedSupervisor):
 
     def _begin(self) -> None:
         armed = self.machine.cluster.scenario.has_watchdog(self.machine.name)
-        self.dispatch(Booted(haunted=self.machine.executor is not None, watchdog_ms=TIME_MS if armed else 0))
+        self.dispatch(Booted(predecessor_alive=self.machine.executor is not None, watchdog_ms=TIME_MS if armed else 0))
         if armed:
             self._feed()
         if self.machine.cluster.scenario.third_party == "ping":

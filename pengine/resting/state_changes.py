@@ -14,7 +14,7 @@ _ABOUT_RESOURCES = (FAIL_COUNT, LAST_FAILURE, "master-")
 
 
 def same_configuration(last: ClusterState, state: ClusterState) -> bool:
-    """Say whether the islands are the same."""
+    """Say whether the components are the same."""
     return last.resources is state.resources and last.constraints is state.constraints and last.tags is state.tags
 
 

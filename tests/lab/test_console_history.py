@@ -50,7 +50,7 @@ def test_the_night_is_told_with_its_cause_and_who_is_missing(make_cluster: Clust
             assert "node1" in why.partition("Why")[2]
 
 
-@pytest.mark.long(seconds=25, watches=("lab/console.py", "lab/forwarding.py", "console/following.py"))
+@pytest.mark.long(seconds=25, watches=("lab/console.py", "lab/forwarding.py", "console/cluster_feed.py"))
 def test_the_console_of_a_kept_lab_has_the_takeover_that_its_own_node_missed(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     lab = cluster.lab

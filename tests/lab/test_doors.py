@@ -1,4 +1,4 @@
-"""The table of who may do what (`ipc.doors`), walked on a live node by the people that it speaks of."""
+"""The table of who may do what (`ipc.permissions`), walked on a live node by the people that it speaks of."""
 
 import sys
 import time
@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from ipc.doors import DOOR_OF, Deed, Right, Who, right
+from ipc.permissions import DOOR_OF, Deed, Right, Who, right
 from lab.namespaces.lab import Lab
 from tests.lab.conftest import ClusterMaker
 from tests.lab.people import add_people, run_as

@@ -31,7 +31,7 @@ def patient():
         cluster.close()
 
 
-@pytest.mark.long(seconds=20, watches=("lrmd/registry.py", "crmd/dc/register.py", "crmd/member/member_side.py"))
+@pytest.mark.long(seconds=20, watches=("lrmd/registry.py", "crmd/dc/register.py", "crmd/member/follower.py"))
 def test_a_disk_and_an_address_that_were_taken_by_hand_while_the_software_was_stopped_are_found(patient):
     lab = patient.lab
     for node in lab.nodes.values():

@@ -36,7 +36,9 @@ def start(lab: Lab) -> str:
     return links
 
 
-@pytest.mark.long(seconds=60, watches=("heartbeat/alike.py", "heartbeat/ha_cf_nodes.py", "crmsh/joining/standing.py"))
+@pytest.mark.long(
+    seconds=60, watches=("heartbeat/alike.py", "heartbeat/ha_cf_nodes.py", "crmsh/joining/compatibility.py")
+)
 def test_what_differs_is_told_and_what_is_gone_leaves_no_line() -> None:
     if reason := available():
         pytest.skip(f"the lab can't run here: {reason}")

@@ -8,7 +8,7 @@ from cib.document import Document
 from crmd.recorded.orders import TransitionKey
 from lab.simulator.promises.broken import Watch
 from lab.simulator.promises.resources import is_ordered
-from pengine.resting.islands import Islands
+from pengine.resting.components import Components
 from pengine.unpack import unpack
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ class BesideWatch(Watch):
 
     def __init__(self, world: World, scenario: Scenario, content: bytes) -> None:
         super().__init__(world, scenario)
-        self._islands = Islands(unpack(Document.from_bytes(content)))
+        self._components = Components(unpack(Document.from_bytes(content)))
         self._members: dict[str, tuple[str, ...]] = {}
         """By an operation's key, who was in the view when it was ordered."""
 
@@ -34,11 +34,11 @@ class BesideWatch(Watch):
 
     def began(self, node: str, operation: Operation, running: Iterable[tuple[str, Operation]]) -> None:
         """Nothing that is tied to it is in flight by an earlier decision."""
-        island = self._islands.of(operation.resource)
-        if island is None or not _counts(operation):
+        component = self._components.of(operation.resource)
+        if component is None or not _counts(operation):
             return
         for where, other in running:
-            if not _counts(other) or self._islands.of(other.resource) is not island:
+            if not _counts(other) or self._components.of(other.resource) is not component:
                 continue
             if where in self._members.get(operation.transition_key, (where,)) and _decision(other) != _decision(
                 operation

@@ -10,8 +10,8 @@ from cib.replication.events import ClientWrite, Effect, RoleChanged, WriteDone
 from cib.replication.history import start
 from cib.replication.sequencer import COMMIT_TIMER
 from cib.requests import Request
-from cib.tree import room
-from cib.tree.room import MEASURE_EVERY_MS, SizeLimit, size_of
+from cib.tree import size_limit
+from cib.tree.size_limit import MEASURE_EVERY_MS, SizeLimit, size_of
 from cib.tree.xml import Element, parse_cib
 from cib.typed.initial import empty_document
 from ipc.limits import MIB
@@ -31,7 +31,7 @@ class Measured:
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.times = 0
-        monkeypatch.setattr(room, "size_of", self.measure)
+        monkeypatch.setattr(size_limit, "size_of", self.measure)
 
     def measure(self, root: Element) -> int:
         self.times += 1

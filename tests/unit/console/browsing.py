@@ -10,8 +10,8 @@ from console.engine import Engine
 from console.origin import FileOrigin
 from console.picture import Watcher
 from console.web.application import application
-from console.web.entrance import OwnAuthenticator
 from console.web.guard import RequestGuard
+from console.web.own_login import OwnAuthenticator
 
 HOST = "127.0.0.1:7630"
 

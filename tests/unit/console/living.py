@@ -19,15 +19,15 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests
 from console.engine import Engine
-from console.keeper.client import PrivilegedClient
-from console.keeper.connections import Connections
-from console.keeper.people import People
-from console.keeper.questions import SocketQuestions
+from console.privileged.client import PrivilegedClient
+from console.privileged.connections import Connections
+from console.privileged.logins import People
+from console.privileged.questions import SocketQuestions
 from console.web.application import application
 from console.web.guard import RequestGuard
 from console.web.login import NodeAuthenticator
 from console.web.peers import Peers
-from console.web.shares import LoginQuotas
+from console.web.quotas import LoginQuotas
 from console.web.subjects import Subjects
 from crmd.incidents.files import NodeIncidents
 from crmd.incidents.records import Incident
@@ -190,7 +190,7 @@ class House:
     def __init__(self, controller: Controller, people: People, connections: Connections, subjects: Subjects) -> None:
         self.controller, self.people, self.connections, self.subjects = controller, people, connections, subjects
         self.guard: RequestGuard
-        self.keeper: PrivilegedClient
+        self.privileged: PrivilegedClient
         self.notes: list[Note] = []
 
     def browser(self) -> httpx2.AsyncClient:
@@ -219,13 +219,13 @@ async def house(
     notes: list[Note] = []
     places = NodeDirectories(directory, directory, directory, directory)
     answering = asyncio.create_task(SocketQuestions(people, connections, places, notes.append).answer(ours))
-    keeper, engine = PrivilegedClient(theirs), Engine()
-    subjects = Subjects("n1", keeper, engine, Peers(keeper, port) if port else Nobody(keeper, 0))
+    privileged, engine = PrivilegedClient(theirs), Engine()
+    subjects = Subjects("n1", privileged, engine, Peers(privileged, port) if port else Nobody(privileged, 0))
     found = House(controller, people, connections, subjects)
-    found.guard, found.notes, found.keeper = (
-        RequestGuard(application(engine), (), NodeAuthenticator(keeper, subjects), LoginQuotas(requests_per_s)),
+    found.guard, found.notes, found.privileged = (
+        RequestGuard(application(engine), (), NodeAuthenticator(privileged, subjects), LoginQuotas(requests_per_s)),
         notes,
-        keeper,
+        privileged,
     )
     try:
         yield found

@@ -19,13 +19,13 @@ from uvicorn import Server
 
 from cib.document import Document
 from console.engine import Engine
-from console.keeper.library import NoSuchFile, RootFiles
 from console.origin import Contact, FileOrigin
 from console.picture import Watcher
+from console.privileged.root_files import NoSuchFile, RootFiles
 from console.web.application import application
 from console.web.guard import RequestGuard
+from console.web.request_context import RequestContext
 from console.web.server import configuration
-from console.web.visitor import RequestContext
 from crmsh.backend import Backend, FileBackend
 from crmsh.ground.failure import Failure
 from ipc import exit_codes

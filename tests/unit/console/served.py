@@ -15,7 +15,7 @@ from uvicorn import Server
 from cib.document import Document
 from cib.patchset import diff
 from console.web.server import configuration
-from console.web.sight import UserFeed
+from console.web.user_feed import UserFeed
 from crmd.messages import CibChanged
 from crmd.wire import encode
 from ipc import unix

@@ -10,7 +10,7 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from console.keeper import rights
+from console.privileged import rights
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, House, house, user_line
 from tests.unit.console.test_hidden import DOCUMENT

@@ -12,7 +12,7 @@ from urllib.parse import parse_qs, urlsplit
 import httpx2
 import pytest
 
-from console.web import agreeing
+from console.web import confirming
 from crmd.messages import ConfirmFenced, Fence, FenceRecord
 from tests.unit.console import deeds
 from tests.unit.console.browsing import looks_again
@@ -103,7 +103,7 @@ def test_a_node_that_is_heard_is_not_off(tmp_path: Path) -> None:
 
 
 def test_nobody_who_has_to_act_waits_for_a_simulation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.actions.desk.preview", lambda *given: time.sleep(100))
+    monkeypatch.setattr("console.actions.order_queue.preview", lambda *given: time.sleep(100))
     monkeypatch.setattr("console.web.acting.PATIENCE_S", 0.1)
 
     async def play(here: House, person: Person) -> None:
@@ -129,13 +129,13 @@ def test_what_does_damage_needs_a_login_of_these_minutes(tmp_path: Path, monkeyp
     async def play(here: House, person: Person) -> None:
         await person.opens("/act?action=node.fence&name=n2")
         shown = person.page
-        monkeypatch.setattr(agreeing, "FRESH_LOGIN_S", -1)
+        monkeypatch.setattr(confirming, "FRESH_LOGIN_S", -1)
         told = await person.agrees("Fence n2", confirm="n2")
         assert "You have to log in again first." in told
         back = urlsplit(re.findall(r'href="(/login[^"]*)"', person.page)[0]).query
         assert parse_qs(back) == {"to": ["/act?action=node.fence&name=n2"]}
         assert here.controller.orders == []
-        monkeypatch.setattr(agreeing, "FRESH_LOGIN_S", 600)
+        monkeypatch.setattr(confirming, "FRESH_LOGIN_S", 600)
         person.page = shown
         assert (await person.agrees("Fence n2", confirm="n2")).startswith("Done")
 

@@ -98,7 +98,7 @@ def test_of_many_services_those_are_shown_that_are_not_well(tmp_path: Path) -> N
 
 
 def test_incidents_are_on_it_and_have_pages(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr("console.following.TICK_S", 0.05)
+    monkeypatch.setattr("console.cluster_feed.TICK_S", 0.05)
     at = int(time.time() - 3600) * 1000
     steps = [Step(at, "n2 lost (no answer on any link)"), Step(at + 1000, "n2 fenced")]
     outage = Outage("job", at - 2000, at + 1000, at + 3000, at + 4000, ("n1",))
@@ -120,7 +120,7 @@ def test_incidents_are_on_it_and_have_pages(tmp_path: Path, monkeypatch) -> None
 
 def test_a_large_cluster_is_read_only_when_another_page_is_opened(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr("crmd.serving.outline.HISTORIES_MIN", 6)
-    monkeypatch.setattr("console.following.OUTLINE_S", 0.01)
+    monkeypatch.setattr("console.cluster_feed.OUTLINE_S", 0.01)
 
     def becomes(here: House, document: str) -> None:
         status = read_served(document.encode())

@@ -11,7 +11,7 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from console.keeper.messages import LoggedIn
+from console.privileged.messages import LoggedIn
 from console.web.stream import events_of
 from tests.unit.console.clusters import SECRET, SICK
 from tests.unit.console.living import HOST, house, user_line

@@ -15,9 +15,10 @@ import msgspec
 import pytest
 from cryptography import x509
 
-from console.keeper.certificate import certificate
-from console.keeper.connections import Connections
-from console.keeper.messages import (
+from console.privileged.certificate import certificate
+from console.privileged.connections import Connections
+from console.privileged.logins import People
+from console.privileged.messages import (
     Answer,
     AskRegister,
     Check,
@@ -31,9 +32,8 @@ from console.keeper.messages import (
     Refused,
     Switch,
 )
-from console.keeper.people import People
-from console.keeper.questions import QUESTIONS_MAX, SocketQuestions
-from console.keeper.sessions import RENEWED_S, VALID_S, LoginSession, read, renewed, sign
+from console.privileged.questions import QUESTIONS_MAX, SocketQuestions
+from console.privileged.sessions import RENEWED_S, VALID_S, LoginSession, read, renewed, sign
 from crmd.remote_access.files import SESSIONS, UnusableFile
 from crmd.remote_access.limits import WRONG_MAX
 from ipc.directories import NodeDirectories
@@ -135,7 +135,7 @@ class Broken:
 
 @asynccontextmanager
 async def broken_into(directory: Path, notes: list[Note]) -> AsyncIterator[tuple[Broken, People]]:
-    """A keeper that alice is logged in to, and what it talks to."""
+    """A privileged process that alice is logged in to, and what it talks to."""
     (directory / "users").write_text(user_line("alice", "a") + user_line("bob", "b"))
     (directory / "users").chmod(0o600)
     (directory / "ha-log").write_text("what happened")
@@ -202,7 +202,7 @@ def test_a_true_session_gets_only_what_is_its_users(tmp_path: Path) -> None:
 def test_who_asks_too_much_at_once_is_told_to_wait_and_nobody_is_let_in_by_that(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("console.keeper.questions.WRONG_LOGIN_PAUSE_S", 0)
+    monkeypatch.setattr("console.privileged.questions.WRONG_LOGIN_PAUSE_S", 0)
 
     async def play() -> None:
         notes: list[Note] = []

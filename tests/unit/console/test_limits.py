@@ -15,11 +15,11 @@ import pytest
 from uvicorn import Server
 from uvicorn.server import ServerState
 
-from console.web import callers, door, shares
-from console.web.callers import ConnectionLimits
-from console.web.door import let_callers_in
+from console.web import connection_limits, listener, quotas
+from console.web.connection_limits import ConnectionLimits
+from console.web.listener import let_callers_in
+from console.web.quotas import LoginQuotas, TooMuch
 from console.web.server import HEAD_S, PatientProtocol, configuration
-from console.web.shares import LoginQuotas, TooMuch
 from crmsh.certificates import issue_for_browsers, make_ca
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, House, house, user_line
@@ -31,8 +31,8 @@ SIGN_IN = {"user": "alice", "password": "open sesame"}
 
 def test_strangers_of_one_address_have_few_connections_and_a_login_makes_room() -> None:
     counted = ConnectionLimits(["10.0.0.9"])
-    strangers = [counted.comes("10.0.0.1") for _ in range(callers.STRANGERS_OF_ONE_MAX + 1)]
-    assert [one is None for one in strangers] == [False] * callers.STRANGERS_OF_ONE_MAX + [True]
+    strangers = [counted.comes("10.0.0.1") for _ in range(connection_limits.STRANGERS_OF_ONE_MAX + 1)]
+    assert [one is None for one in strangers] == [False] * connection_limits.STRANGERS_OF_ONE_MAX + [True]
     assert counted.comes("10.0.0.2") is not None
     assert strangers[0] is not None
     for _ in range(2):
@@ -40,8 +40,8 @@ def test_strangers_of_one_address_have_few_connections_and_a_login_makes_room() 
     strangers[-1] = counted.comes("10.0.0.1")
     assert strangers[-1] is not None
     assert counted.comes("10.0.0.1") is None
-    behind = [counted.comes("10.0.0.9") for _ in range(callers.CONNECTIONS_MAX)]
-    assert behind.count(None) == callers.STRANGERS_OF_ONE_MAX + 2
+    behind = [counted.comes("10.0.0.9") for _ in range(connection_limits.CONNECTIONS_MAX)]
+    assert behind.count(None) == connection_limits.STRANGERS_OF_ONE_MAX + 2
     for one in (*strangers, *strangers):
         if one is not None:
             one.leaves()
@@ -65,12 +65,12 @@ def test_a_login_has_so_many_requests_in_a_second_and_others_are_not_concerned()
             async with counted.one(login, "/"):
                 pass
 
-        for _ in range(shares.REQUESTS_PER_S):
+        for _ in range(quotas.REQUESTS_PER_S):
             await ask("a")
         with pytest.raises(TooMuch):
             await ask("a")
         await ask("b")
-        clock.now += 1 / shares.REQUESTS_PER_S
+        clock.now += 1 / quotas.REQUESTS_PER_S
         await ask("a")
         with pytest.raises(TooMuch):
             await ask("a")
@@ -79,7 +79,7 @@ def test_a_login_has_so_many_requests_in_a_second_and_others_are_not_concerned()
 
 
 def test_previews_wait_for_their_turn_and_not_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(shares, "PATIENCE_S", 0.01)
+    monkeypatch.setattr(quotas, "PATIENCE_S", 0.01)
 
     async def play() -> None:
         counted, done = LoginQuotas(), asyncio.Event()
@@ -88,7 +88,7 @@ def test_previews_wait_for_their_turn_and_not_for_ever(monkeypatch: pytest.Monke
             async with counted.one(login, "/api/v1/previews"):
                 await done.wait()
 
-        begun = [asyncio.create_task(preview(str(number))) for number in range(shares.PREVIEWS_MAX)]
+        begun = [asyncio.create_task(preview(str(number))) for number in range(quotas.PREVIEWS_MAX)]
         await asyncio.sleep(0)
         for login in ("0", "another"):
             with pytest.raises(TooMuch):
@@ -166,8 +166,8 @@ def test_who_comes_without_tls_is_led_to_it(tmp_path: Path, host: str, answer: b
 
 
 def test_strangers_who_say_nothing_leave_room_for_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(callers, "STRANGERS_OF_ONE_MAX", 2)
-    monkeypatch.setattr(door, "HANDSHAKE_S", 0.5)
+    monkeypatch.setattr(connection_limits, "STRANGERS_OF_ONE_MAX", 2)
+    monkeypatch.setattr(listener, "HANDSHAKE_S", 0.5)
 
     async def play() -> None:
         async with at_the_port(tmp_path) as (here, port, context):
@@ -175,7 +175,7 @@ def test_strangers_who_say_nothing_leave_room_for_others(tmp_path: Path, monkeyp
             assert await silent[2][0].read() == b""  # one too many is turned away at once
             for reader, _ in silent[:2]:
                 assert await reader.read() == b""  # the others had their time
-            monkeypatch.setattr(door, "HANDSHAKE_S", 60)
+            monkeypatch.setattr(listener, "HANDSHAKE_S", 60)
             address = f"https://localhost:{port}"
             async with httpx2.AsyncClient(verify=context, base_url=address, follow_redirects=True) as browser:
                 word = here.people.new_word(int(time.time()))

@@ -11,8 +11,8 @@ from types import SimpleNamespace
 import httpx2
 import pytest
 
-from console.keeper.messages import LoggedIn
-from console.keeper.people import WORD_S
+from console.privileged.logins import WORD_S
+from console.privileged.messages import LoggedIn
 from console.web.stream import events_of
 from crmd.messages import FenceRecord
 from stonith.messages import FencingState
@@ -77,7 +77,7 @@ def test_who_comes_after_another_has_left_sees_a_cluster_that_answers(tmp_path: 
             for _ in range(5):
                 assert "does not answer" not in (await logged_in(browser)).text
                 await browser.post("/logout", headers=FROM_HERE)
-                here.connections.look(here.people.may_stay)  # as the keeper does again and again
+                here.connections.look(here.people.may_stay)  # as the privileged process does again and again
                 follower = vars(here.subjects)["_sights"]["alice"][0].follower
                 await eventually(lambda follower=follower: follower.contact.is_lost)
             await logged_in(other)
@@ -91,9 +91,9 @@ def test_who_comes_after_another_has_left_sees_a_cluster_that_answers(tmp_path: 
 
 
 def test_a_controller_that_hangs_holds_up_no_page(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.keeper.connections.ANSWER_S", 0.05)
-    monkeypatch.setattr("console.following.LASTS_S", 0.01)
-    monkeypatch.setattr("console.following.LOST_S", 3600.0)  # who waits for a connection waits for so long
+    monkeypatch.setattr("console.privileged.connections.ANSWER_S", 0.05)
+    monkeypatch.setattr("console.cluster_feed.LASTS_S", 0.01)
+    monkeypatch.setattr("console.cluster_feed.LOST_S", 3600.0)  # who waits for a connection waits for so long
 
     async def play() -> None:
         async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
@@ -121,7 +121,7 @@ def test_a_login_leads_to_no_other_place(tmp_path: Path, to: str) -> None:
 
 
 def test_wrong_passwords_are_slowed_down_and_written_down(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.keeper.questions.WRONG_LOGIN_PAUSE_S", 0)
+    monkeypatch.setattr("console.privileged.questions.WRONG_LOGIN_PAUSE_S", 0)
 
     async def play() -> None:
         async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
@@ -178,7 +178,7 @@ def test_the_page_follows_the_cluster_and_says_when_that_is_gone(tmp_path: Path)
 def test_a_fencing_that_fails_is_told_though_the_document_stays(
     is_amid_a_question: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("console.following.TICK_S", 0.05)
+    monkeypatch.setattr("console.cluster_feed.TICK_S", 0.05)
 
     async def play() -> None:
         async with house(tmp_path, LOST, ALICE) as here, here.browser() as browser:

@@ -12,7 +12,7 @@ import httpx2
 import pytest
 
 from cib.requests import Request
-from console.keeper.messages import LoggedIn, Refused
+from console.privileged.messages import LoggedIn, Refused
 from crmd.client import Client, ClientError
 from ipc.blocking import FramedSocket
 from tests.unit.console.clusters import WELL
@@ -23,7 +23,7 @@ FROM_HERE = {"origin": HOST}
 
 
 def test_who_has_guessed_too_often_is_told_when_to_try_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.keeper.questions.WRONG_LOGIN_PAUSE_S", 0)
+    monkeypatch.setattr("console.privileged.questions.WRONG_LOGIN_PAUSE_S", 0)
 
     async def play() -> None:
         async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser, here.browser() as program:
@@ -168,10 +168,10 @@ def test_a_session_that_looks_only_gets_a_connection_that_changes_nothing(tmp_pa
     async def play() -> None:
         later = int(time.time()) + 1000
         async with house(tmp_path, WELL, ALICE + token_line(later, "look")) as here:
-            known = await here.keeper.use_token(TOKEN, "127.0.0.1")
+            known = await here.privileged.use_token(TOKEN, "127.0.0.1")
             assert isinstance(known, LoggedIn)
-            assert isinstance(await here.keeper.switch(known.token, looks_only=False), Refused)
-            connected = await here.keeper.connect(known.token, "127.0.0.1")
+            assert isinstance(await here.privileged.switch(known.token, looks_only=False), Refused)
+            connected = await here.privileged.connect(known.token, "127.0.0.1")
             assert isinstance(connected, socket.socket)
             await asyncio.to_thread(use, connected)
             assert here.controller.writers == []

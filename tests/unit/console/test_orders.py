@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from cib.document import Document
+from console.actions.dry_run import MemoryBackend
 from console.actions.kinds import Order, rehearse
 from console.actions.orders import KINDS, command_of, kind_of, order_of
-from console.actions.trying import MemoryBackend
 from crmsh.backend import FileBackend
 from crmsh.ground.remedy import Remedy
 from crmsh.levels.framework import Level

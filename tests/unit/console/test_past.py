@@ -14,8 +14,8 @@ from console.engine import Engine
 from console.origin import Rereadable, opened
 from console.picture import Watcher
 from console.web.application import application
-from console.web.entrance import OwnAuthenticator
 from console.web.guard import RequestGuard
+from console.web.own_login import OwnAuthenticator
 from ipc.note import Note
 from tests.unit.console import chromium
 from tests.unit.console.browsing import HOST

@@ -1,4 +1,4 @@
-"""The past of a node that runs, for who is logged in: what the keeper opens, and what it does not."""
+"""The past of a node that runs, for who is logged in: what the privileged process opens, and what it does not."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from console.actions import record
 from console.actions.jobs import DONE, FAILED, Job
 from console.actions.orders import Order
-from console.keeper import rights
+from console.privileged import rights
 from ipc.note import Note, render
 from tests.unit.console.clusters import SECRET, WELL
 from tests.unit.console.living import house, user_line
@@ -73,7 +73,7 @@ def test_orders_that_came_to_nothing_are_told_from_the_journal(tmp_path: Path, m
     program = tmp_path / "journalctl"
     program.write_text(f'#!/bin/sh\ncase "$*" in *"-u pacekeeper-console.service") cat {tmp_path}/said;; esac\n')
     program.chmod(0o755)
-    monkeypatch.setattr("console.keeper.library.JOURNAL_HOLDS_S", 0)
+    monkeypatch.setattr("console.privileged.root_files.JOURNAL_HOLDS_S", 0)
     assert alpha.get(f"/api/v1/history?{FRAME}").json()["happenings"] == []
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     told = alpha.get(f"/api/v1/history?{FRAME}").json()["happenings"]

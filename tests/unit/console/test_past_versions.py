@@ -161,7 +161,7 @@ def test_an_order_needs_that_its_version_was_looked_at(alpha: Node) -> None:
 def test_of_large_versions_only_the_last_that_were_looked_at_can_be_ordered(
     alpha: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("console.past.undoing.KEPT_CHARACTERS_MAX", 1)
+    monkeypatch.setattr("console.history.undoing.KEPT_CHARACTERS_MAX", 1)
     for version in ("0.2", "0.3"):
         alpha.get(f"/history/versions/{version}")
     found = [alpha.get(f"/act?action=version.take-back&name={version}").status_code for version in ("0.2", "0.3")]
@@ -214,7 +214,7 @@ def test_the_time_line_names_a_change_by_its_version(alpha: Node) -> None:
 
 
 def test_a_large_configuration_is_compared_a_part_at_a_time(alpha: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("console.past.versions.READ_BYTES_MAX", 1)
+    monkeypatch.setattr("console.history.versions.READ_BYTES_MAX", 1)
     titles = [
         re.findall(r'href="/history/versions/0\.\d"><bdi>([^<]*)<', alpha.get("/history/versions").text) for _ in "12"
     ]

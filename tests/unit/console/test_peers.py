@@ -14,9 +14,9 @@ import httpx2
 import pytest
 from uvicorn import Server
 
-from console.keeper.messages import LoggedIn
+from console.privileged.messages import LoggedIn
+from console.web.request_context import RequestContext
 from console.web.server import configuration
-from console.web.visitor import RequestContext
 from crmd.remote_access.files import SESSIONS
 from crmsh.certificates import issue_for_browsers, make_ca
 from crmsh.ground.failure import Failure

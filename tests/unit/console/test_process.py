@@ -12,7 +12,7 @@ from pathlib import Path
 import httpx2
 import msgspec
 
-from console.keeper.local import Console
+from console.privileged.local import Console
 from ipc.directories import NodeDirectories
 from ipc.module_command import module_command
 
@@ -35,11 +35,11 @@ def test_a_console_answers_below_its_path_without_any_rights(tmp_path: Path) -> 
         "--at",
         "/ha",
     )
-    command, environment = module_command("console.keeper")
+    command, environment = module_command("console.privileged")
     environment = {**os.environ, **environment, **places.environment()}
-    with subprocess.Popen([*command, *options], env=environment, stderr=subprocess.PIPE) as keeper:
+    with subprocess.Popen([*command, *options], env=environment, stderr=subprocess.PIPE) as privileged:
         try:
-            console = open_console(places, keeper)
+            console = open_console(places, privileged)
             port = console.addresses[0].rpartition(":")[2]
             known = ssl.create_default_context(cafile=places.remote / "ca.pem")
             with httpx2.Client(base_url=f"https://localhost:{port}", verify=known, timeout=60) as browser:
@@ -49,17 +49,17 @@ def test_a_console_answers_below_its_path_without_any_rights(tmp_path: Path) -> 
                 assert (page.status_code, "heartbeat start" in page.text) == (503, True)
                 assert browser.get("/login").status_code == 200
             if os.geteuid() == 0:
-                owners = {Path(f"/proc/{each}").stat().st_uid for each in children(keeper.pid)}
+                owners = {Path(f"/proc/{each}").stat().st_uid for each in children(privileged.pid)}
                 assert owners == {pwd.getpwnam(WITHOUT_RIGHTS).pw_uid}
         finally:
-            keeper.terminate()
-        assert keeper.wait() == 0
+            privileged.terminate()
+        assert privileged.wait() == 0
 
 
-def open_console(places: NodeDirectories, keeper: subprocess.Popen[bytes]) -> Console:
-    """What `crm console open` is told, once the keeper listens."""
+def open_console(places: NodeDirectories, privileged: subprocess.Popen[bytes]) -> Console:
+    """What `crm console open` is told, once the privileged process listens."""
     while not places.console_socket.exists():
-        assert keeper.poll() is None, keeper.communicate()
+        assert privileged.poll() is None, privileged.communicate()
     with socket.socket(socket.AF_UNIX) as asking:
         while asking.connect_ex(str(places.console_socket)):
             pass

@@ -14,7 +14,7 @@ from starlette.testclient import TestClient
 from uvicorn import Server
 from uvicorn.middleware.proxy_headers import ProxyHeadersMiddleware
 
-from console.keeper.serving import path_of, proxy_of
+from console.privileged.serving import path_of, proxy_of
 from console.web.below_path import BelowPath
 from console.web.pages import STATIC
 from console.web.peers import show_nodes

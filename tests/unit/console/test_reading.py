@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from console.keeper import rights
-from console.keeper.library import NoSuchFile, RootFiles
-from console.keeper.messages import LoggedIn
+from console.privileged import rights
+from console.privileged.messages import LoggedIn
+from console.privileged.root_files import NoSuchFile, RootFiles
 from crmsh.ground.failure import Failure
 from ipc import exit_codes
 from ipc.directories import NodeDirectories

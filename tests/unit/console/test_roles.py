@@ -10,10 +10,10 @@ import pytest
 from cib.access.lists import Subject
 from cib.document import Document
 from console.actions import orders
+from console.actions.dry_run import MemoryBackend
 from console.actions.kinds import needs_cluster
 from console.actions.of_access import KINDS
 from console.actions.orders import Order
-from console.actions.trying import MemoryBackend
 from console.answers.offered import OPERATING
 from console.answers.permitted import TrialAs, deeds
 from crmsh.actions.access_roles import role_of

@@ -5,7 +5,7 @@ from cib.document import Document
 from cib.replication.history import start
 from cib.typed.status_view import node_states
 from cib.values.version import CibVersion
-from crmd.dc.admission import waits_for_quorum
+from crmd.dc.quarantine import waits_for_quorum
 from crmd.peer_messages import JoinRequest, Term
 from crmd.recorded.cib_view import NodeRow
 from lab.simulator.stage import Stage

@@ -13,9 +13,9 @@ import msgspec
 import pytest
 
 from cib.document import Document
-from crmd.alerts import telling, worker
+from crmd.alerts import dispatcher, worker
+from crmd.alerts.dispatcher import Alerts
 from crmd.alerts.running import LIFE, MARK, AlertEnded, AlertRun, run
-from crmd.alerts.telling import Alerts
 from crmd.events import CibReplaced, ExecutorGone
 from ipc.directories import NodeDirectories
 from tests.unit.crmd.test_alerts import document, view
@@ -130,7 +130,7 @@ def test_what_the_controller_saw_last_is_told_after_its_end(place: Path) -> None
 
 
 def test_what_comes_too_fast_is_left_out_and_the_log_says_so(place: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(telling, "MAX_OPEN", 3)
+    monkeypatch.setattr(dispatcher, "MAX_OPEN", 3)
     notes: list = []
     assert len(told(place, ALERT, 6, notes, until=3)) == 3
     assert [note.event for note in notes if note.level == "warning" and note.event != "alert.user"] == ["alert.dropped"]

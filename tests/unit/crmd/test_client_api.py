@@ -334,7 +334,7 @@ def as_alice(monkeypatch: pytest.MonkeyPatch) -> None:
     async def alice(_: int, *, trusted: bool) -> tuple[str, str]:
         return "alice", "alice:staff"
 
-    monkeypatch.setattr("crmd.serving.reception.account_of", alice)
+    monkeypatch.setattr("crmd.serving.listener.account_of", alice)
 
 
 @pytest.mark.usefixtures("as_alice")
@@ -412,7 +412,7 @@ def test_a_watch_by_who_may_read_nothing_ends_with_the_reason(node: Node, monkey
     async def nobody(_: int, *, trusted: bool) -> tuple[str, str]:
         return "blind-user", "blind-user"
 
-    monkeypatch.setattr("crmd.serving.reception.account_of", nobody)
+    monkeypatch.setattr("crmd.serving.listener.account_of", nobody)
 
     def body() -> None:
         with Client.connect(node.directories) as client, pytest.raises(ClientError, match="user blind-user") as caught:

@@ -6,7 +6,7 @@ from cib.requests import Request
 from cib.settings import set_property
 from crmd.controller import Controller
 from crmd.events import ExecutorConnected, ExecutorGone, ToHeartbeat
-from crmd.member.member_side import SILENCE_TIMER
+from crmd.member.follower import SILENCE_TIMER
 from crmd.messages import ApplyCib, CibApplied
 from crmd.states import State
 from heartbeat.messages import ClusterSettings

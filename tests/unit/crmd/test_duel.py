@@ -2,7 +2,7 @@
 
 import pytest
 
-from crmd.dc.duel import HEAD_START_MS, head_start_ms
+from crmd.dc.head_start import HEAD_START_MS, head_start_ms
 from heartbeat.messages import Quorum
 
 SURVIVOR = Quorum(True, "two_node", 1, 2, config_writes=True)

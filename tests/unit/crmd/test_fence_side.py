@@ -8,7 +8,7 @@ from cib.replication.history import start
 from cib.requests import Request
 from cib.typed.initial import empty_document
 from crmd.events import ToExecutor
-from crmd.member.fence_side import Asked, FencingOver, LocalFencer
+from crmd.member.local_fencer import Asked, FencingOver, LocalFencer
 from crmd.member.open_orders import OpenOrders
 from crmd.messages import FenceHistory, FenceRecords
 from crmd.outbox import Outbox, take

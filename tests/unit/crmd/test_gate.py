@@ -1,6 +1,6 @@
 """Nobody is given anything before every member knows of it, and nobody who may have been reset a moment ago."""
 
-from crmd.dc.gate import Admission
+from crmd.dc.admission import Admission
 from crmd.dc.outbox import DcOutbox
 from crmd.dc.resets import Resets
 from crmd.outbox import Say, take

@@ -6,9 +6,9 @@ from cib.document import Document
 from cib.replication import history
 from cib.values.version import CibVersion
 from crmd.dc.join import JOIN_TIMER, UNFENCED_BOUND_MS, Join, JoinPhase
-from crmd.member.allegiance import AcceptedDc, OfferVerdict
-from crmd.member.member_side import Follower
-from crmd.member.node_side import LocalExecutor
+from crmd.member.accepted_dc import AcceptedDc, OfferVerdict
+from crmd.member.follower import Follower
+from crmd.member.local_executor import LocalExecutor
 from crmd.outbox import Outbox, Say, take
 from crmd.peer_messages import NO_TERM, JoinRequest, Offer, Term
 from crmd.recorded.cib_view import CibView
@@ -27,7 +27,7 @@ def request(term: Term = TERM) -> JoinRequest:
     return JoinRequest(term, 1, point, None, (), (), None, stopping=False, cold=True)
 
 
-class Office:
+class Joining:
     """The joins of one term, and what they ask for."""
 
     def __init__(self) -> None:
@@ -45,80 +45,80 @@ def offered(effects: list) -> list[str]:
 
 
 def begun() -> Join:
-    join = Office().join
+    join = Joining().join
     join.begin(MEMBERS, {}, request(), T0)
     return join
 
 
 def test_a_member_accepts_the_first_dc_and_every_later_one() -> None:
-    allegiance = AcceptedDc()
+    accepted_dc = AcceptedDc()
 
-    assert allegiance.offered(Term(4, 1, "n1")) is OfferVerdict.ACCEPT
-    assert allegiance.offered(Term(4, 2, "n2")) is OfferVerdict.ACCEPT
-    assert allegiance.offered(Term(5, 1, "n1")) is OfferVerdict.ACCEPT
+    assert accepted_dc.offered(Term(4, 1, "n1")) is OfferVerdict.ACCEPT
+    assert accepted_dc.offered(Term(4, 2, "n2")) is OfferVerdict.ACCEPT
+    assert accepted_dc.offered(Term(5, 1, "n1")) is OfferVerdict.ACCEPT
 
 
 def test_a_second_dc_of_the_same_round_is_refused_whatever_its_name() -> None:
-    allegiance = AcceptedDc()
-    allegiance.offered(Term(4, 1, "n2"))
+    accepted_dc = AcceptedDc()
+    accepted_dc.offered(Term(4, 1, "n2"))
 
-    assert allegiance.offered(Term(4, 1, "n1")) is OfferVerdict.REFUSE
-    assert allegiance.offered(Term(4, 1, "n3")) is OfferVerdict.REFUSE
-    assert allegiance.term == Term(4, 1, "n2")
+    assert accepted_dc.offered(Term(4, 1, "n1")) is OfferVerdict.REFUSE
+    assert accepted_dc.offered(Term(4, 1, "n3")) is OfferVerdict.REFUSE
+    assert accepted_dc.term == Term(4, 1, "n2")
 
 
 def test_a_dc_of_the_past_is_refused_even_after_the_present_one_was_forgotten() -> None:
-    allegiance = AcceptedDc()
-    allegiance.offered(Term(4, 2, "n2"))
-    allegiance.forget()
+    accepted_dc = AcceptedDc()
+    accepted_dc.offered(Term(4, 2, "n2"))
+    accepted_dc.forget()
 
-    assert allegiance.term == NO_TERM
-    assert allegiance.offered(Term(4, 1, "n1")) is OfferVerdict.REFUSE
-    assert allegiance.offered(Term(4, 2, "n2")) is OfferVerdict.REFUSE
+    assert accepted_dc.term == NO_TERM
+    assert accepted_dc.offered(Term(4, 1, "n1")) is OfferVerdict.REFUSE
+    assert accepted_dc.offered(Term(4, 2, "n2")) is OfferVerdict.REFUSE
 
 
 def test_the_same_offer_again_means_to_tell_the_state_again_and_to_take_no_orders_meanwhile() -> None:
-    allegiance = AcceptedDc()
-    allegiance.offered(TERM)
-    allegiance.serving = True
+    accepted_dc = AcceptedDc()
+    accepted_dc.offered(TERM)
+    accepted_dc.serving = True
 
-    assert allegiance.offered(TERM) is OfferVerdict.AGAIN
-    assert not allegiance.obeys(TERM)
+    assert accepted_dc.offered(TERM) is OfferVerdict.AGAIN
+    assert not accepted_dc.obeys(TERM)
 
 
 def test_orders_of_another_term_are_not_obeyed() -> None:
-    allegiance = AcceptedDc()
-    allegiance.offered(TERM)
-    allegiance.serving = True
+    accepted_dc = AcceptedDc()
+    accepted_dc.offered(TERM)
+    accepted_dc.serving = True
 
-    assert allegiance.obeys(TERM)
-    assert not allegiance.obeys(Term(4, 1, "n2"))
-    assert not allegiance.obeys(Term(3, 1, "n1"))
+    assert accepted_dc.obeys(TERM)
+    assert not accepted_dc.obeys(Term(4, 1, "n2"))
+    assert not accepted_dc.obeys(Term(3, 1, "n1"))
 
 
 def test_a_dc_offers_to_every_other_member_and_sets_one_bound() -> None:
-    office = Office()
-    office.join.begin(MEMBERS, {}, request(), T0)
+    joining = Joining()
+    joining.join.begin(MEMBERS, {}, request(), T0)
 
-    effects = office.asked()
+    effects = joining.asked()
     assert offered(effects) == ["n2", "n3"]
     assert effects[-1] == JOIN_TIMER.at(5000)
 
 
 def test_a_member_whose_controller_is_restarting_is_waited_for_and_not_offered_anything() -> None:
-    office = Office()
-    join = office.join
+    joining = Joining()
+    join = joining.join
     join.begin(MEMBERS, {"n2": "restarting", "n3": "gone"}, request(), T0)
 
-    assert not offered(office.asked())
+    assert not offered(joining.asked())
     assert join.waiting() == ("n2",)
     assert not join.requests_in
     join.peer("n2", "up", T0)
-    assert offered(office.asked()) == ["n2"]
+    assert offered(joining.asked()) == ["n2"]
 
 
 def test_with_fencing_a_member_that_stops_everything_because_its_controller_is_gone_is_not_waited_for() -> None:
-    join = Office().join
+    join = Joining().join
     join.begin(MEMBERS[:2], {"n2": "emptying"}, request(), T0)
 
     assert join.waiting() == ()
@@ -126,7 +126,7 @@ def test_with_fencing_a_member_that_stops_everything_because_its_controller_is_g
 
 
 def test_without_fencing_a_member_is_gone_only_when_its_messaging_layer_says_so() -> None:
-    join = Office().join
+    join = Joining().join
     join.fencing = False
     join.begin(MEMBERS[:2], {"n2": "restarting"}, request(), T0)
     join.expired(Milliseconds(3000))
@@ -142,15 +142,15 @@ def test_without_fencing_a_member_is_gone_only_when_its_messaging_layer_says_so(
 
 
 def test_without_fencing_a_controller_that_hangs_is_waited_for_until_its_messaging_layer_has_replaced_it() -> None:
-    office = Office()
-    join = office.join
+    joining = Joining()
+    join = joining.join
     join.fencing = False
     join.begin(MEMBERS, {}, request(), T0)
     join.requested("n3", request(), T0)
     join.expired(Milliseconds(5000))
 
     assert join.waiting() == ("n2",)
-    assert office.asked()[-1] == JOIN_TIMER.at(10_000)
+    assert joining.asked()[-1] == JOIN_TIMER.at(10_000)
     join.expired(Milliseconds(UNFENCED_BOUND_MS))
     assert join.waiting() == ()
 
@@ -192,8 +192,8 @@ def test_a_confirmation_that_nobody_waits_for_changes_nothing() -> None:
 
 
 def test_whoever_does_not_come_in_time_is_gone_and_the_rest_goes_on() -> None:
-    office = Office()
-    join = office.join
+    joining = Joining()
+    join = joining.join
     join.begin(MEMBERS, {}, request(), T0)
     join.requested("n2", request(), T0)
 
@@ -203,24 +203,24 @@ def test_whoever_does_not_come_in_time_is_gone_and_the_rest_goes_on() -> None:
     entry = join.find("n3")
     assert entry is not None
     assert entry.phase is JoinPhase.GONE
-    assert JOIN_TIMER.off() in office.asked()
+    assert JOIN_TIMER.off() in joining.asked()
 
 
 def test_a_dc_that_cannot_hear_the_only_other_controller_decides_nothing_until_it_does() -> None:
     """The other one may be DC in the same round: their datagrams pass, their streams do not."""
-    office = Office()
-    join = office.join
+    joining = Joining()
+    join = joining.join
     join.begin(MEMBERS[:2], {}, request(), T0)
-    office.asked()
+    joining.asked()
 
     join.expired(Milliseconds(5000))
-    told = office.asked()
+    told = joining.asked()
     assert offered(told) == ["n2"]
     assert [effect.event for effect in told if isinstance(effect, Note)] == ["join.unheard"]
     assert not join.requests_in
 
     join.expired(Milliseconds(10_000))
-    again = office.asked()
+    again = joining.asked()
     assert offered(again) == ["n2"]
     assert not [effect for effect in again if isinstance(effect, Note)]
 
@@ -229,13 +229,13 @@ def test_a_dc_that_cannot_hear_the_only_other_controller_decides_nothing_until_i
 
 
 def test_a_controller_that_is_known_to_be_gone_is_not_waited_for() -> None:
-    join = Office().join
+    join = Joining().join
     join.begin(MEMBERS[:2], {"n2": "gone"}, request(), T0)
     assert join.requests_in
 
 
 def test_a_dc_waits_for_its_own_executor_without_a_bound() -> None:
-    join = Office().join
+    join = Joining().join
     join.begin(MEMBERS[:1], {}, None, T0)
 
     join.expired(Milliseconds(10**9))
@@ -244,14 +244,14 @@ def test_a_dc_waits_for_its_own_executor_without_a_bound() -> None:
 
 
 def test_a_member_that_was_gone_is_offered_again_when_its_controller_shows_itself() -> None:
-    office = Office()
-    join = office.join
+    joining = Joining()
+    join = joining.join
     join.begin(MEMBERS, {}, request(), T0)
     join.peer("n2", "gone", T0)
-    office.asked()
+    joining.asked()
 
     join.offer("n2", T0)
-    assert offered(office.asked()) == ["n2"]
+    assert offered(joining.asked()) == ["n2"]
     assert join.waiting() == ("n2", "n3")
 
 
@@ -330,11 +330,11 @@ def test_only_an_executor_that_ends_while_the_node_stays_is_warned_of() -> None:
 
 
 def test_a_dc_that_goes_on_asks_only_those_for_all_of_their_state_whom_it_does_not_know() -> None:
-    office, before = Office(), Term(3, 2, "n1")
+    joining, before = Joining(), Term(3, 2, "n1")
     known = {"n2": MEMBERS[1], "n3": Member("n3", 99)}
-    office.join.begin(MEMBERS, {}, request(), T0, known, before)
-    assert [effect.message.previous for effect in office.asked() if isinstance(effect, Say)] == [before, NO_TERM]
+    joining.join.begin(MEMBERS, {}, request(), T0, known, before)
+    assert [effect.message.previous for effect in joining.asked() if isinstance(effect, Say)] == [before, NO_TERM]
 
-    office.join.tell_all("n2")
-    office.join.offer("n2", T0)
-    assert [effect.message.previous for effect in office.asked() if isinstance(effect, Say)] == [NO_TERM]
+    joining.join.tell_all("n2")
+    joining.join.offer("n2", T0)
+    assert [effect.message.previous for effect in joining.asked() if isinstance(effect, Say)] == [NO_TERM]

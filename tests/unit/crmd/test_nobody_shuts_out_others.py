@@ -16,7 +16,7 @@ from cib.requests import Request
 from crmd.client import Client, ClientError
 from crmd.messages import ApplyCib, CibContent, ClientReply, QueryCib, Subscribe, WaitIdle
 from crmd.serving.api import LARGE_BYTES, MAX_OUTSTANDING
-from crmd.serving.shares import CONNECTIONS_MAX, OPEN_OF_ONE_MAX, UNREAD_OF_ONE_MAX
+from crmd.serving.quotas import CONNECTIONS_MAX, OPEN_OF_ONE_MAX, UNREAD_OF_ONE_MAX
 from crmd.wire import decode_reply, encode
 from ipc import exit_codes
 from ipc.blocking import BlockingConnection, Unreachable
@@ -82,7 +82,7 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Logged:
 @pytest.fixture
 def limited(monkeypatch: pytest.MonkeyPatch) -> None:
     """Whoever runs the test has a share like everybody else."""
-    monkeypatch.setattr("crmd.serving.reception.trusted_accounts", frozenset)
+    monkeypatch.setattr("crmd.serving.listener.trusted_accounts", frozenset)
 
 
 def as_reader(node: Node, program: str, *arguments: str) -> "subprocess.Popen[str]":
@@ -130,7 +130,7 @@ def test_who_holds_all_connections_he_can_get_is_told_so_and_root_notices_nothin
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
 def test_connections_without_a_word_make_room_after_a_while(node: Logged, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("crmd.serving.shares.SILENT_S", 0.0)
+    monkeypatch.setattr("crmd.serving.quotas.SILENT_S", 0.0)
 
     def body() -> None:
         with holding(node, OF_ONE):
@@ -239,7 +239,7 @@ def test_of_one_user_one_large_request_is_in_memory_at_a_time(node: Logged) -> N
 def test_a_defect_at_the_door_ends_that_connection_alone(node: Logged, monkeypatch: pytest.MonkeyPatch) -> None:
     def body() -> None:
         with monkeypatch.context() as patched:
-            patched.setattr("crmd.serving.reception.program_at", lambda _: 1 // 0)
+            patched.setattr("crmd.serving.listener.program_at", lambda _: 1 // 0)
             with pytest.raises(ClientError):
                 Client.connect(node.directories).state()
         assert Client.connect(node.directories).state().dc == "n1"

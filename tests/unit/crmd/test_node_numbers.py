@@ -64,6 +64,6 @@ def test_a_node_may_be_called_by_its_id() -> None:
 
 
 def test_ids_are_names_while_a_member_of_the_first_release_is_there(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("crmd.member.member_side.ABILITIES", (peer_messages.LEFT_RUNNING,))
+    monkeypatch.setattr("crmd.member.follower.ABILITIES", (peer_messages.LEFT_RUNNING,))
     cluster = running_cluster("n1", "n2", cib=cib(*STACK))
     assert ids(cluster) == {"n1": "n1", "n2": "n2"}

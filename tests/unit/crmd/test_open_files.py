@@ -6,7 +6,7 @@ import resource
 import pytest
 
 from crmd.serving.open_files import OTHERS, connections_that_fit, is_shortage
-from crmd.serving.shares import CONNECTIONS_MAX
+from crmd.serving.quotas import CONNECTIONS_MAX
 from ipc.note import Note
 
 NEEDED = CONNECTIONS_MAX + OTHERS

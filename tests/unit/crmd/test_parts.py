@@ -5,13 +5,13 @@ from cib.operations import apply_requests
 from cib.replication.history import start
 from cib.requests import Request
 from cib.typed.initial import empty_document
-from crmd.cib_side import MarkWrite, NodeWrite
 from crmd.events import ControllerSettings, ToHeartbeat
 from crmd.leaving import Leaving
-from crmd.member.allegiance import OfferVerdict
-from crmd.member.member_side import Follower, LetGo
+from crmd.local_replica import MarkWrite, NodeWrite
+from crmd.member.accepted_dc import OfferVerdict
+from crmd.member.follower import Follower, LetGo
+from crmd.member.local_executor import LocalExecutor
 from crmd.member.membership import KnownMembership, in_words
-from crmd.member.node_side import LocalExecutor
 from crmd.member.shutdown import LEAVE_TIMER, EverythingStopped
 from crmd.outbox import Outbox, Say, take
 from crmd.peer_messages import NO_TERM, Offer, OrderDone, Term

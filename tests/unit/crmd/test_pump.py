@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable
 
-from crmd.daemon.pump import Pump
+from crmd.daemon.event_loop import Pump
 from crmd.events import Effect, Event, HeartbeatGone, Paused, ScheduleFailed, WallClock
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from crmd.serving.fair_turns import FairTurns
-from crmd.serving.shares import (
+from crmd.serving.quotas import (
     CONNECTIONS_MAX,
     OPEN_OF_ONE_MAX,
     SILENT_S,

@@ -5,8 +5,8 @@ from msgspec.structs import replace
 
 from cib.replication.history import start
 from cib.values.version import CibVersion
-from crmd.dc.admission import spared
 from crmd.dc.join import JoinMember, JoinPhase
+from crmd.dc.quarantine import spared
 from crmd.peer_messages import NO_TERM, JoinRequest, Term
 from crmd.recorded.cib_view import NodeRow
 from heartbeat.messages import Member

@@ -20,7 +20,7 @@ from crmsh.ground.failure import Failure
 from crmsh.joining.messages import File, Interface
 from crmsh.joining.node_files import FROM_PACEMAKER
 from crmsh.levels.person import refuse_file
-from crmsh.shell.trial import DryRunBackend
+from crmsh.shell.dry_run_backend import DryRunBackend
 from crmsh.tickets import change, tickets
 from heartbeat.ha_cf import parse_ha_cf
 from heartbeat.links_config import Ucast

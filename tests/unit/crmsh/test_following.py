@@ -2,7 +2,7 @@
 
 import pytest
 
-from crmsh.placing.following import COROSYNC, PACEMAKER, order_for_node, unit_to_stop
+from crmsh.placing.unit_ends import COROSYNC, PACEMAKER, order_for_node, unit_to_stop
 from heartbeat.by_systemd import Unit
 
 ORDERED_BY = 400

@@ -11,13 +11,13 @@ import pytest
 from crmd.asker import Asker
 from crmd.messages import Done, Failed
 from crmd.serving.audit import ended
-from crmsh.history.done import Orders
-from crmsh.history.happening import Happening, joined
 from crmsh.history.kept_file import KeptFile, kept_at
 from crmsh.history.log_entry import LogEntry
 from crmsh.history.log_files import with_rotated
 from crmsh.history.log_window import newest
-from crmsh.history.telling import tell
+from crmsh.history.narration import tell
+from crmsh.history.timeline import Happening, joined
+from crmsh.history.transition_words import Orders
 from ipc.exit_codes import NO_PERMISSION
 from ipc.note import Note, render
 from pengine.local_zone import local_zone

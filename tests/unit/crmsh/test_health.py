@@ -7,10 +7,10 @@ import time
 from crmsh.configuration.plan import standstills_of
 from crmsh.status.finding import REMEMBERED_S, WELL, WRONG
 from crmsh.status.health import findings
+from crmsh.status.idle_resources import names_to_explain
 from crmsh.status.live_parts import LiveParts
 from crmsh.status.model import FencingView
 from crmsh.status.reader import read_status
-from crmsh.status.standing_still import names_to_explain
 from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
 

@@ -11,7 +11,7 @@ import pytest
 from cib.tree.xml import parse_xml
 from crmd.client import Client
 from crmsh.backend import FileBackend
-from crmsh.configuration.letting_go import let_go
+from crmsh.configuration.removed_while_running import let_go
 from crmsh.levels.dispatch import leave_all, run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL

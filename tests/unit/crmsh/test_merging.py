@@ -8,7 +8,7 @@ from cib.document import Document
 from cib.schema import validate
 from cib.tree.xml import to_line
 from crmsh.configuration.many_objects import replace_objects
-from crmsh.configuration.merging import merged
+from crmsh.configuration.merge_documents import merged
 from crmsh.configuration.show import select, text_of
 from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.language.parse import parse_line

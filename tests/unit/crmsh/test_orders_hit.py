@@ -13,9 +13,9 @@ from crmsh.actions.restarting import restart, restart_on
 from crmsh.backend import FileBackend
 from crmsh.caller.frame import Tool
 from crmsh.caller.frame import run as run_tool
+from crmsh.levels.dry_run import _ON_MACHINES, _WRITING
 from crmsh.levels.framework import level_below
 from crmsh.levels.root import LEVEL
-from crmsh.levels.trying import _ON_MACHINES, _WRITING
 from crmsh.shell import crm
 from crmsh.tools import crm_attribute, crm_mon, crm_resource, crm_simulate
 from tests.unit.crmsh.shell import run

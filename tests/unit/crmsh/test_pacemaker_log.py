@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from crmsh.history.log_entry import read_entry
-from crmsh.history.telling import tell
+from crmsh.history.narration import tell
 
 FAILED = "Result of start operation for web on n2: error (no disk) | graph action confirmed"
 

@@ -8,7 +8,7 @@ from cib.document import Document
 from crmsh.agents.metadata import parse_metadata
 from crmsh.configuration.verify import verify_cib
 from crmsh.history.log_entry import LogEntry
-from crmsh.history.telling import tell
+from crmsh.history.narration import tell
 from heartbeat.messages import unheard
 from ipc.complaint import complaint
 from ipc.note import Note

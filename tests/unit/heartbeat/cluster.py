@@ -47,7 +47,7 @@ from heartbeat.supervision.events import (
     TellExecutor,
     ToController,
 )
-from heartbeat.tiebreak.known import Tiebreakers
+from heartbeat.tiebreak.evidence import Tiebreakers
 from heartbeat.timing import Timing
 from ipc.supervision import ExecutorState, StopEverything
 from ipc.timers import CancelTimer, SetTimer, TimerFired

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from heartbeat.events import AddressAnswered, ArbiterSaid, AskArbiter, ControllerSaid, Effect
 from heartbeat.messages import Member, StillHere
 from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
-from heartbeat.tiebreak.known import Tiebreakers
+from heartbeat.tiebreak.evidence import Tiebreakers
 from heartbeat.tiebreak.messages import Ask
 from ipc.units import Milliseconds
 from tests.unit.heartbeat.cluster import Cluster, Host

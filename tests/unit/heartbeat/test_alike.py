@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from crmd.messages import NodeFiles
-from crmsh.joining.standing import compare, unclaimed
+from crmsh.joining.compatibility import compare, unclaimed
 from heartbeat.alike import alike_values, differences, settings_of
 from heartbeat.checks import check_all
 from heartbeat.config_comparison import compare_config

@@ -10,8 +10,8 @@ from heartbeat.control import ControlEvent, ControlSocket
 from heartbeat.messages import Quorum, Status, StatusQuery, StopNode
 from heartbeat.supervision.events import ChildAttached, ChildDetached, StopNodeAsked
 from ipc.credentials import Credentials
-from ipc.doors import Who
 from ipc.note import Note
+from ipc.permissions import Who
 from ipc.refusal import NotPermitted
 from ipc.supervision import Attach
 from ipc.unix import Connection

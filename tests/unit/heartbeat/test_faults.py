@@ -6,9 +6,9 @@ import pytest
 from msgspec.structs import replace
 
 from heartbeat.agreement import Agreement
+from heartbeat.durable_promises import DurablePromises
 from heartbeat.events import Persist
 from heartbeat.membership import Membership
-from heartbeat.promises import DurablePromises
 from tests.seeds import FULL
 from tests.unit.heartbeat.faults import live_through
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from heartbeat import testament
+from heartbeat import last_words_plan
 from heartbeat.datagram_seal import DatagramOpener, DatagramRefused, DatagramSealer
 from heartbeat.emptying import Emptying
 from heartbeat.events import (
@@ -18,14 +18,14 @@ from heartbeat.events import (
     Persist,
     Persisted,
 )
-from heartbeat.last_will import LastWordsProcess
 from heartbeat.last_words import SUCCESSOR_MS, Speaker, await_end
+from heartbeat.last_words_plan import DISMISSAL, EMPTYING_WORDS, HOLDS_MS, pauses_ms
+from heartbeat.last_words_process import LastWordsProcess
 from heartbeat.log import Log
 from heartbeat.messages import Member, NodesEmptying, StillHere, View, ViewInstalled, Welcome
 from heartbeat.packets import Heartbeat, LastWord, Packet, Remains
 from heartbeat.supervision.children import LAST_WORDS_LOCK
 from heartbeat.supervision.events import ChildAttached, ProcessStarted
-from heartbeat.testament import DISMISSAL, EMPTYING_WORDS, HOLDS_MS, pauses_ms
 from ipc.directories import NodeDirectories
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
@@ -115,7 +115,7 @@ def test_a_node_that_is_back_in_a_view_speaks_for_itself() -> None:
 
 def test_a_new_life_is_silent_while_the_one_before_is_spoken_for() -> None:
     bench = Bench()
-    effects = bench.sync(bench.give(Booted(haunted=True)))
+    effects = bench.sync(bench.give(Booted(predecessor_alive=True)))
     assert heartbeats(effects) == []
     assert bench.node.me is None
     effects = bench.give(ProcessStarted("lrmd", 10), after_ms=4000)
@@ -125,7 +125,7 @@ def test_a_new_life_is_silent_while_the_one_before_is_spoken_for() -> None:
 
 def test_a_new_life_whose_generation_is_not_on_disk_waits_for_that_too() -> None:
     bench = Bench()
-    (persist,) = of(Persist, bench.give(Booted(haunted=True)))
+    (persist,) = of(Persist, bench.give(Booted(predecessor_alive=True)))
     assert heartbeats(bench.give(ProcessStarted("lrmd", 10))) == []
     assert isinstance(persist, Persist)
     assert len(heartbeats(bench.give(Persisted(persist.token)))) == 1
@@ -181,7 +181,7 @@ class Node:
         self.run = run
         self._executor = RunDirectory(NodeDirectories(run, run, run, run), lambda _: None)
         self._executor.load()
-        self.speaker = Speaker(testament.LastWordsPlan("a", (), (), (), (), None), run)
+        self.speaker = Speaker(last_words_plan.LastWordsPlan("a", (), (), (), (), None), run)
 
     def active(self, *names: str) -> None:
         self._executor.save_order(names)
@@ -211,7 +211,7 @@ def test_an_order_of_start_that_cannot_be_read_counts_as_something_active(node: 
     assert node.speaker.remains(NOW) == "emptying"
 
 
-def leave(connection: socket.socket, will: testament.LastWordsPlan) -> None:
+def leave(connection: socket.socket, will: last_words_plan.LastWordsPlan) -> None:
     descriptor = os.memfd_create("testament")
     os.write(descriptor, msgspec.msgpack.encode(will))
     socket.send_fds(connection, [b"testament"], [descriptor])
@@ -219,19 +219,19 @@ def leave(connection: socket.socket, will: testament.LastWordsPlan) -> None:
 
 
 @pytest.mark.parametrize("dismissed", [True, False])
-def test_the_newest_testament_counts_unless_the_process_left_in_good_order(dismissed: bool) -> None:
+def test_the_newest_plan_counts_unless_the_process_left_in_good_order(dismissed: bool) -> None:
     mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with its:
         with mine:
             for name in ("first", "second"):
-                leave(mine, testament.LastWordsPlan(name, (), (), (), (), None))
+                leave(mine, last_words_plan.LastWordsPlan(name, (), (), (), (), None))
             if dismissed:
                 mine.send(DISMISSAL)
         left = await_end(its)
     assert (None if left is None else left.node) == (None if dismissed else "second")
 
 
-def test_a_process_that_died_before_it_left_a_testament_has_nothing_to_say() -> None:
+def test_a_process_that_died_before_it_left_a_plan_has_nothing_to_say() -> None:
     mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     mine.close()
     with its:

@@ -4,7 +4,7 @@ import pytest
 
 from heartbeat.messages import Member, Quorum, View
 from heartbeat.quorum import QuorumCore
-from heartbeat.tiebreak.known import Evidence
+from heartbeat.tiebreak.evidence import Evidence
 from ipc.units import Milliseconds
 
 NEVER = Milliseconds(0)

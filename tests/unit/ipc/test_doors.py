@@ -10,7 +10,7 @@ import pytest
 
 from ipc import unix
 from ipc.credentials import Credentials, peer_credentials, who_is
-from ipc.doors import DOOR_OF, Deed, Door, Right, Who, may, may_enter, right, those_who_may
+from ipc.permissions import DOOR_OF, Deed, Door, Right, Who, may, may_enter, right, those_who_may
 
 PAGE = Path(__file__).parents[3] / "docs/user/security.md"
 HACLIENT = 105

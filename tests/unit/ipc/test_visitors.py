@@ -11,7 +11,7 @@ from ipc import unix
 from ipc.credentials import Credentials
 from ipc.frames import encode_frame
 from ipc.note import Note
-from ipc.visitors import ALL_MAX, EACH_MAX, LINES_MAX, QUESTION_BYTES_MAX, UnprivilegedClients
+from ipc.unprivileged_clients import ALL_MAX, EACH_MAX, LINES_MAX, QUESTION_BYTES_MAX, UnprivilegedClients
 
 
 class Visit:

@@ -9,7 +9,7 @@ import pytest
 from lrmd.agent_traits import Described, NoTraits, describe
 from lrmd.classes.agent_class import Launch
 from lrmd.messages import AgentName, AgentTraits
-from lrmd.traits_keeper import TraitsCache, is_own
+from lrmd.traits_cache import TraitsCache, is_own
 
 AGENT = AgentName("ocf", "test", "Agent")
 
@@ -86,66 +86,66 @@ def test_agents_of_the_distribution_are_understood(
     assert traits == AgentTraits(restart, private)
 
 
-class Keeper:
-    """A keeper, the runs that it began and what it complained of."""
+class Cached:
+    """A cache, the runs that it began and what it complained of."""
 
     def __init__(self, path: Path) -> None:
         self.runs: list[int] = []
         self.complaints: list[str] = []
         self.path = path
         self.path.write_text("")
-        self.keeper = TraitsCache(
+        self.cache = TraitsCache(
             lambda run_id, _launch: self.runs.append(run_id), lambda _agent, why: self.complaints.append(why)
         )
 
     def learn(self) -> int:
-        return self.keeper.learn(AGENT, Launch((str(self.path), "meta-data"), {}))
+        return self.cache.learn(AGENT, Launch((str(self.path), "meta-data"), {}))
 
     def answer(self, text: str, code: int = 0) -> None:
-        self.keeper.ended(self.runs[-1], code, text)
+        self.cache.ended(self.runs[-1], code, text)
 
 
 def test_an_agent_is_asked_once_and_again_when_its_file_is_another(tmp_path: Path) -> None:
-    world = Keeper(tmp_path / "Agent")
+    world = Cached(tmp_path / "Agent")
     world.learn()
     assert world.learn() == 0
     world.answer(metadata("1.1", PARAMETERS, "reload-agent"))
     assert world.learn() == 0
-    assert world.keeper.reload_action(AGENT) == "reload-agent"
+    assert world.cache.reload_action(AGENT) == "reload-agent"
 
     world.path.write_text("a new version")
     assert is_own(world.learn())
-    assert world.keeper.traits(AGENT) is None
+    assert world.cache.traits(AGENT) is None
     world.answer(metadata("1.0", PARAMETERS, "reload"))
-    assert world.keeper.traits(AGENT) == AgentTraits(("config",), ("passwd",))
+    assert world.cache.traits(AGENT) == AgentTraits(("config",), ("passwd",))
 
 
 def test_who_waits_is_told_when_the_meta_data_came_and_when_it_will_not_come(tmp_path: Path) -> None:
-    world = Keeper(tmp_path / "Agent")
+    world = Cached(tmp_path / "Agent")
     told: list[str] = []
-    assert not world.keeper.when_learned(AGENT, lambda: told.append("too early"))
+    assert not world.cache.when_learned(AGENT, lambda: told.append("too early"))
     world.learn()
-    assert world.keeper.when_learned(AGENT, lambda: told.append("failed"))
-    world.keeper.lost(world.runs[-1], "the worker died")
+    assert world.cache.when_learned(AGENT, lambda: told.append("failed"))
+    world.cache.lost(world.runs[-1], "the worker died")
     assert told == ["failed"]
-    assert world.keeper.traits(AGENT) is None
+    assert world.cache.traits(AGENT) is None
 
 
 def test_an_agent_without_meta_data_is_asked_again_but_not_waited_for_until_it_has_answered(tmp_path: Path) -> None:
-    world = Keeper(tmp_path / "Agent")
+    world = Cached(tmp_path / "Agent")
     world.learn()
     world.answer("", 1)
     assert world.learn()
-    assert not world.keeper.when_learned(AGENT, lambda: None)
+    assert not world.cache.when_learned(AGENT, lambda: None)
     world.answer(metadata("1.1", PARAMETERS, "reload-agent"))
-    assert world.keeper.traits(AGENT) is not None
+    assert world.cache.traits(AGENT) is not None
     world.path.write_text("a new version")
     world.learn()
-    assert world.keeper.when_learned(AGENT, lambda: None)
+    assert world.cache.when_learned(AGENT, lambda: None)
 
 
 def test_what_is_wrong_with_an_agent_is_said_once(tmp_path: Path) -> None:
-    world = Keeper(tmp_path / "Agent")
+    world = Cached(tmp_path / "Agent")
     for _ in range(3):
         world.learn()
         world.answer("", 3)

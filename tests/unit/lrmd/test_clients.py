@@ -8,8 +8,8 @@ import pytest
 
 from ipc.credentials import Credentials
 from ipc.directories import NodeDirectories
-from ipc.doors import Who
 from ipc.note import Note
+from ipc.permissions import Who
 from ipc.unix import Connection
 from lrmd.agents import AgentFinder
 from lrmd.clients import ExecutorClients

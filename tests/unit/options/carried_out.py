@@ -17,7 +17,7 @@ from cib.requests import Request
 from cib.settings import set_property
 from cib.typed.status_view import resource_history
 from crmd.daemon.daily_check import DailyCheck
-from crmd.daemon.input_keeper import InputWriter
+from crmd.daemon.input_writer import InputWriter
 from crmd.daemon.pe_inputs import InputFiles
 from crmd.events import ClientAsked, FromHeartbeat
 from crmd.messages import ApplyCib, Fence
@@ -312,11 +312,11 @@ def how_many_of_three_inputs_are_kept(setting):
 
     async def keep(directory: Path) -> int:
         written: asyncio.Queue = asyncio.Queue()
-        keeper = InputWriter(InputFiles(directory), written.put_nowait)
+        writer = InputWriter(InputFiles(directory), written.put_nowait)
         for number in range(3):
-            keeper.keep(number, "input", b"<cib/>", 1, limit)
-        keeper.keep(3, "error", b"<cib/>", 1, 1)  # when this one is written, those before it are
-        writing = asyncio.create_task(keeper.run())
+            writer.keep(number, "input", b"<cib/>", 1, limit)
+        writer.keep(3, "error", b"<cib/>", 1, 1)  # when this one is written, those before it are
+        writing = asyncio.create_task(writer.run())
         while "pe-error" not in (await written.get()).text:
             pass
         writing.cancel()

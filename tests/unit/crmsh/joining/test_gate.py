@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.joining import gate
+from crmsh.joining import listener
+from crmsh.joining.connection import NotTrusted, RefusedThere, connect, server_side
 from crmsh.joining.invitation import TRIES, Invitation
 from crmsh.joining.messages import PROTOCOL, Knock, LetIn, Machine, Welcome
-from crmsh.joining.secured import NotTrusted, RefusedThere, connect, server_side
 from crmsh.joining.token import FINGERPRINT_BYTES, SECRET_BYTES, JoinToken
 from ipc.directories import NodeDirectories
 
@@ -31,7 +31,7 @@ class Open:
         self.port = self._listener.getsockname()[1]
         self.reason = ""
         nowhere = Path("/nonexistent")
-        waiting = gate.JoinListener(NodeDirectories(nowhere, nowhere, nowhere, nowhere), invitation, context)
+        waiting = listener.JoinListener(NodeDirectories(nowhere, nowhere, nowhere, nowhere), invitation, context)
         self._thread = threading.Thread(target=lambda: setattr(self, "reason", waiting.run(self._listener)))
         self._thread.start()
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from crmd.messages import NodeFiles
-from crmsh.joining.standing import compare, refused_nodes
+from crmsh.joining.compatibility import compare, refused_nodes
 from heartbeat.file_changes import Death, FilesTaken, Keys, KeyShown, LinkNow, NodeNow, RefusedSender
 
 KEYS = Keys(1, (KeyShown(1, "aes256-gcm", b"one"),), b"")

@@ -1,0 +1,396 @@
+"""A cluster that runs: its document and state over one connection, for all who see the same of it."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+import math
+import secrets
+import socket
+import time
+from collections.abc import Callable
+from typing import Protocol
+
+import msgspec
+from msgspec.structs import replace
+
+from cib.document import Document
+from console.engine import Engine
+from console.origin import Contact, Outlined, Reading
+from crmd.incidents.files import NodeIncidents
+from crmd.incidents.records import Incident, merged
+from crmd.messages import (
+    AskClusterState,
+    AskDisks,
+    AskMessaging,
+    AskOutline,
+    CibChanged,
+    CibContent,
+    ClientRequest,
+    ClusterState,
+    Disks,
+    Failed,
+    FenceHistory,
+    FenceRecords,
+    Messaging,
+    Outline,
+    Output,
+    QueryCib,
+    ReadIncidents,
+    Subscribe,
+)
+from crmd.wire import MalformedClientMessage, decode_reply, encode
+from crmsh.ground.failure import Failure
+from crmsh.history.incidents import account_in
+from crmsh.status.live_parts import LiveParts, fencing_views
+from crmsh.status.sent_document import SentDocument
+from heartbeat.messages import Status
+from ipc import exit_codes, unix
+from pengine.explain.service_values import Service
+from pengine.local_zone import zone_here
+
+TICK_S = 5.0
+"""How often the controller is asked whether it is there."""
+LOST_S = 12.0
+"""After so long without an answer what is known is old."""
+BEGIN_TURNS = 240
+PAUSES_S = (0.0, 1.0, 2.0, 4.0, 5.0)
+"""Before it is tried again to connect. At first at once: it may be only that who connected has logged out."""
+OLDEST_S = 10
+"""What depends on the time alone, as failures that are forgotten, is looked at again after so long."""
+LASTS_S = 5.0
+"""A connection that has lasted so long was a good one."""
+WAITING_MAX = 200
+"""More changes are not kept until somebody looks."""
+OUTLINE_S = 1.0
+"""How often a large cluster is asked for its outline, for as long as nobody needs all of it."""
+INCIDENTS_KEPT, INCIDENTS_S = 5, 30 * 86400
+"""So many of the last ones are at hand, and none that is older."""
+WITNESSES = 3
+_SUBSCRIPTION, _STATE, _FENCING, _DOCUMENT, _MESSAGING, _OUTLINE, _OTHERS = range(1, 8)
+
+
+class Connector(Protocol):
+    """Makes connections that act for whoever looks."""
+
+    async def connect(self) -> socket.socket:
+        """As soon as somebody looks. Raises Failure."""
+
+    async def has_left(self) -> bool:
+        """Whether it was no fault that the last one has ended: whoever it was made for has logged out."""
+
+
+class ClusterFeed:
+    """Keeps up with a cluster for as long as `run` does. It is an `Origin`, which the engine reads."""
+
+    backend = None
+    """Each order gets a connection of its own, which acts for whoever gave it."""
+
+    def __init__(self, node: str, connector: Connector, engine: Engine) -> None:
+        self._node, self._connector, self._engine = node, connector, engine
+        self._sent = SentDocument(zone_here())
+        self.news = self._sent.news
+        self._begun = secrets.token_hex(4)
+        self._shown = -1
+        """The number up to which the last reading knows everything."""
+        self._loop = asyncio.get_running_loop()
+        self._state: ClusterState | None = None
+        self._fencing: FenceRecords | None = None
+        self._messaging: Status | None = None
+        self._is_asking = False
+        self._connection: unix.Connection | None = None
+        self._seen = 0
+        self._trouble, self._rc = "the cluster has not answered yet", exit_codes.DISCONNECT
+        self._reading: asyncio.Future[bool] | None = None
+        """Of a large document."""
+        self._known = asyncio.Event()
+        """Set once there is something to show, or a reason why not."""
+        self._looked = asyncio.Event()
+        """For whom the answer was no, it is asked again only when he looks: each no is logged."""
+        self._changes = asyncio.Condition()
+        self.number = 0
+        """Of changes."""
+        self._outline: Outline | None = None
+        """Of a large cluster, until its document is read."""
+        self._is_wanted = self._is_subscribed = False
+        """Of the whole document."""
+        self.is_part = False
+        """Whether access lists may hide something of it."""
+        self._incidents: tuple[Incident, ...] = ()
+        self._has_changed = asyncio.Event()
+        """Since they were asked for."""
+        self._numbers = itertools.count(_OTHERS)
+        self._awaited: dict[int, asyncio.Future[Output | Disks | Failed]] = {}
+
+    @property
+    def contact(self) -> Contact:
+        """See `Origin`."""
+        is_lost = self._connection is None or time.time() - self._seen > LOST_S
+        node = self._state.node if self._state is not None else self._node
+        trouble, news = self._trouble if is_lost else "", self.news.latest(int(time.time()))
+        state = f"{self._begun}-{self._shown}"
+        return Contact(node, self._seen, is_lost, trouble, state, news, self._messaging, self._incidents)
+
+    async def account(self, node: str, since_ms: int) -> NodeIncidents | str:
+        """What a member has kept of incidents, or why that can't be had."""
+        answer = await self._answer(lambda number: ReadIncidents(number, node, since_ms))
+        assert not isinstance(answer, Disks)
+        return answer.text if isinstance(answer, Failed) else account_in(answer.out)
+
+    async def disks(self) -> Disks | None:
+        """What sbd and DRBD say on this node; None: the controller does not tell."""
+        answer = await self._answer(AskDisks)
+        return answer if isinstance(answer, Disks) else None
+
+    async def _answer(self, request: Callable[[int], ClientRequest]) -> Output | Disks | Failed:
+        number = next(self._numbers)
+        if self._connection is None:
+            return Failed(number, exit_codes.DISCONNECT, f"the cluster on {self._node} does not answer")
+        self._awaited[number] = self._loop.create_future()
+        self._ask(request(number))
+        try:
+            return await asyncio.wait_for(self._awaited[number], LOST_S)
+        except TimeoutError:
+            return Failed(number, exit_codes.TIMEOUT, f"it does not answer within {LOST_S:g} s")
+        finally:
+            del self._awaited[number]
+
+    async def begin(self) -> None:
+        """Wait until there is something to show, or a reason why there is not."""
+        for _ in range(BEGIN_TURNS):  # a console gives way to all else on a busy machine: that time does not count
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._known.wait(), LOST_S / BEGIN_TURNS)
+                return
+
+    async def until(self, holds: Callable[[], bool]) -> None:
+        """Return once something holds that only a change can bring about."""
+        async with self._changes:
+            await self._changes.wait_for(holds)
+
+    async def tells(self, count: int) -> None:
+        """Return once there are more news than so many."""
+        await self.until(lambda: self.news.count != count)
+
+    async def run(self) -> None:
+        """Follow the cluster until cancelled, however often it goes away."""
+        attempt = 0
+        while True:
+            began = math.inf
+            try:
+                connected = await self._connector.connect()
+                began = self._loop.time()
+                await self._follow(connected)
+            except Failure as error:
+                self._trouble, self._rc = error.text, error.rc
+            self._connection = None
+            if await self._connector.has_left():
+                self._known.clear()  # whoever comes now waits for the next connection
+                attempt = 0
+            elif self._loop.time() - began > LASTS_S:
+                attempt = 0
+            if attempt:
+                self._known.set()
+                await self._tell()
+            if attempt and self._rc == exit_codes.INSUFFICIENT_PRIVILEGES:
+                self._looked.clear()
+                await self._looked.wait()
+            await asyncio.sleep(PAUSES_S[min(attempt, len(PAUSES_S) - 1)])
+            attempt += 1
+
+    async def _follow(self, connected: socket.socket) -> None:
+        """Until the connection ends. Raises Failure with the reason."""
+        connected.setblocking(False)
+        reader, writer = await asyncio.open_unix_connection(sock=connected)
+        connection = self._connection = unix.Connection(reader, writer)
+        self._is_asking = False  # what the connection before was asked is not answered any more
+        self._is_subscribed = False
+        asking = [asyncio.create_task(each()) for each in (self._ask_again, self._ask_outlines, self._learn_incidents)]
+        try:
+            if self._is_wanted:
+                self._subscribe()
+            while (payload := await connection.receive()) is not None:
+                self._seen = int(time.time())
+                if self._take(payload):
+                    self._ask_fencing()
+                    if self._sent.waiting > WAITING_MAX:
+                        await self._engine.run(self._sent.catch_up)
+                    await self._tell()
+            raise Failure(exit_codes.DISCONNECT, "the cluster on this node has ended the connection")
+        except MalformedClientMessage as error:
+            raise Failure(exit_codes.PROTOCOL, f"the cluster's answer can't be read: {error}") from None
+        finally:
+            for task in asking:
+                task.cancel()
+            with contextlib.suppress(OSError):
+                # The privileged process has the same socket: closing it here would not end it.
+                writer.get_extra_info("socket").shutdown(socket.SHUT_RDWR)
+            connection.close()
+
+    def _take(self, payload: bytes) -> bool:
+        """Keep what an answer says; returns whether it is news. Raises Failure where the subscription was refused."""
+        match reply := decode_reply(payload):
+            case CibContent() | CibChanged():
+                self._sent.take(reply, self._seen)
+                self._known.set()
+                if isinstance(reply, CibContent):
+                    self.is_part = reply.part is not None
+                self._has_changed.set()
+                return isinstance(reply, CibContent) or bool(reply.patch)
+            case Outline() | Failed() if reply.id == _OUTLINE:
+                return self._take_outline(reply)
+            case Output() | Disks() | Failed() if reply.id >= _OTHERS:
+                if (awaited := self._awaited.get(reply.id)) is not None and not awaited.done():
+                    awaited.set_result(reply)
+                return False
+            case ClusterState():
+                before, self._state = self._state, reply
+                self._sent.state = reply
+                if before is None or (before.view, before.quorate) != (reply.view, reply.quorate):
+                    self._ask(AskMessaging(_MESSAGING))
+                return before is None or _lasting(before) != _lasting(reply)
+            case Messaging() | Failed() if reply.id == _MESSAGING:
+                self._messaging = reply.status if isinstance(reply, Messaging) else None
+                return False
+            case FenceRecords():
+                before_, self._fencing = self._fencing, reply
+                self._is_asking = False
+                return before_ is None or before_.records != reply.records
+            case Failed() if reply.id not in (_STATE, _FENCING):
+                raise Failure(reply.rc, reply.text, reply.details)
+            case _:
+                self._is_asking = False
+                return False
+        return True
+
+    def _take_outline(self, reply: Outline | Failed) -> bool:
+        if isinstance(reply, Failed) or not reply.stamp:
+            self._outline = None
+            self._subscribe()
+            return False
+        if not reply.xml:
+            return False
+        self._outline = reply
+        self._has_changed.set()
+        self._known.set()
+        return True
+
+    def _subscribe(self) -> None:
+        self._is_wanted = True
+        if not self._is_subscribed and self._connection is not None:
+            self._is_subscribed = True
+            self._ask(Subscribe(_SUBSCRIPTION))
+
+    async def _learn_incidents(self) -> None:
+        """From several members: this node has not seen those in which it was down itself."""
+        while True:
+            await self._has_changed.wait()
+            self._has_changed.clear()
+            for _ in range(2):  # a node writes one a while after the last change
+                await self._ask_incidents()
+                await asyncio.sleep(TICK_S)
+
+    async def _ask_incidents(self) -> None:
+        state, now_ms = self._state, int(time.time() * 1000)
+        nodes = [] if self.is_part or state is None else list(dict.fromkeys((state.node, *state.members)))[:WITNESSES]
+        since_ms = self._incidents[-1].began if len(self._incidents) == INCIDENTS_KEPT else now_ms - INCIDENTS_S * 1000
+        accounts = await asyncio.gather(*(self.account(node, since_ms) for node in nodes))
+        seen = (one for each in accounts if isinstance(each, NodeIncidents) for one in each.incidents[-INCIDENTS_KEPT:])
+        before, self._incidents = self._incidents, tuple(reversed(merged(seen, now_ms)))[:INCIDENTS_KEPT]
+        if before != self._incidents:
+            await self._tell()
+
+    async def _ask_outlines(self) -> None:
+        """The first answer says whether the cluster is large."""
+        while self._sent.followed is None and (self._outline is not None or not self._is_wanted):
+            self._ask(AskClusterState(_STATE))
+            self._ask(AskOutline(_OUTLINE, self._outline.stamp if self._outline is not None else ""))
+            await asyncio.sleep(OUTLINE_S)
+        self._outline = None
+
+    def _ask(self, request: ClientRequest) -> None:
+        if self._connection is not None:
+            self._connection.send(encode(request))
+
+    def _ask_fencing(self) -> None:
+        """One question at a time, however much changes."""
+        if not self._is_asking:
+            self._is_asking = True
+            self._ask(FenceHistory(_FENCING, ""))
+
+    async def _ask_again(self) -> None:
+        """Whether the controller is there, and for what it does not tell by itself."""
+        while True:
+            await asyncio.sleep(TICK_S)
+            self._ask(AskClusterState(_STATE))
+            self._ask(AskMessaging(_MESSAGING))
+            self._ask_fencing()  # one that fails changes nothing in the document
+            if self._sent.is_missing:
+                self._sent.is_missing = False
+                self._ask(QueryCib(_DOCUMENT))
+
+    async def _tell(self) -> None:
+        self.number += 1
+        async with self._changes:
+            self._changes.notify_all()
+
+    def read(self, known: Reading | None) -> Reading:
+        """See `Origin`; by the engine."""
+        number, sent = self.number, self._sent
+        self._loop.call_soon_threadsafe(self._looked.set)
+        if sent.too_large:
+            text = f"the console may take too little memory on {self._node} to read this cluster ({sent.too_large})"
+            raise self._refusal(text, "'crm status' and 'crm cluster health' read it in a terminal.")
+        if sent.takes_long or (self._outline is not None and sent.followed is None and not sent.waiting):
+            self._loop.call_soon_threadsafe(self._read_soon)
+            raise self._refusal("this cluster is large: it is being read", "This page follows by itself.")
+        is_other = sent.catch_up() or number != self._shown
+        followed = sent.followed
+        if followed is None:
+            raise Failure(self._rc, sent.trouble or self._trouble)
+        contact = self.contact
+        at = contact.seen if contact.is_lost else int(time.time())
+        if known is not None and not is_other and at < known.at + OLDEST_S:
+            return known
+        self._shown = number
+        # Who looks only once is better off with a decision that follows from what was read for him anyway.
+        decide = followed.decide if known is not None else None
+        return replace(self._reading_of(followed.document, at), state=followed.state, decide=decide, part=sent.part)
+
+    def outline(self, known: Reading | None) -> Reading | None:
+        """As `read`, of a large cluster whose document nobody has needed yet; else None."""
+        number, outline, contact = self.number, self._outline, self.contact
+        if outline is None or self._sent.followed is not None:
+            return None
+        at = contact.seen if contact.is_lost else int(time.time())
+        if known is not None and number == self._shown and at < known.at + OLDEST_S:
+            return known
+        self._shown = number
+        outlined = Outlined(msgspec.msgpack.decode(outline.services, type=list[Service]), outline.state)
+        return replace(self._reading_of(Document.from_bytes(outline.xml, "the CIB"), at), outlined=outlined)
+
+    def _reading_of(self, document: Document, at: int) -> Reading:
+        records, state = self._fencing.records if self._fencing is not None else (), self._state
+        live = LiveParts(list(state.advice) if state is not None else [], fencing_views(records))
+        read_only = "" if state is None or state.quorate else "this part of the cluster has no quorum"
+        return Reading(document, self.contact.node, at, zone_here(), live=live, read_only=read_only, cluster=state)
+
+    def _read_soon(self) -> None:
+        self._subscribe()
+        self._reading = asyncio.ensure_future(self._engine.run(self._sent.catch_up))
+
+    def _refusal(self, text: str, advice: str) -> Failure:
+        """What is known of a cluster that is not read."""
+        told = [advice]
+        if (state := self._state) is not None:
+            quorum = "with" if state.quorate else "without"
+            told.append(f"There are {', '.join(state.members)}, {quorum} quorum; DC: {state.dc or 'none'}.")
+            told += state.advice
+        return Failure(
+            exit_codes.UNAVAILABLE, text, (*told, *(each.text for each in self.news.latest(int(time.time()))))
+        )
+
+
+def _lasting(state: ClusterState) -> ClusterState:
+    """Without what changes with every change of the CIB."""
+    return replace(state, id=0, cib_version=(0, 0, 0))

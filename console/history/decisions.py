@@ -1,0 +1,130 @@
+"""A decision of the past, read again: what was to be done, and everything that led to it."""
+
+from __future__ import annotations
+
+import re
+
+from msgspec import Struct
+
+from cib.disk.archives import HEAD_BYTES, head_of
+from cib.errors import CibError
+from console.history.cache import FileCache
+from console.history.node_archive import Missing, NodeArchive
+from console.history.pictures import picture_of
+from console.history.timeline import TimelineFilter, story_of, together
+from console.history.versions import number_of
+from crmsh.ground.errors import did_you_mean
+from crmsh.ground.failure import Failure
+from crmsh.ground.packing import plain_name
+from crmsh.history.commits import configuration_in, read_document, words_between
+from crmsh.history.kept_file import KeptFile
+from crmsh.history.timeline import Happening, Kind
+from crmsh.simulation.plans import plan
+from ipc import exit_codes
+
+_AROUND_S = 30
+"""So far from its input the log's account of a decision is looked for."""
+CAUSES: tuple[Kind, ...] = ("change", "failure", "fencing", "node")
+LED_S_MAX, LED_MAX = 600, 8
+"""So far back causes are looked for, and so many are told."""
+_KIND = re.compile(r"pe-(?:input|warn|error)-")
+
+
+class Planned(Struct, frozen=True):
+    """One thing that was to be done."""
+
+    text: str
+    resource: str = ""
+    """Empty: it is about a node."""
+
+
+class Decision(Struct, frozen=True):
+    """What was decided, and what came of it. Times in seconds since the epoch."""
+
+    id: str
+    """NODE:NAME of the kept input."""
+    node: str
+    """The DC of that time."""
+    at: int
+    plans: list[Planned]
+    happening: Happening | None
+    """What the log says of it; null: nothing."""
+    led_to_it: list[Happening]
+    """What had happened since the decision before, in its order: mostly the cause."""
+    changed: list[str]
+    """What had been changed in the configuration since the decision before."""
+    version: str
+    """Of the configuration that it went by."""
+    before: str
+    """The decision before and the one after it, where they are kept."""
+    after: str
+    resources: list[str]
+    """What can be asked for."""
+    nodes: list[str]
+    missing: list[Missing]
+
+
+def input_of(archive: NodeArchive, name: str) -> KeptFile:
+    """The kept input that is meant by its name or number. Raises Failure."""
+    named = [file for file in archive.inputs if plain_name(file.name) == name]
+    numbered = [file for file in archive.inputs if _KIND.sub("", plain_name(file.name)) == name]
+    if found := named or numbered:
+        return found[0]
+    near = did_you_mean(name, [plain_name(file.name) for file in archive.inputs])
+    raise Failure(exit_codes.NO_SUCH, f"{archive.node} has not kept decision '{name}'{near}")
+
+
+def decision_of(archive: NodeArchive, name: str, memory: FileCache) -> Decision:
+    """All about one. Raises Failure."""
+    file = input_of(archive, name)
+    place = archive.inputs.index(file)
+    older = archive.inputs[place + 1] if place + 1 < len(archive.inputs) else None
+    newer = archive.inputs[place - 1] if place else None
+    picture = picture_of(archive, file, memory)
+    own, (summary, status) = _id(archive, file), (picture.summary, picture.glance)
+    around = TimelineFilter(file.changed_at - _AROUND_S, file.changed_at + _AROUND_S, ("transition",))
+    told = next((one for one in story_of(archive, around, memory).happenings if one.transition == own), None)
+    return Decision(
+        id=own,
+        node=archive.node,
+        at=picture.at,
+        plans=[
+            *(Planned(f"fence {node.name}" + (f" ({node.reason})" if node.reason else "")) for node in summary.nodes),
+            *(Planned(plan(change), change.resource) for change in summary.resources),
+        ],
+        happening=told,
+        led_to_it=_led_to(archive, older, told.at if told is not None else file.changed_at + 1, memory),
+        changed=_changed(older, file),
+        version=head_of(read_document(file, HEAD_BYTES)).version,
+        before=_id(archive, older) if older is not None else "",
+        after=_id(archive, newer) if newer is not None else "",
+        resources=[view.id for view in status.resources if not view.internal],
+        nodes=[node.name for node in status.nodes],
+        missing=[],
+    )
+
+
+def _led_to(archive: NodeArchive, before: KeptFile | None, until: float, memory: FileCache) -> list[Happening]:
+    """The last things that somebody did, or that failed, between two decisions."""
+    since = max(before.changed_at if before is not None else 0, until - LED_S_MAX)
+    wanted = TimelineFilter(since, until + 0.001, CAUSES)
+    found = together([story_of(archive, wanted, memory)], wanted).happenings
+    if before is not None:  # it went by some of these changes itself
+        known = number_of(head_of(read_document(before, HEAD_BYTES)).version)
+        found = [one for one in found if not one.version or number_of(one.version) > known]
+    return found[:LED_MAX][::-1]
+
+
+def _id(archive: NodeArchive, file: KeptFile) -> str:
+    return f"{archive.node}:{plain_name(file.name)}"
+
+
+def _changed(before: KeptFile | None, now: KeptFile) -> list[str]:
+    """Nothing where the one before is not kept, or can't be read."""
+    if before is None:
+        return []
+    try:
+        heads = [head_of(read_document(file, HEAD_BYTES)).version for file in (before, now)]
+        return [] if heads[0] == heads[1] else list(words_between(configuration_in(before), configuration_in(now)))
+    except (Failure, CibError):
+        return []

@@ -1,0 +1,99 @@
+"""A report to download: what a visitor may read of a time, in the form of `crm report`, without secrets."""
+
+from __future__ import annotations
+
+import io
+import os
+import tarfile
+from collections.abc import Iterable, Iterator, Sequence
+
+from msgspec import Struct
+
+from console.history.node_archive import Missing, NodeArchive
+from console.history.time_range import written
+from crmsh.ground.failure import Failure
+from crmsh.ground.packing import packed
+from crmsh.history.commits import read_document
+from crmsh.history.kept_file import KeptFile
+from crmsh.history.source import INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, zone_name
+from crmsh.report.masking import Masking
+from ipc import exit_codes
+
+LOG_BYTES_MAX = 8 << 20
+"""Of one node the newest part of the time."""
+DOCUMENTS_BYTES_MAX = 8 << 20
+"""Of one kind and node the newest ones."""
+MISSING = "missing.txt"
+
+
+class ReportPart(Struct, frozen=True):
+    """The directory of one node as a packed tar file, and what it lacks."""
+
+    node: str
+    content: bytes
+    missing: list[Missing]
+
+
+def part_of(archive: NodeArchive, since: float, until: float, current: bytes = b"") -> ReportPart:
+    """What a node has kept of a time. `current`: the document that it has now, if any. Raises Failure."""
+    masking = Masking()
+    window, missing = written(archive, since, until, most=LOG_BYTES_MAX)
+    if window.since > since:
+        missing.append(Missing(archive.node, "its log is longer than a report from here", window.since))
+    log = "".join(f"{masking.text(entry.line)}\n" for entry in window.entries)
+    files = [(LOG_NAMES[0], log.encode(), until), (ZONE_FILE, zone_name(os.environ.get("TZ", "")).encode(), until)]
+    if current:
+        files.append(("cib.xml", masking.document(current), until))
+    files += _documents(INPUTS, archive.inputs, since, until)
+    # Each version is compared with the one before it, so that the last one from before belongs to it.
+    older = next((file.changed_at for file in archive.versions if file.changed_at < since), since)
+    files += _documents(VERSIONS, [] if archive.masked else archive.versions, older, until)
+    return ReportPart(archive.node, _packed((f"{archive.node}/{name}", data, at) for name, data, at in files), missing)
+
+
+def _documents(
+    directory: str, files: Sequence[KeptFile], since: float, until: float
+) -> Iterator[tuple[str, bytes, float]]:
+    """Documents of that time, the newest first, as many as there is room for."""
+    size, masking = 0, Masking()
+    for file in files:
+        if not since <= file.changed_at <= until:
+            continue
+        try:
+            data = packed(masking.document(read_document(file)), file.name)
+        except Failure:
+            continue  # it is damaged, or was written over at this moment
+        size += len(data)
+        if size > DOCUMENTS_BYTES_MAX:
+            return
+        yield f"{directory}/{file.name}", data, file.changed_at
+
+
+def whole(parts: Sequence[ReportPart], missing: Iterable[Missing], name: str, at: float) -> bytes:
+    """The parts of all nodes in one packed directory of this name. Raises Failure."""
+    lacking = [*missing, *(one for part in parts for one in part.missing)]
+    told = "".join(f"{one.node}: {one.why}\n" for one in lacking)
+    notes = [(f"{name}/{MISSING}", told.encode(), at)] if told else []
+    return _packed((*notes, *((f"{name}/{path}", data, when) for part in parts for path, data, when in _files(part))))
+
+
+def _files(part: ReportPart) -> Iterator[tuple[str, bytes, float]]:
+    """What another node sent; only what is in a directory of its own name."""
+    try:
+        with tarfile.open(fileobj=io.BytesIO(part.content)) as archive:
+            for member in archive:
+                content = archive.extractfile(member) if member.isfile() else None
+                if content is not None and member.name.startswith(f"{part.node}/") and ".." not in member.name:
+                    yield member.name, content.read(), member.mtime
+    except (tarfile.TarError, OSError, EOFError) as error:
+        raise Failure(exit_codes.DATA_ERROR, f"the part of {part.node} can't be read: {error}") from None
+
+
+def _packed(files: Iterable[tuple[str, bytes, float]]) -> bytes:
+    written = io.BytesIO()
+    with tarfile.open(fileobj=written, mode="w:gz", compresslevel=6) as archive:
+        for name, data, at in files:
+            member = tarfile.TarInfo(name)
+            member.size, member.mtime, member.mode = len(data), int(at), 0o600
+            archive.addfile(member, io.BytesIO(data))
+    return written.getvalue()

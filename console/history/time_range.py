@@ -1,0 +1,30 @@
+"""What a node wrote in a time: its log, and what its console has in the journal, as one."""
+
+from __future__ import annotations
+
+from heapq import merge
+
+from msgspec.structs import replace
+
+from console.history.node_archive import Missing, NodeArchive
+from crmsh.ground.failure import Failure
+from crmsh.history.log_window import WINDOW_BYTES, Window, newest
+from ipc import exit_codes
+
+
+def written(
+    archive: NodeArchive, since: float, until: float, *, most: int = WINDOW_BYTES, everything: bool = True
+) -> tuple[Window, list[Missing]]:
+    """The entries by time, and what can't be read. Raises Failure where that is the log."""
+    try:
+        window = newest(archive.logs, archive.node, since, until, archive.zone, most=most, everything=everything)
+    except OSError as error:
+        raise Failure(
+            exit_codes.NO_INPUT, f"the log of {archive.node} can't be read: {error.strerror or 'it took too long'}"
+        ) from None
+    missing = [] if archive.logs else [Missing(archive.node, "there is no log of it")]
+    try:
+        own = newest(archive.console, archive.node, window.since, until, archive.zone, most=most, everything=everything)
+    except (Failure, OSError):
+        return window, missing  # without systemd nobody keeps it; what was changed is in the log as well
+    return replace(window, entries=[*merge(window.entries, own.entries, key=lambda entry: entry.at)]), missing

@@ -1,0 +1,138 @@
+"""The orders that take back one change of the configuration, or go back to a version with all that came later."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from msgspec import Struct
+
+from cib.errors import CibError
+from console.actions.orders import Order, OrderKind, Tell
+from console.actions.without_status import WithoutStatus
+from console.history.versions import Version
+from crmsh.actions.editing import read_copy
+from crmsh.actions.taking_back import contested, in_the_way, take_back, with_today_s_secrets
+from crmsh.backend import Backend
+from crmsh.configuration.commit import commit
+from crmsh.configuration.versions import take_document
+from crmsh.ground.failure import Failure
+from crmsh.language.secret_values import MASK
+from ipc import exit_codes
+
+TAKE_BACK, GO_BACK = "version.take-back", "version.go-back"
+"""Actions whose name is that of a version."""
+KEPT_MAX, KEPT_CHARACTERS_MAX = 50, 32 << 20
+"""So many versions are kept for orders, and no more than that; whoever is later asks for his again."""
+NAMED_MAX = 20
+
+
+class Documents(Struct, frozen=True):
+    """What a version came of, and what it is: both without a status, as XML."""
+
+    version: Version
+    before: str
+    """Empty: nothing is kept of the time before."""
+    after: str
+    masked: bool = False
+    """They come from another node, which keeps its secrets."""
+    hidden: list[str] = []
+    """Of these it has changed what is masked."""
+
+
+class InTheWay(Struct, frozen=True):
+    """An object that was changed again since, so that a change can't be taken back by itself."""
+
+    object: str
+    by: list[Version]
+    """The later versions that name it, the newest first; empty: none does."""
+
+
+def clashes(found: Documents, current: bytes, later: Sequence[Version]) -> list[InTheWay]:
+    """What keeps a change from being taken back. Raises Failure."""
+    if not found.before:
+        return []
+    before, after = _texts(found, current)
+    try:
+        names = [name for clash in in_the_way(current, before, after) for name in contested(clash)]
+    except CibError as error:
+        raise Failure(error.rc, error.text, error.details) from None
+    return [InTheWay(name, [one for one in later if _is_about(one, name)]) for name in names]
+
+
+def _is_about(version: Version, name: str) -> bool:
+    word = re.compile(rf"(?<![\w.-]){re.escape(name)}(?![\w.-])")
+    return any(word.search(each) for each in version.changed)
+
+
+def _texts(found: Documents, current: bytes) -> tuple[bytes, bytes]:
+    before, after = found.before.encode(), found.after.encode()
+    if found.masked:
+        return with_today_s_secrets(before, current), with_today_s_secrets(after, current)
+    return before, after
+
+
+class Undoing:
+    """Makes orders for versions that their users have looked at; the desk asks it by them."""
+
+    def __init__(self) -> None:
+        self._known: dict[tuple[str, str], tuple[Documents, tuple[Version, ...]]] = {}
+
+    def keep(self, user: str, found: Documents, later: Sequence[Version]) -> None:
+        """Let a user give orders about a version. `later`: what was changed after it."""
+        self._known.pop((user, found.version.version), None)
+        self._known[user, found.version.version] = found, tuple(later)
+        while len(self._known) > KEPT_MAX or (len(self._known) > 1 and self._size() > KEPT_CHARACTERS_MAX):
+            self._known.pop(next(iter(self._known)), None)
+
+    def _size(self) -> int:
+        return sum(len(found.before) + len(found.after) for found, _ in self._known.values())
+
+    def kind(self, order: Order, user: str) -> OrderKind:
+        """See `Desk`. Raises Failure where the user has not looked at that version lately."""
+        known = self._known.get((user, order.name))
+        if known is None:
+            text = f"version '{order.name}' has to be looked at first: it is at /history/versions/{order.name}"
+            raise Failure(exit_codes.NO_SUCH, text)
+        found, later = known
+        return _taking_back(found) if order.action == TAKE_BACK else _going_back(found, later)
+
+
+def _taking_back(found: Documents) -> OrderKind:
+    version = found.version
+    if not found.before:
+        text = f"what was before version {version.version} is not kept any more, so that nothing can be taken back"
+        raise Failure(exit_codes.NO_SUCH, text)
+    if found.masked and found.hidden:
+        text = f"a password of {', '.join(found.hidden)} was changed with it, and only {version.kept_by[0]} knows it"
+        raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text, ("Take it back in the console of that node.",))
+
+    def work(backend: Backend, order: Order, tell: Tell) -> None:
+        backend = WithoutStatus(backend)
+        take_back(backend, *_texts(found, backend.read()))
+        if version.skipped:
+            tell(f"With it goes all that was changed between version {version.followed} and {version.version}.")
+
+    about = ", ".join(version.changed[:3]) or "the change"
+    return OrderKind("Take back this change", f"Take back: {about} (version {{}})", "", work)
+
+
+def _going_back(found: Documents, later: Sequence[Version]) -> OrderKind:
+    def work(backend: Backend, order: Order, tell: Tell) -> None:
+        backend = WithoutStatus(backend)
+        data = found.after.encode()
+        if found.masked:
+            data = with_today_s_secrets(data, backend.read())
+            if f'"{MASK}"'.encode() in data:
+                text = "it has passwords that are not in force any more, and only its own node knows them"
+                raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
+        copy = read_copy(backend)
+        take_document(copy, data, f"version {found.version.version}")
+        commit(copy, backend)
+        for one in later[:NAMED_MAX]:
+            who = f" by {one.user}" if one.user else ""
+            tell(f"Taken back with it: {', '.join(one.changed) or 'a change without a name'}{who} ({one.version})")
+        if len(later) > NAMED_MAX:
+            tell(f"And {len(later) - NAMED_MAX} more.")
+
+    return OrderKind("Go back to this version", "Go back to version {}", "", work)

@@ -1,0 +1,94 @@
+"""`pacekeeper console`: the web console of this node, until it is ended.
+
+systemd runs it as `pacekeeper-console`. It does not depend on the cluster, which may be down.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import os
+import pwd
+import signal
+import socket
+import sys
+from contextlib import suppress
+
+from console.privileged.process import PrivilegedProcess, say
+from console.privileged.serving import Serving, path_of, peer_of, proxy_of
+from crmd.remote_access.files import UnusableFile
+from ipc.directories import NodeDirectories
+from ipc.note import Note
+
+PORT = 7630
+"""That of Hawk."""
+USER, NOBODY = "pacekeeper-web", "nobody"
+
+
+def main(arguments: list[str] | None = None) -> int:
+    """Serve until SIGTERM; return the exit status."""
+    parser = argparse.ArgumentParser(
+        prog="pacekeeper console", description="The web console of this node, until it is ended."
+    )
+    parser.add_argument("--port", type=int, default=PORT, help="0: any that is free")
+    parser.add_argument("--address", default="", help="the one at which browsers are waited for; else all")
+    parser.add_argument("--user", help=f"the account without rights that serves the pages: {USER}, else {NOBODY}")
+    parser.add_argument(
+        "--behind", type=proxy_of, metavar="ADDRESS",
+        help="of a proxy, which is believed when it says for whom it asks",
+    )  # fmt: skip
+    parser.add_argument("--at", type=path_of, metavar="/PATH", help="below which the proxy has the console")
+    parser.add_argument("--node", default=socket.gethostname(), help="as for 'heartbeat start'; else the host's name")
+    parser.add_argument(
+        "--peer", type=peer_of, action="append", default=[], metavar="NODE=ADDRESS",
+        help="where the console of a node is, if its name does not lead there",
+    )  # fmt: skip
+    options = parser.parse_args(arguments)
+    user = options.user or _usual_user()
+    try:
+        # Who is not root has no rights that he could give up.
+        account = pwd.getpwnam(user) if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
+        listener = _listen(options.address, options.port)
+        reached = options.behind or "", options.at or "", dict(options.peer)
+        serving = Serving(account.pw_uid, account.pw_gid, options.node, *reached)
+        privileged = PrivilegedProcess(NodeDirectories.from_environment(), listener, serving)
+    except KeyError:
+        return _refuse(f"there is no user '{user}': 'crm console enable' makes {USER}; --user names another")
+    except (OSError, OverflowError) as error:
+        return _refuse(f"port {options.port} can't be opened: {getattr(error, 'strerror', None) or error}")
+    except UnusableFile as error:
+        return _refuse(str(error))
+    with suppress(KeyboardInterrupt):
+        asyncio.run(_until_terminated(privileged))
+    return 0
+
+
+def _usual_user() -> str:
+    """Without systemd nobody has made ours."""
+    try:
+        return pwd.getpwnam(USER).pw_name
+    except KeyError:
+        return NOBODY
+
+
+def _listen(address: str, port: int) -> socket.socket:
+    if address or not socket.has_dualstack_ipv6():
+        family = socket.AF_INET6 if ":" in address else socket.AF_INET
+        return socket.create_server((address, port), family=family)
+    return socket.create_server(("", port), family=socket.AF_INET6, dualstack_ipv6=True)
+
+
+def _refuse(text: str) -> int:
+    say(Note("error", "console.not_started", text))
+    return 1
+
+
+async def _until_terminated(privileged: PrivilegedProcess) -> None:
+    task = asyncio.create_task(privileged.run())
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, task.cancel)
+    with suppress(asyncio.CancelledError):
+        await task
+
+
+if __name__ == "__main__":
+    sys.exit(main())

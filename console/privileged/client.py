@@ -1,0 +1,174 @@
+"""What the process without rights asks the privileged process by. The only thing that it has been given is this
+socket."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+from collections.abc import Callable
+from typing import Literal
+
+import msgspec
+
+from console.privileged.messages import (
+    BYTES_MAX,
+    Answer,
+    AskName,
+    AskRegister,
+    Check,
+    Connect,
+    End,
+    Enter,
+    LoggedIn,
+    LogIn,
+    LogOut,
+    Named,
+    Question,
+    Read,
+    ReadAuthority,
+    Refused,
+    Switch,
+    UseToken,
+)
+
+WAITING_MAX = 64
+Make = Callable[[int], Question]
+"""Makes a question with its number."""
+Told = tuple[Answer, int | None]
+"""An answer, and the descriptor that came with it."""
+_answers: msgspec.msgpack.Decoder[Answer] = msgspec.msgpack.Decoder(Answer)
+
+
+class KeeperGone(Exception):
+    """The privileged process has ended, and so has this process to."""
+
+
+class PrivilegedClient:
+    """Questions over one socket, each with its answer."""
+
+    def __init__(self, channel: socket.socket) -> None:
+        """To be made within the event loop."""
+        channel.setblocking(False)
+        self._channel = channel
+        self._last = 0
+        self._waiting: dict[int, asyncio.Future[Told]] = {}
+        self._room = asyncio.Semaphore(WAITING_MAX)
+        self._sending = asyncio.Lock()
+        self.gone = asyncio.Event()
+        asyncio.get_running_loop().add_reader(channel, self._receive)
+
+    async def enter(self, word: str, address: str, *, looks_only: bool = False) -> LoggedIn | Refused:
+        """See `Enter`."""
+        return _about_session(await self._ask(lambda number: Enter(number, word, address, looks_only)))
+
+    async def log_in(self, user: str, password: str, address: str, *, looks_only: bool = False) -> LoggedIn | Refused:
+        """See `LogIn`."""
+        return _about_session(await self._ask(lambda number: LogIn(number, user, password, address, looks_only)))
+
+    async def use_token(self, secret: str, address: str) -> LoggedIn | Refused:
+        """See `UseToken`."""
+        return _about_session(await self._ask(lambda number: UseToken(number, secret, address)))
+
+    async def switch(self, token: str, *, looks_only: bool) -> LoggedIn | Refused:
+        """See `Switch`."""
+        return _about_session(await self._ask(lambda number: Switch(number, token, looks_only)))
+
+    async def check(self, token: str) -> LoggedIn | Refused:
+        """See `Check`."""
+        return _about_session(await self._ask(lambda number: Check(number, token)))
+
+    async def log_out(self, token: str) -> None:
+        """See `LogOut`."""
+        await self._ask(lambda number: LogOut(number, token))
+
+    async def connect(self, token: str, address: str) -> socket.socket | Refused:
+        """See `Connect`."""
+        found = _handed(await self._ask(lambda number: Connect(number, token, address)))
+        return socket.socket(fileno=found) if isinstance(found, int) else found
+
+    async def read(self, token: str, kind: str, name: str) -> int | Refused:
+        """See `Read`. The descriptor is the caller's."""
+        return _handed(await self._ask(lambda number: Read(number, token, kind, name)))
+
+    async def register(self, token: str) -> int | Refused:
+        """See `AskRegister`. The descriptor is the caller's."""
+        return _handed(await self._ask(lambda number: AskRegister(number, token)))
+
+    async def end(self, token: str, kind: Literal["session", "token"], name: str) -> Refused | None:
+        """See `End`. None: it has ended."""
+        answer, _ = await self._ask(lambda number: End(number, token, kind, name))
+        return answer if isinstance(answer, Refused) else None
+
+    async def authority(self) -> int | Refused:
+        """See `ReadAuthority`. The descriptor is the caller's."""
+        return _handed(await self._ask(ReadAuthority))
+
+    async def cluster_name(self) -> str:
+        """See `AskName`."""
+        answer, _ = await self._ask(AskName)
+        return answer.cluster if isinstance(answer, Named) else ""
+
+    async def _ask(self, make: Make) -> Told:
+        async with self._room:
+            self._last += 1
+            number = self._last
+            question = msgspec.msgpack.encode(make(number))
+            if len(question) > BYTES_MAX:
+                return Refused(number, "That is too long"), None
+            future: asyncio.Future[Told] = asyncio.get_running_loop().create_future()
+            self._waiting[number] = future
+            try:
+                await self._send(question)
+                return await future
+            finally:
+                del self._waiting[number]
+
+    async def _send(self, question: bytes) -> None:
+        """One after the other: the loop knows one who waits for room in a socket."""
+        async with self._sending:
+            if self.gone.is_set():
+                raise KeeperGone
+            try:
+                await asyncio.get_running_loop().sock_sendall(self._channel, question)
+            except OSError:
+                raise KeeperGone from None
+
+    def _receive(self) -> None:
+        try:
+            data, descriptors, _, _ = socket.recv_fds(self._channel, BYTES_MAX, 1)
+        except BlockingIOError:
+            return
+        except OSError:
+            data, descriptors = b"", []
+        if not data:
+            self._end()
+            return
+        descriptor = descriptors[0] if descriptors else None
+        answer = _answers.decode(data)
+        future = self._waiting.get(answer.id)
+        if future is not None and not future.done():
+            future.set_result((answer, descriptor))
+        elif descriptor is not None:
+            os.close(descriptor)  # whoever asked has gone
+
+    def _end(self) -> None:
+        asyncio.get_running_loop().remove_reader(self._channel)
+        self.gone.set()
+        for future in self._waiting.values():
+            if not future.done():
+                future.set_exception(KeeperGone())
+
+
+def _about_session(told: Told) -> LoggedIn | Refused:
+    assert isinstance(told[0], LoggedIn | Refused), "questions about sessions are answered so"
+    return told[0]
+
+
+def _handed(told: Told) -> int | Refused:
+    """The descriptor that was asked for, or why there is none."""
+    answer, descriptor = told
+    if isinstance(answer, Refused):
+        return answer
+    assert descriptor is not None, "it comes with every other answer to such a question"
+    return descriptor

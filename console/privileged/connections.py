@@ -1,0 +1,120 @@
+"""Connections to the controller that act for a user who is logged in, and that end when he no longer is."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import select
+import socket
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+from cib.tree.xml import parse
+from console.privileged.read_only import pass_reading
+from console.privileged.sessions import LoginSession
+from crmd.client import Client
+from crmd.client_errors import ClientError
+from crmd.messages import ActFor, Done, Failed
+from crmd.wire import MalformedClientMessage, decode_reply, encode
+from ipc import exit_codes
+from ipc.blocking import DaemonUnreachable, FramedSocket
+
+CONNECTIONS_MAX = 256
+PROGRAM = "console"
+"""How the CIB and the log name what users change by it."""
+ANSWER_S = 10.0
+NAME_KEPT_S, NAME_WAIT_S = 10.0, 1.0
+"""Everybody may ask for the cluster's name: the controller is asked so seldom, and waited for so long."""
+
+
+class Connections:
+    """What was handed out. The other process has the same sockets, so that ending one here ends it there."""
+
+    def __init__(self, controller: Path) -> None:
+        self._controller = controller
+        self._given: list[tuple[LoginSession, socket.socket]] = []
+        self._passing: set[asyncio.Task[None]] = set()
+        self._name, self._name_at = "", -math.inf
+        self._naming = asyncio.Lock()
+
+    async def cluster_name(self) -> str:
+        """As the controller has told it last; empty: it has none."""
+        async with self._naming:
+            if time.monotonic() - self._name_at > NAME_KEPT_S:
+                with suppress(ClientError, OSError):
+                    self._name = await asyncio.to_thread(self._ask_name)
+                self._name_at = time.monotonic()
+        return self._name
+
+    def _ask_name(self) -> str:
+        """Raises ClientError and OSError."""
+        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connected:
+            connected.settimeout(NAME_WAIT_S)
+            connected.connect(str(self._controller))
+            options = Client(lambda: FramedSocket(connected), NAME_WAIT_S).query(section="crm_config")
+        pair = parse(options, "the CIB").find(".//nvpair[@name='cluster-name']")
+        return pair.get("value", "") if pair is not None else ""
+
+    async def make(self, session: LoginSession, address: str) -> socket.socket:
+        """A connection that can do what this user may, or see it, if the session only looks. Raises ClientError."""
+        if len(self._given) >= CONNECTIONS_MAX:
+            raise ClientError(exit_codes.TRY_AGAIN, f"{CONNECTIONS_MAX} connections are open, and there can't be more")
+        connected = await asyncio.to_thread(self._connect, session.user, address)
+        if session.looks_only:
+            controller, (ours, connected) = connected, socket.socketpair()
+            task = asyncio.create_task(pass_reading(ours, controller))
+            self._passing.add(task)
+            task.add_done_callback(self._passing.discard)
+        self._given.append((session, connected))
+        return connected
+
+    def _connect(self, user: str, address: str) -> socket.socket:
+        """It takes up to ANSWER_S for each step."""
+        connected = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        try:
+            connected.settimeout(ANSWER_S)
+            connected.connect(str(self._controller))
+            framed = FramedSocket(connected)
+            framed.send(encode(ActFor(0, user, PROGRAM, address)))
+            answer = decode_reply(framed.receive())
+        except (OSError, MalformedClientMessage) as error:
+            connected.close()
+            reason = getattr(error, "strerror", None) or str(error)
+            raise ClientError(exit_codes.DISCONNECT, str(DaemonUnreachable(self._controller, reason))) from error
+        if not isinstance(answer, Done):
+            connected.close()
+            text = answer.text if isinstance(answer, Failed) else f"it answered with {type(answer).__name__}"
+            raise ClientError(exit_codes.TRY_AGAIN, text)
+        connected.settimeout(None)
+        return connected
+
+    def look(self, may_stay: Callable[[LoginSession], bool]) -> None:
+        """End those whose login does not hold any more, and forget those that have ended."""
+        for session, connected in self._given:
+            if not may_stay(session):
+                _end(connected)
+        self._given = [(session, connected) for session, connected in self._given if not _is_over(connected)]
+
+    def end_all(self) -> None:
+        """The other process is gone."""
+        for _, connected in self._given:
+            _end(connected)
+            connected.close()
+        self._given.clear()
+
+
+def _end(connected: socket.socket) -> None:
+    with suppress(OSError):  # the controller was faster
+        connected.shutdown(socket.SHUT_RDWR)
+
+
+def _is_over(connected: socket.socket) -> bool:
+    """Whether either side has ended it; then it is closed."""
+    poll = select.poll()
+    poll.register(connected, select.POLLRDHUP)
+    over = bool(poll.poll(0))
+    if over:
+        connected.close()
+    return over

@@ -1,0 +1,190 @@
+"""Answers the process without rights, and believes nothing that it says beyond what it can show."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+import time
+from collections.abc import Callable
+from contextlib import suppress
+
+import msgspec
+
+from console.privileged.connections import Connections
+from console.privileged.logins import People
+from console.privileged.messages import (
+    BYTES_MAX,
+    Answer,
+    AskName,
+    Enter,
+    LoggedIn,
+    LogIn,
+    Named,
+    Opened,
+    Question,
+    ReadAuthority,
+    Refused,
+    UseToken,
+)
+from console.privileged.register import Certificate
+from console.privileged.session_answers import SessionAnswers
+from crmd.remote_access.files import CA
+from crmd.remote_access.limits import AddressLimits, block_of
+from crmd.remote_access.session import WRONG_LOGIN_PAUSE_S, PasswordCheck
+from ipc.counted_notes import CountedNotes
+from ipc.directories import NodeDirectories
+from ipc.note import Level, Note
+from ipc.units import Milliseconds
+
+QUESTIONS_MAX = 100
+"""So many are answered at the same time."""
+_questions: msgspec.msgpack.Decoder[Question] = msgspec.msgpack.Decoder(Question)
+_WRONG = "The user or the password is wrong"
+_USED = "This address was used already, or is too old"
+_OLD_TOKEN = "This token does not hold: it has ended, was revoked, or its user is gone"
+
+
+class SocketQuestions:
+    """What is asked over one socket."""
+
+    def __init__(
+        self,
+        people: People,
+        connections: Connections,
+        directories: NodeDirectories,
+        note: Callable[[Note], None],
+        certificate: Callable[[], Certificate | None] = lambda: None,
+    ) -> None:
+        self._people, self._connections = people, connections
+        self._authority = directories.remote / CA
+        self._known = SessionAnswers(people, connections, directories, note, certificate)
+        self._note = note
+        self._counted = CountedNotes(note)
+        self._check = PasswordCheck(os.urandom(32))
+        self._limits = AddressLimits()
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    async def answer(self, channel: socket.socket) -> None:
+        """Until the other side is gone, or talks nonsense."""
+        loop = asyncio.get_running_loop()
+        channel.setblocking(False)
+        while data := await loop.sock_recv(channel, BYTES_MAX):
+            try:
+                question = _questions.decode(data)
+            except msgspec.DecodeError as error:
+                self._say("error", "console.nonsense", f"what serves the pages sent nonsense: {error}")
+                return
+            if len(self._tasks) >= QUESTIONS_MAX:
+                _send(channel, Refused(question.id, "Too much is asked at once: try again", "wait", 1), None)
+                continue
+            task = asyncio.create_task(self._one(channel, question))
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)
+
+    async def _one(self, channel: socket.socket, question: Question) -> None:
+        answer, descriptor = await self._answer(question)
+        _send(channel, answer, descriptor)
+        if isinstance(answer, Opened) and descriptor is not None:
+            os.close(descriptor)
+
+    async def _answer(self, question: Question) -> tuple[Answer, int | None]:
+        """With what comes along."""
+        now = int(time.time())
+        match question:
+            case Enter():
+                return await self._enter(question, now), None
+            case LogIn():
+                return await self._log_in(question, now), None
+            case UseToken():
+                return self._use_token(question, now), None
+            case AskName():
+                return Named(question.id, await self._connections.cluster_name()), None
+            case ReadAuthority():
+                try:
+                    return Opened(question.id), os.open(self._authority, os.O_RDONLY | os.O_CLOEXEC)
+                except OSError as error:
+                    return Refused(question.id, f"{self._authority}: {error.strerror}", "missing"), None
+            case _:
+                return await self._known.answer(question, now)
+
+    async def _enter(self, asked: Enter, now: int) -> LoggedIn | Refused:
+        if wait := self._wait_s(asked.address):
+            return _too_early(asked, wait)
+        self._attempt(asked.address)
+        token = self._people.enter(asked.word, now, looks_only=asked.looks_only)
+        if token is None:
+            return Refused(asked.id, _USED)
+        return self._logged_in(asked.id, token, asked.address, now)
+
+    async def _log_in(self, asked: LogIn, now: int) -> LoggedIn | Refused:
+        if wait := self._wait_s(asked.address):
+            return _too_early(asked, wait)
+        self._attempt(asked.address)
+        if not await self._check.matches(self._people.users, asked.user, asked.password):
+            user = asked.user[:64]
+            self._say("warning", "console.refused", "a login was refused", user=user, address=asked.address)
+            await asyncio.sleep(WRONG_LOGIN_PAUSE_S)
+            return Refused(asked.id, _WRONG)
+        token = self._people.log_in(asked.user, now, looks_only=asked.looks_only)
+        return self._logged_in(asked.id, token, asked.address, now)
+
+    def _use_token(self, asked: UseToken, now: int) -> LoggedIn | Refused:
+        """A wrong one does not count as an attempt: nobody guesses it, and a program that goes on with an old one would
+        lock out the people behind its address."""
+        token = self._people.use_token(asked.secret, now)
+        session = self._people.holds(token, now) if token is not None else None
+        if token is None or session is None:
+            text = f"a token was refused that does not hold, from {asked.address}"
+            self._counted.tell(_block(asked.address), Note("warning", "console.refused", text))
+            return Refused(asked.id, _OLD_TOKEN)
+        text = f"a program uses the console by a token of {session.user}"
+        self._say("notice", "console.logged_in", text, session=session.id, address=asked.address)
+        return self._known.logged_in(asked.id, session, token, asked.address)
+
+    def _logged_in(self, number: int, token: str, address: str, now: int) -> LoggedIn | Refused:
+        session = self._people.holds(token, now)
+        if session is None:  # the users changed at this moment
+            return Refused(number, _WRONG)
+        self._limits.logged_in(_block(address), session.user)
+        self._limits.logged_out(session.user)  # only connections of another kind are counted there
+        text = f"{session.user} logged in"
+        self._say("notice", "console.logged_in", text, session=session.id, address=address)
+        return self._known.logged_in(number, session, token, address)
+
+    def _attempt(self, address: str) -> None:
+        """It counts as a wrong one until it was right: many at once are no way around the limit."""
+        self._limits.refused(_block(address), _now_ms())
+
+    def _wait_s(self, address: str) -> int:
+        wait_ms = self._limits.wait_ms(_block(address), _now_ms())
+        return wait_ms // 1000 + 1 if wait_ms else 0
+
+    def _say(self, level: Level, event: str, text: str, **fields: str) -> None:
+        self._note(Note(level, event, text, dict(fields)))
+
+
+def _too_early(asked: Enter | LogIn, wait_s: int) -> Refused:
+    text = f"Too many attempts came from {asked.address}: try again in {wait_s} s"
+    return Refused(asked.id, text, "wait", wait_s)
+
+
+def _send(channel: socket.socket, answer: Answer, descriptor: int | None) -> None:
+    descriptors = [descriptor] if descriptor is not None else []
+    try:
+        socket.send_fds(channel, [msgspec.msgpack.encode(answer)], descriptors)
+    except OSError:
+        with suppress(OSError):  # it does not read, or is gone: the conversation is over
+            channel.shutdown(socket.SHUT_RDWR)
+
+
+def _block(address: str) -> str:
+    """What counts as one address; whatever else is said for one counts together."""
+    try:
+        return block_of(address)
+    except ValueError:
+        return ""
+
+
+def _now_ms() -> Milliseconds:
+    return Milliseconds(int(time.monotonic() * 1000))

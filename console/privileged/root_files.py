@@ -1,0 +1,137 @@
+"""What only root may read on a node, and whoever may read the whole CIB reads in the console: logs and old documents.
+
+A name is that of a regular file right in its directory, as `list` tells it; nothing else is opened, and no link is
+followed. What the console itself wrote has no file: it comes from the journal.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import stat
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import msgspec
+
+from cib.disk.archives import ARCHIVE
+from console.privileged import journal
+from console.privileged.other_clusters import FILE as CLUSTERS
+from console.privileged.other_clusters import other_clusters
+from crmsh.history.source import INPUTS, log_of
+from ipc.directories import NodeDirectories
+
+LIST = "list"
+"""The kind that tells the names of another one."""
+CONSOLE, JOURNAL = "console", "journal"
+"""The kind of what the console itself wrote, and the only name there."""
+JOURNAL_HOLDS_S = 5.0
+_ROTATED = r"(?:[.-]\d[\d-]*)?(?:\.(?:gz|bz2|xz))?"
+_INPUT = re.compile(r"pe-(?:input|warn|error)-\d+(?:\.(?:bz2|gz|xz))?")
+
+
+class ListedFile(msgspec.Struct, frozen=True):
+    """One file, as a list tells of it."""
+
+    name: str
+    size: int
+    changed_at: int
+    """In seconds since the epoch."""
+
+
+class NoSuchFile(Exception):
+    """There is nothing of this kind and name; the text says what was expected."""
+
+
+class RootFiles:
+    """The files of one node."""
+
+    def __init__(self, directories: NodeDirectories) -> None:
+        self._directories = directories
+        self._said = float("-inf"), b""
+        """What the journal had, and when it was read."""
+
+    def open(self, kind: str, name: str) -> int:
+        """A descriptor for reading. Raises NoSuchFile.
+
+        Of `log`, `input` and `archive` it is the file of that name, of `console` the `journal`; of `list` it is a JSON
+        array of `ListedFile`, the newest first, of the kind that is named; of `clusters` one of `OtherCluster`.
+        """
+        if kind == LIST:
+            return in_memory(msgspec.json.encode(sorted(self._all(name), key=lambda each: -each.changed_at)))
+        if (kind, name) == (CONSOLE, JOURNAL):
+            return self._journal()
+        if kind == CLUSTERS:
+            try:
+                return in_memory(msgspec.json.encode(other_clusters(self._directories.remote / CLUSTERS)))
+            except ValueError as error:
+                raise NoSuchFile(str(error)) from None
+        directory, names = self._place(kind)
+        if names.fullmatch(name) is None:
+            raise NoSuchFile(f"'{name}' is no name of the kind '{kind}'")
+        descriptor = _open(directory, name)
+        if descriptor is None:
+            raise NoSuchFile(f"there is no {kind} '{name}' on this node any more")
+        return descriptor
+
+    def _journal(self) -> int:
+        """Many pages may ask for it at once, and each time another program would be run. Raises NoSuchFile."""
+        read_at, said = self._said
+        if time.monotonic() - read_at > JOURNAL_HOLDS_S:
+            try:
+                said = journal.lines()
+            except OSError as error:
+                raise NoSuchFile(f"the journal can't be read: {error.strerror}") from None
+            self._said = time.monotonic(), said
+        return in_memory(said)
+
+    def _place(self, kind: str) -> tuple[Path, re.Pattern[str]]:
+        """The directory of a kind, and what names it has there. Raises NoSuchFile."""
+        places = self._directories
+        match kind:
+            case "log":
+                log = log_of(places)
+                return log.parent, re.compile(re.escape(log.name) + _ROTATED)
+            case "input":
+                return places.state / INPUTS, _INPUT
+            case "archive":
+                return places.cib, ARCHIVE
+            case _:
+                raise NoSuchFile(f"there is no kind '{kind}': expected log, input, archive, {CONSOLE} or {LIST}")
+
+    def _all(self, kind: str) -> Iterator[ListedFile]:
+        directory, names = self._place(kind)
+        try:
+            with os.scandir(directory) as entries:
+                for entry in entries:
+                    if names.fullmatch(entry.name) is not None and entry.is_file(follow_symlinks=False):
+                        status = entry.stat(follow_symlinks=False)
+                        yield ListedFile(entry.name, status.st_size, int(status.st_mtime))
+        except FileNotFoundError:
+            return  # nothing was kept yet, or it was removed at this moment
+        except OSError as error:
+            raise NoSuchFile(f"{directory} can't be read: {error.strerror}") from None
+
+
+def _open(directory: Path, name: str) -> int | None:
+    """A regular file. What else may have that name is neither waited for nor followed."""
+    try:
+        descriptor = os.open(directory / name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
+    except OSError:
+        return None
+    if stat.S_ISREG(os.fstat(descriptor).st_mode):
+        return descriptor
+    os.close(descriptor)
+    return None
+
+
+def in_memory(content: bytes) -> int:
+    """A file without a name, to be read from its beginning."""
+    written = os.memfd_create("list")
+    try:
+        with open(written, "wb", closefd=False) as file:
+            file.write(content)
+        return os.open(f"/proc/self/fd/{written}", os.O_RDONLY | os.O_CLOEXEC)
+    finally:
+        os.close(written)

@@ -1,0 +1,135 @@
+"""What all addresses about drafts have in common."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable
+from functools import wraps
+from typing import TypeVar
+from weakref import WeakKeyDictionary
+
+from starlette.requests import Request
+from starlette.responses import HTMLResponse, Response
+from starlette.routing import Route
+
+from console.actions.kinds import Order
+from console.actions.order_queue import OrderQueue, Shown
+from console.drafts.agents import KnownAgents
+from console.drafts.draft import Draft, DraftedConfiguration
+from console.drafts.review import DraftProblem, agents_in, problems_of
+from console.drafts.store import Drafts, order_to_apply
+from console.drafts.views import DraftView, told
+from console.engine import Engine
+from console.picture import Picture
+from console.web.confirming import Confirming
+from console.web.heads import Head
+from console.web.pages import render
+from console.web.problems import path_of, problem
+from console.web.request_context import context_of
+from crmsh.ground.errors import LanguageError
+from crmsh.ground.failure import Failure
+from crmsh.language.objects import AgentSpec
+from ipc import exit_codes
+
+Result = TypeVar("Result")
+STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}
+"""Whatever else is refused: 422."""
+PLACE = "/drafts"
+
+
+class DraftContext:
+    """Drafts, who knows agents, and how drafts are agreed to."""
+
+    def __init__(self, engine: Engine, head: Head, drafts: Drafts, order_queue: OrderQueue) -> None:
+        self.engine, self.head, self.drafts = engine, head, drafts
+        self.order_queue = order_queue
+        self.agreeing = Confirming(engine, order_queue)
+        self.agents = KnownAgents()
+        self._checked: WeakKeyDictionary[Draft, tuple[tuple[DraftedConfiguration, float], list[DraftProblem]]] = (
+            WeakKeyDictionary()
+        )
+        """What was found wrong last, and what was looked at then."""
+
+    def route(self, address: str, work: Callable[[Request], Awaitable[Response]], *methods: str) -> Route:
+        """An address of ours; without methods it is only looked at. What is refused says why."""
+
+        @wraps(work)
+        async def answer(request: Request) -> Response:
+            try:
+                return await work(request)
+            except (Failure, LanguageError) as error:
+                if isinstance(error, Failure) and error.rc == exit_codes.DISCONNECT:
+                    raise  # there is no cluster to be told of
+                first, *more = reasons(error)
+                return problem(path_of(request), status_of(error), first[:1].upper() + first[1:], "\n".join(more))
+
+        return Route(address, answer, methods=methods or ["GET"])
+
+    async def run(self, request: Request, work: Callable[[Picture], Result]) -> Result:
+        """Do something with what the visitor sees of the cluster."""
+        watcher = context_of(request).watcher
+        return await self.engine.run(lambda: work(watcher.picture()))
+
+    async def know(self, request: Request, wanted: Callable[[Picture], Iterable[AgentSpec]]) -> None:
+        """Have the agents asked that the next answer tells of."""
+        await self.agents.know(await self.run(request, wanted), context_of(request).connect)
+
+    async def know_draft(self, request: Request) -> None:
+        """The same for all agents of a draft."""
+        await self.know(request, lambda picture: agents_in(self.view(request, picture)[1]))
+
+    def draft(self, request: Request) -> Draft:
+        """The draft that the address names. Raises Failure."""
+        return self.drafts.find(request.path_params["draft"], context_of(request).user)
+
+    def view(self, request: Request, picture: Picture) -> tuple[Draft, DraftedConfiguration]:
+        """The same, and what it makes of the configuration in force."""
+        draft = self.draft(request)
+        return draft, draft.view(picture.copy.base)
+
+    def told(self, request: Request, picture: Picture) -> DraftView:
+        """All of it, as values."""
+        draft, view = self.view(request, picture)
+        return told(draft, view, self.problems(request, picture), self.drafts.others(draft.user))
+
+    def problems(self, request: Request, picture: Picture) -> list[DraftProblem]:
+        """What is wrong with it, errors first."""
+        draft, view = self.view(request, picture)
+        looked_at = view, self.agents.since
+        known = self._checked.get(draft)
+        if known is None or known[0] != looked_at:
+            found = problems_of(view, self.agents, live=picture.reading.live is not None)
+            known = self._checked[draft] = looked_at, found
+        return known[1]
+
+    async def effects(self, request: Request, within_s: float) -> Shown | None:
+        """What the cluster would do, and what agrees to it; None: that is not known yet.
+
+        Raises Failure where it can't be applied.
+        """
+        order = await self.run(request, lambda picture: self._order(request, picture))
+        return await self.agreeing.shown(context_of(request), order, within_s)
+
+    def _order(self, request: Request, picture: Picture) -> Order:
+        draft, view = self.view(request, picture)
+        if view.clashes:
+            names = ", ".join(clash.name for clash in view.clashes)
+            raise Failure(exit_codes.TRY_AGAIN, f"somebody else has changed {names} as well: decide about that first")
+        if not view.names:
+            raise Failure(exit_codes.USAGE, "nothing differs from the configuration in force")
+        return order_to_apply(draft)
+
+    def page(
+        self, request: Request, picture: Picture, template: str, status: int = 200, **values: object
+    ) -> HTMLResponse:
+        """A page of ours."""
+        return HTMLResponse(render(template, place=PLACE, **self.head(picture, request), **values), status)
+
+
+def reasons(error: Failure | LanguageError) -> list[str]:
+    """Why something was refused, the sentence first."""
+    return [error.text, *error.details] if isinstance(error, Failure) else [str(error), *error.pointer()]
+
+
+def status_of(error: Failure | LanguageError) -> int:
+    """The same as HTTP has it."""
+    return STATUS.get(error.rc, 422) if isinstance(error, Failure) else 422

@@ -1,0 +1,223 @@
+"""The screen 'History': what the cluster did and who changed it, told by all nodes; taking a change back."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from datetime import datetime, timedelta
+from urllib.parse import urlencode
+
+import msgspec
+from starlette.requests import Request
+from starlette.responses import HTMLResponse, RedirectResponse, Response
+from starlette.routing import Route
+
+from console.answers.events import events
+from console.engine import Engine
+from console.history.undoing import GO_BACK, TAKE_BACK, Undoing
+from console.picture import Picture
+from console.web.acting import Head
+from console.web.asked_time import frame_in, kinds_in
+from console.web.cluster_history import HistoryPlace
+from console.web.history import HistoryAnswers, ReportDownload
+from console.web.pages import render
+from console.web.problems import API, problem
+from console.web.request_context import context_of
+from crmsh.ground.failure import Failure
+from crmsh.history.timeline import KINDS
+from ipc import exit_codes
+
+HISTORY = "/history"
+FRAMES = (("1h", "hour"), ("12h", "12 hours"), ("24h", "24 hours"), ("7d", "week"))
+"""Time frames that are chosen by one click."""
+VIEWS = (("everything", ""), ("what went wrong", "failure,fencing,node,trouble"), ("who changed what", "change"))
+"""And what of them."""
+NO_FILES = (exit_codes.INSUFFICIENT_PRIVILEGES, exit_codes.UNIMPLEMENTED)
+"""Nothing but the status tells this visitor what was."""
+_STATUS = {
+    exit_codes.NO_SUCH: 404,
+    exit_codes.USAGE: 400,
+    exit_codes.INSUFFICIENT_PRIVILEGES: 403,
+    exit_codes.UNIMPLEMENTED: 404,
+}
+_EVENTS_MAX = 200
+
+Asked = Callable[[Request], Awaitable[object]]
+Values = dict[str, object]
+
+
+class Past:
+    """Its pages, and the same for programs."""
+
+    def __init__(self, engine: Engine, head: Head, undoing: Undoing) -> None:
+        """`undoing`: makes the orders that are given here, for the desk."""
+        self._engine, self._head = engine, head
+        self._history = HistoryAnswers(engine, undoing)
+
+    def routes(self) -> list[Route]:
+        """For the application."""
+        asked, decision = self._history, "/transitions/{decision}"
+        return [
+            Route(HISTORY, self._story),
+            Route(f"{HISTORY}/log", self._page("history_log.html", self._lines)),
+            Route(f"{HISTORY}/versions", self._page("history_versions.html", self._versions)),
+            Route(f"{HISTORY}/versions/{{version}}", self._page("history_version.html", self._changes)),
+            Route(f"{HISTORY}{decision}", self._page("history_transition.html", self._decision)),
+            Route(f"{HISTORY}{decision}/why", _chosen),
+            Route(f"{HISTORY}{decision}/{{resource:path}}", self._page("history_then.html", self._then)),
+            Route(f"{API}v1/report", self._report),
+            _data("/history", asked.story),
+            _data("/log", asked.lines),
+            _data("/transitions", self._transitions),
+            _data(decision, asked.decision),
+            _data(f"{decision}/explanation/{{resource:path}}", asked.then),
+            _data("/versions", asked.versions),
+            _data("/versions/{version}/changes", asked.changes),
+            _data("/versions/{version}/documents", asked.documents),
+        ]
+
+    async def makers(self, request: Request) -> Values:
+        """What the first page tells of the past."""
+        return {"makers": await self._history.makers(request)}
+
+    def _page(self, template: str, make: Callable[[Request], Awaitable[Values]]) -> Callable[..., Awaitable[Response]]:
+        async def show(request: Request) -> Response:
+            try:
+                return await self._show(request, template, await make(request))
+            except Failure as error:
+                return _refusal(request, error)
+
+        return show
+
+    async def _show(self, request: Request, template: str, values: Values) -> Response:
+        def make() -> Response:
+            picture = context_of(request).watcher.picture()
+            return HTMLResponse(render(template, place=HISTORY, **{**self._head(picture, request), **values}))
+
+        return await self._engine.run(make)
+
+    async def _story(self, request: Request) -> Response:
+        place = await self._history.place(request)
+        values: Values = {"story": None, "why_not": "", "events": [], **_asked(request, place)}
+        try:
+            values["story"] = await self._history.story(request)
+        except Failure as error:
+            if error.rc not in NO_FILES:
+                return _refusal(request, error)
+            values["why_not"] = error.text
+            values["events"] = await self._engine.run(lambda: _operations(context_of(request).watcher.picture()))
+        return await self._show(request, "history.html", values)
+
+    async def _lines(self, request: Request) -> Values:
+        place = await self._history.place(request)
+        since, until = frame_in(request, place)
+        return {
+            "found": await self._history.lines(request),
+            "since": since,
+            "until": until,
+            "begin": _local(since, place) if since else "",
+            "end": _local(until, place),
+            "node": request.query_params.get("node", ""),
+            "everything": bool(request.query_params.get("all")),
+            "nodes": place.nodes,
+        }
+
+    async def _versions(self, request: Request) -> Values:
+        return {"found": await self._history.versions(request)}
+
+    async def _changes(self, request: Request) -> Values:
+        found = await self._history.changes(request)
+        orders = {order.action: order for order in found.orders}
+        return {"found": found, "take_back": orders.get(TAKE_BACK), "go_back": orders.get(GO_BACK)}
+
+    async def _decision(self, request: Request) -> Values:
+        return {"found": await self._history.decision(request)}
+
+    async def _then(self, request: Request) -> Values:
+        return {"found": await self._history.then(request)}
+
+    async def _report(self, request: Request) -> Response:
+        try:
+            found = await self._history.report(request)
+        except Failure as error:
+            return _refusal(request, error)
+        if not isinstance(found, ReportDownload):
+            return Response(msgspec.json.encode(found), media_type="application/json")
+        headers = {"content-disposition": f'attachment; filename="{found.name}"'}
+        return Response(found.content, media_type="application/gzip", headers=headers)
+
+    async def _transitions(self, request: Request) -> Values:
+        """The time line without all else."""
+        story = await self._history.story(request)
+        told = [one for one in story.happenings if one.kind == "transition"]
+        return {"transitions": told, "since": story.since, "more": story.more, "missing": story.missing}
+
+
+def _asked(request: Request, place: HistoryPlace) -> Values:
+    """What the form of the time line shows."""
+    since, until = frame_in(request, place)
+    given = request.query_params
+    return {
+        "since": since,
+        "until": until,
+        "begin": _local(since, place) if since else "",
+        "end": _local(until, place) if given.get("until") else "",
+        "kinds": KINDS,
+        "chosen": kinds_in(given.getlist("kind")),
+        "text": given.get("text", ""),
+        "frames": FRAMES,
+        "night": _last_night(place),
+        "frame": given.get("since", "") if not given.get("until") else "",
+        "views": [(words, kinds_in([kinds]), kinds) for words, kinds in VIEWS],
+        "filter": _given(request, "kind", "text"),
+        "time": _given(request, "since", "until"),
+    }
+
+
+def _last_night(place: HistoryPlace) -> tuple[int, int]:
+    """From six in the evening to eight in the morning; the one that goes on, or the last."""
+    now = datetime.fromtimestamp(place.now, place.zone)
+    evening = now.replace(hour=18, minute=0, second=0, microsecond=0) - timedelta(days=now.hour < 18)
+    return int(evening.timestamp()), int((evening + timedelta(hours=14)).timestamp())
+
+
+def _given(request: Request, *names: str) -> str:
+    """A part of the address, for links that change the rest; behind a '&' where there is any."""
+    found = [(name, value) for name, value in request.query_params.multi_items() if name in names and value]
+    return f"&{urlencode(found)}" if found else ""
+
+
+def _local(at: float, place: HistoryPlace) -> str:
+    """As a field for a time has it."""
+    return datetime.fromtimestamp(int(at), place.zone).strftime("%Y-%m-%dT%H:%M:%S")
+
+
+def _operations(picture: Picture) -> object:
+    return events(picture.status, limit=_EVENTS_MAX)
+
+
+async def _chosen(request: Request) -> Response:
+    """From a form to the address of what was chosen in it."""
+    given, decision = request.query_params, request.path_params["decision"]
+    node = given.get("node", "")
+    address = f"{HISTORY}/transitions/{_part(decision)}/{_part(given.get('resource', ''))}"
+    return RedirectResponse(address + (f"?{urlencode({'node': node})}" if node else ""), 303)
+
+
+def _part(name: str) -> str:
+    return urlencode({"": name})[1:].replace("+", "%20")
+
+
+def _data(address: str, answer: Asked) -> Route:
+    async def tell(request: Request) -> Response:
+        try:
+            found = await answer(request)
+        except Failure as error:
+            return _refusal(request, error)
+        return Response(msgspec.json.encode(found), media_type="application/json")
+
+    return Route(f"{API}v1{address}", tell)
+
+
+def _refusal(request: Request, error: Failure) -> Response:
+    text = error.text[:1].upper() + error.text[1:]
+    return problem(request.scope["path"], _STATUS.get(error.rc, 503), text, "\n".join(error.details))

@@ -1,0 +1,83 @@
+"""Takes connections from a port: how many there are counts before TLS begins, and before anything is read."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import socket
+
+from uvicorn import Server
+
+from console.web.connection_limits import Caller, ConnectionLimits
+from console.web.server import PatientProtocol
+from crmd.remote_access.limits import block_of
+
+HANDSHAKE_S = 10.0
+SHUTDOWN_S = 1.0
+PAUSE_S = 0.1
+"""When no descriptor is left for another connection."""
+_HEAD_BYTES = 16 << 10
+_HOST = re.compile(rb"\r\nhost: *([\w.:\[\]-]{1,260})\r\n", re.IGNORECASE)
+
+
+async def let_callers_in(listener: socket.socket, server: Server, callers: ConnectionLimits) -> None:
+    """Hand each connection to a server that runs without a port of its own, until cancelled."""
+    listener.setblocking(False)
+    loop = asyncio.get_running_loop()
+    greeting: set[asyncio.Task[None]] = set()
+    while True:
+        try:
+            accepted, address = await loop.sock_accept(listener)
+        except OSError:
+            await asyncio.sleep(PAUSE_S)
+            continue
+        caller = callers.comes(block_of(str(address[0])))
+        if caller is None:
+            accepted.close()
+            continue
+        task = asyncio.create_task(_greet(accepted, server, caller))
+        greeting.add(task)
+        task.add_done_callback(greeting.discard)
+
+
+async def _greet(accepted: socket.socket, server: Server, caller: Caller) -> None:
+    """Have the server answer; TLS has to begin within a time."""
+    config = server.config
+    protocol = PatientProtocol(config, server.server_state, {}, caller=caller)
+    loop = asyncio.get_running_loop()
+    try:
+        if config.ssl is None:
+            await loop.connect_accepted_socket(lambda: protocol, accepted)
+        elif await _speaks_plainly(accepted):
+            await _lead_to_https(accepted)
+            caller.leaves()
+            accepted.close()
+        else:
+            await loop.connect_accepted_socket(
+                lambda: protocol, accepted, ssl=config.ssl,
+                ssl_handshake_timeout=HANDSHAKE_S, ssl_shutdown_timeout=SHUTDOWN_S,
+            )  # fmt: skip
+    except OSError:
+        caller.leaves()
+        accepted.close()
+
+
+async def _speaks_plainly(accepted: socket.socket) -> bool:
+    """Whether a request comes in the place of TLS. Raises OSError, also where nothing comes in time."""
+    loop, readable = asyncio.get_running_loop(), asyncio.Event()
+    loop.add_reader(accepted, readable.set)
+    try:
+        await asyncio.wait_for(readable.wait(), HANDSHAKE_S)
+    finally:
+        loop.remove_reader(accepted)
+    return accepted.recv(1, socket.MSG_PEEK).isalpha()
+
+
+async def _lead_to_https(accepted: socket.socket) -> None:
+    """To the first page at the same name. Raises OSError."""
+    loop = asyncio.get_running_loop()
+    host = _HOST.search(await loop.sock_recv(accepted, _HEAD_BYTES))
+    head = b"307 Temporary Redirect\r\nLocation: https://%s/" % host[1] if host is not None else b"400 Bad Request"
+    body = b"This console speaks https:// only.\n"
+    rest = b"Content-Type: text/plain\r\nConnection: close\r\nContent-Length: %d" % len(body)
+    await asyncio.wait_for(loop.sock_sendall(accepted, b"HTTP/1.1 %s\r\n%s\r\n\r\n%s" % (head, rest, body)), SHUTDOWN_S)

@@ -1,0 +1,72 @@
+"""Who is let in to a console that one person has started for himself: whoever has the word that it printed."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Callable
+from http.cookies import CookieError, SimpleCookie
+
+from starlette.requests import Request
+from starlette.responses import RedirectResponse, Response
+
+from console.picture import Watcher
+from console.web.problems import path_of, problem
+from console.web.request_context import RequestContext
+from crmsh.backend import Backend
+
+ENTER = "/enter/"
+"""Before the word."""
+_BROWSERS_MAX = 20
+"""So many are remembered; the first of more has to enter again."""
+
+
+class OwnAuthenticator:
+    """Words that count once, and the browsers that came in by them."""
+
+    def __init__(self, watcher: Watcher, name: str, tell: Callable[[str], None]) -> None:
+        """`name`: of the cookie, which all servers of a machine see. `tell` gets each new word."""
+        backend = watcher.backend
+
+        async def connect() -> Backend:
+            assert backend is not None
+            return backend
+
+        self._visitor = RequestContext(watcher, connect=connect if backend is not None else None)
+        self._name, self._tell = name, tell
+        self._known: list[str] = []
+        self._word = ""
+        self._renew()
+
+    async def let_in(self, request: Request) -> RequestContext | Response:
+        """See `Entrance`."""
+        path = path_of(request)
+        if path.startswith(ENTER) and request.method == "GET":
+            cookie = self._enter(path.removeprefix(ENTER))
+            if cookie is not None:
+                return RedirectResponse("/", 303, {"set-cookie": cookie})
+            return problem(path, 403, "This address was used already", "The terminal of 'crm console' has a new one.")
+        given = cookie_of(request, self._name).encode()
+        if any(secrets.compare_digest(given, one.encode()) for one in self._known):
+            return self._visitor
+        return problem(path, 403, "Not let in", "Open the address that 'crm console' has printed in its terminal.")
+
+    def _renew(self) -> None:
+        self._word = secrets.token_urlsafe(18)
+        self._tell(self._word)
+
+    def _enter(self, word: str) -> str | None:
+        """The cookie for whoever has the word, which is of no use from then on; None for everybody else."""
+        if not secrets.compare_digest(word.encode(), self._word.encode()):
+            return None
+        self._known = [*self._known, secrets.token_urlsafe(32)][-_BROWSERS_MAX:]
+        self._renew()
+        return f"{self._name}={self._known[-1]}; Path=/; HttpOnly; SameSite=Lax"
+
+
+def cookie_of(request: Request, name: str) -> str:
+    """What a browser keeps for us under this name; empty: nothing."""
+    try:
+        given = SimpleCookie(request.headers.get("cookie", "")).get(name)
+    except CookieError:
+        return ""
+    return given.value if given is not None else ""

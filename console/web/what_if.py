@@ -1,0 +1,138 @@
+"""The addresses of the screen 'What if': what would follow, on a copy.
+
+All that is supposed is in the address, so that an answer can be kept and sent; the server remembers nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from urllib.parse import urlencode
+
+import msgspec
+from starlette.exceptions import HTTPException
+from starlette.requests import Request
+from starlette.responses import HTMLResponse, RedirectResponse, Response
+from starlette.routing import Route
+
+from console.actions.slow_answers import Asking
+from console.engine import Engine
+from console.picture import Picture
+from console.web.bodies import body_of
+from console.web.confirming import PATIENCE_S
+from console.web.heads import Head
+from console.web.pages import render
+from console.web.problems import API, problem
+from console.web.request_context import RequestContext, context_of
+from console.what_if.consequences import Supposed, suppose
+from console.what_if.steps import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Supposition, parse
+from crmsh.ground.failure import Failure
+from ipc import exit_codes
+
+PLACE = "/what-if"
+PROGRAM_S = 100.0
+"""A program waits so long for the answer."""
+_BYTES_MAX = 64 << 10
+_STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.TIMEOUT: 504}
+"""Whatever else is refused: 422."""
+_KNOWN = ("step", "lost", "explain", "kind", "name", "becomes", "task", "node")
+
+
+class Question(msgspec.Struct, forbid_unknown_fields=True):
+    """What a program asks."""
+
+    steps: tuple[Supposition, ...]
+    explain: str = ""
+
+
+class Supposing:
+    """Its pages, and the same for programs."""
+
+    def __init__(self, engine: Engine, head: Head) -> None:
+        self._engine, self._head = engine, head
+        self._asking = Asking(engine, Supposed)
+
+    def routes(self) -> list[Route]:
+        """For the application."""
+        return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._tell, methods=["POST"])]
+
+    async def _show(self, request: Request) -> Response:
+        query = request.query_params
+        unknown = sorted(set(query) - set(_KNOWN))
+        if unknown:
+            raise HTTPException(400, f"'{unknown[0]}' can't be supposed: expected {', '.join(_KNOWN)}")
+        visitor, explain = context_of(request), query.get("explain", "").strip()
+        try:
+            steps = [parse(words) for words in query.getlist("step")]
+            added = _added(request)
+            if added:
+                return RedirectResponse(address([*steps, *added], explain), 303)
+            found = await self._find(visitor, steps, explain, PATIENCE_S)
+        except Failure as error:
+            return await self._page(
+                request, error=error, steps=(), supposed=None, explain=explain, status=_status(error)
+            )
+        return await self._page(request, error=None, steps=steps, supposed=found, explain=explain, again=found is None)
+
+    async def _find(
+        self, visitor: RequestContext, steps: Sequence[Supposition], explain: str, within_s: float
+    ) -> Supposed | None:
+        def prepare() -> Callable[[], Supposed]:
+            return partial(suppose, visitor.watcher.picture(), steps, explain)
+
+        return await self._asking.find((visitor.user, (*steps, explain)), prepare, within_s)
+
+    async def _page(self, request: Request, *, status: int = 200, **values: object) -> Response:
+        def make() -> str:
+            picture = context_of(request).watcher.picture()
+            known = {**_choices(picture), **values}
+            return render("what-if.html", place=PLACE, **self._head(picture, request), **known)
+
+        return HTMLResponse(await self._engine.run(make), status)
+
+    async def _tell(self, request: Request) -> Response:
+        try:
+            asked = msgspec.json.decode(await body_of(request, _BYTES_MAX), type=Question)
+        except msgspec.MsgspecError as error:
+            raise HTTPException(400, f"The request can't be read: {error}") from None
+        try:
+            found = await self._find(context_of(request), asked.steps, asked.explain, PROGRAM_S)
+            if found is None:
+                raise Failure(exit_codes.TIMEOUT, f"the answer was not found within {PROGRAM_S:g} s")
+        except Failure as error:
+            return problem(request.url.path, _status(error), error.text, "\n".join(error.details))
+        return Response(msgspec.json.encode(found), media_type="application/json")
+
+
+def address(steps: Sequence[Supposition], explain: str = "") -> str:
+    """The page that tells what follows from these."""
+    given = [("step", step.words) for step in steps] + ([("explain", explain)] if explain else [])
+    return f"{PLACE}?{urlencode(given)}" if given else PLACE
+
+
+def _added(request: Request) -> list[Supposition]:
+    """What is to come to the steps: a link names a node that is lost, a form each part of one step."""
+    given = {name: value.strip() for name, value in request.query_params.items() if name not in ("step", "explain")}
+    lost = given.pop("lost", "")
+    steps = [Supposition("node", LOST, lost)] if lost else []
+    if given:
+        words = " ".join(given.get(name, "") for name in ("kind", "name", "task", "becomes", "node"))
+        steps.append(parse(words))
+    return steps
+
+
+def _choices(picture: Picture) -> dict[str, object]:
+    """What the forms offer."""
+    status = picture.glance
+    return {
+        "nodes": [node.name for node in status.nodes],
+        "tickets": [ticket.id for ticket in status.tickets],
+        "resources": sorted({each.id for view in status.resources for each in view.primitives()}),
+        "becomes": {"node": list(NODES), "quorum": list(QUORUM), "ticket": list(TICKETS), "operation": list(RESULTS)},
+        "tasks": TASKS,
+        "address": address,
+    }
+
+
+def _status(error: Failure) -> int:
+    return _STATUS.get(error.rc, 422)

@@ -1,0 +1,193 @@
+"""What the cluster would do, how it would be afterwards, and whether anything would be missing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from cib.document import Document
+from console.picture import Picture
+from console.what_if.steps import LOST, STEPS_MAX, Supposition, put_in
+from crmsh.ground.failure import Failure
+from crmsh.simulation.explanation import text_lines
+from crmsh.simulation.plans import BLOCKED
+from crmsh.simulation.reach import out_of_reach
+from crmsh.simulation.status_copy import StatusCopy
+from crmsh.status.finding import RISK, WELL, WRONG
+from crmsh.status.model import ClusterStatus, ResourceView
+from ipc import exit_codes
+
+ROUNDS_MAX = 10
+"""After so many decisions a cluster that has still something to do is left as it is."""
+
+
+class BeforeAfter(Struct, frozen=True):
+    """A resource or node, now and then."""
+
+    name: str
+    before: str
+    after: str
+    is_missing: bool = False
+    """It runs now, and would not."""
+
+
+class Supposed(Struct, frozen=True):
+    """The answer."""
+
+    sentence: str
+    level: str
+    """well: nothing would be missing; risk: it would, until somebody does something; wrong: it would."""
+    steps: tuple[Supposition, ...]
+    against: tuple[str, ...]
+    """What speaks against it, in sentences."""
+    deeds: tuple[str, ...]
+    """What the cluster would do, in its order."""
+    resources: tuple[BeforeAfter, ...]
+    """Those that would be elsewhere or otherwise."""
+    nodes: tuple[BeforeAfter, ...]
+    explanation: tuple[str, ...] = ()
+    """Why the resource that was asked about would then be where it is."""
+
+
+def suppose(picture: Picture, steps: Sequence[Supposition], explain: str = "") -> Supposed:
+    """What would follow. `explain`: a resource. Raises Failure for what can't be meant."""
+    if len(steps) > STEPS_MAX:
+        raise Failure(exit_codes.USAGE, f"at most {STEPS_MAX} steps can be put in, found {len(steps)}")
+    now, reading = picture.glance, picture.reading
+    copy = StatusCopy(reading.name, reading.document.to_bytes())
+    for step in steps:
+        put_in(copy, picture.copy, step)
+    deeds = _carried_out(copy) if steps else []
+    after = Picture(replace(reading, document=Document.from_bytes(copy.document), live=None, state=None))
+    then = after.glance
+    resources = tuple(_resources(now, then))
+    missing = [each.name for each in resources if each.is_missing]
+    waits = _unfenced(picture, [step.name for step in steps if step.kind == "node" and step.becomes == LOST])
+    disturbed = _disturbed(now, then, steps, missing)
+    against = (
+        *(f"{name} would run nowhere" for name in missing),
+        *(f"Nothing can switch {node} off: what runs there waits until somebody says that it is off" for node in waits),
+        *([f"That is {_some(disturbed)}. With resource-stickiness services stay"] if disturbed else []),
+        *_quorum(now, then),
+    )
+    level = WRONG if missing else RISK if against else WELL
+    return Supposed(
+        sentence=_sentence(steps, missing, waits, disturbed, moved=_moves_a_service(now, resources)),
+        level=level,
+        steps=tuple(steps),
+        against=against,
+        deeds=tuple(deeds),
+        resources=resources,
+        nodes=tuple(_nodes(now, then)),
+        explanation=tuple(text_lines(after.explanation(explain))) if explain else (),
+    )
+
+
+def _carried_out(copy: StatusCopy) -> list[str]:
+    deeds: list[str] = []
+    for _ in range(ROUNDS_MAX):
+        done = [deed for deed in copy.carry_out() if not deed.endswith(BLOCKED)]
+        if not done or done == deeds[-len(done) :]:
+            break
+        deeds += done
+    return deeds
+
+
+def _sentence(
+    steps: Sequence[Supposition], missing: list[str], waits: list[str], disturbed: list[str], *, moved: bool
+) -> str:
+    if not steps:
+        return "Nothing is supposed to happen yet"
+    if missing:
+        return f"No: {_some(missing)} would run nowhere"
+    if waits:
+        return f"Not by itself: nothing can switch {', '.join(waits)} off"
+    if disturbed:
+        which = f"{len(disturbed)} services on nodes that are" if disturbed[1:] else "one service on a node that is"
+        return f"Yes, but {which} not concerned would be interrupted"
+    return f"Yes: all that runs now would go on{', some of it elsewhere' if moved else ''}"
+
+
+def _some(names: list[str]) -> str:
+    return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
+
+
+def _disturbed(now: ClusterStatus, then: ClusterStatus, steps: Sequence[Supposition], missing: list[str]) -> list[str]:
+    """Services that would leave a node of which nothing is supposed."""
+    concerned = {step.name if step.kind == "node" else step.node for step in steps}
+    if "" in concerned:
+        return []  # quorum and tickets concern all
+    later = {each.name: {part.name: part.nodes for part in each.parts} for each in then.services}
+    return [
+        service.name
+        for service in now.services
+        if service.is_served and service.name not in missing and service.name in later
+        and any(
+            (part.single or part.promoted) and concerned.isdisjoint(part.nodes)
+            and not set(part.nodes) <= set(later[service.name].get(part.name, ()))
+            for part in service.parts
+        )
+    ]  # fmt: skip
+
+
+def _unfenced(picture: Picture, lost: list[str]) -> list[str]:
+    """Those of the lost nodes that no device can switch off, as far as the configuration says."""
+    if not picture.glance.summary.fencing_enabled:
+        return []
+    unreached = out_of_reach(picture.reading.document)
+    return [node for node in lost if node in unreached]
+
+
+def _quorum(now: ClusterStatus, then: ClusterStatus) -> Iterator[str]:
+    if now.summary.coordinator.quorate and not then.summary.coordinator.quorate:
+        yield "The nodes that are left would have no quorum"
+    if not now.summary.fencing_enabled:
+        yield "Fencing is off: a node that is lost may still write to shared disks"
+
+
+def _resources(now: ClusterStatus, then: ClusterStatus) -> Iterator[BeforeAfter]:
+    later = {view.id: view for view in then.resources}
+    for view in now.resources:
+        other = later.get(view.id)
+        before, after = _where(view), _where(other) if other is not None else "nowhere"
+        if before != after and not view.internal:
+            is_missing = _is_service(view) and bool(view.running_on()) and (other is None or not _serves(view, other))
+            yield BeforeAfter(view.id, before, after, is_missing)
+
+
+def _moves_a_service(now: ClusterStatus, places: Sequence[BeforeAfter]) -> bool:
+    services = {view.id for view in now.resources if _is_service(view) and view.running_on()}
+    return any(each.name in services and not each.is_missing for each in places)
+
+
+def _is_service(view: ResourceView) -> bool:
+    """Fencing devices are used wherever they are."""
+    return not view.agent.startswith("stonith:")
+
+
+def _serves(view: ResourceView, other: ResourceView) -> bool:
+    """Whether as much of a resource runs then: all of it, of a clone any instance, and one promoted where one was."""
+    if view.kind in ("clone", "bundle"):
+        return bool(other.running_on()) and (not _promoted(view) or _promoted(other))
+    running = {each.id for each in view.primitives() if each.nodes}
+    return running <= {each.id for each in other.primitives() if each.nodes}
+
+
+def _promoted(view: ResourceView) -> bool:
+    return any(each.role == "Promoted" and each.nodes for each in view.primitives())
+
+
+def _where(view: ResourceView) -> str:
+    nodes = sorted({node.name for node in view.running_on()})
+    promoted = sorted({node.name for each in view.primitives() if each.role == "Promoted" for node in each.nodes})
+    return (", ".join(nodes) or "nowhere") + (f" (promoted on {', '.join(promoted)})" if promoted else "")
+
+
+def _nodes(now: ClusterStatus, then: ClusterStatus) -> Iterator[BeforeAfter]:
+    later = {view.name: view.state for view in then.nodes}
+    for view in now.nodes:
+        before, after = view.state, later.get(view.name, "unknown")
+        if before != after:
+            yield BeforeAfter(view.name, before, after)

@@ -1,0 +1,77 @@
+"""Trials: running a command on a copy of the CIB to say what it would do, and refusing what can't be tried.
+
+With --dry-run, in a shadow copy and on a file nothing of the running cluster changes. What goes through the session's
+backend is safe by that; this names the commands that go past it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from crmsh.caller.opening import refuse_beside_the_node
+from crmsh.levels.framework import Command, CommandError, ShellSession
+from ipc import exit_codes
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    from crmsh.shell import dry_run_backend as trials
+else:
+    trials = on_demand("crmsh.shell.dry_run_backend")
+
+_ON_MACHINES = {
+    "": "console",
+    "alert": "test",
+    "cluster": "add address adopt copy disable enable leave remove restart run start stop",
+    "configure": "rsctest",
+    "maintenance": "action",
+    "ra": "test",
+    "remote": "certificate copy delete enable password trust",
+    "sbd": "configure device purge",
+}
+"""By level, the commands that act on machines: their files, services and agents."""
+_WRITING = {"configure": "upgrade", "remote": "disable", "resource": "failcount restart", "script": "json"}
+"""Those that may write to the CIB, although -w has nothing to wait for after them."""
+
+
+def acts_at_once(level: str, command: Command) -> bool:
+    """Whether --dry-run behind a command means something, although it is none that -w waits for."""
+    return any(command.name in table.get(level, "").split() for table in (_ON_MACHINES, _WRITING))
+
+
+def is_tried(level: str, command: Command, arguments: list[str]) -> bool:
+    """Whether --dry-run runs a command on a copy of the CIB."""
+    if (level, command.name) == ("script", "json"):
+        return '"run"' in arguments[0]
+    return command.changes or (command.name in _WRITING.get(level, "").split() and arguments[1:2] != ["show"])
+
+
+def refuse_in_trial(session: ShellSession, level: str, command: Command, arguments: list[str]) -> None:
+    """Raise Failure where a command would act on machines, and nothing is meant to be touched."""
+    if command.name not in _ON_MACHINES.get(level, "").split() or _only_looks(level, command.name, arguments):
+        return
+    what = f"'{f'{level} {command.name}'.strip()}'"
+    if not session.dry_run:
+        refuse_beside_the_node(session.backend, what)
+    elif not command.changes:  # the others say what they would do
+        text = f"--dry-run shows changes of the configuration only; {what} acts on machines, and was not carried out"
+        raise CommandError(text, rc=exit_codes.UNIMPLEMENTED)
+
+
+def _only_looks(level: str, name: str, arguments: list[str]) -> bool:
+    if name == "console":
+        return arguments[0] not in ("enable", "disable", "open", "token", "certificate")
+    return (level, name, *arguments[:1]) == ("sbd", "configure", "show")
+
+
+def try_out(session: ShellSession, run: Callable[[], None]) -> None:
+    """Let something run that changes nothing, and tell what it would have changed. Raises what it raises."""
+    backend, copy = session.backend, session.copy if session.has_copy else None
+    trial = trials.DryRunBackend(backend)
+    session.backend = trial
+    try:
+        run()
+    finally:
+        session.backend = backend
+        session.keep_copy(copy)
+    session.out("\n".join(trial.lines()))

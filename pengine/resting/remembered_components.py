@@ -1,0 +1,299 @@
+"""What is remembered of components that rest, and what has to be so that they may be left out of a later decision."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import msgspec
+
+from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, base_name
+from cib.values.scalars import INFINITY, score_or
+from pengine.document.state import LocationDefinition
+from pengine.resting.components import Component, Components
+from pengine.resting.succession import Succession
+from pengine.run.leaving_instances import Departure
+from pengine.run.left_out import LeftOutResource
+from pengine.run.working import Cluster, Node, Resource, is_ban
+from pengine.status.failcounts import expected_rc
+from pengine.vocabulary import CLONE, GROUP, PRIMITIVE
+
+FRAGILE, STURDY, EVERYWHERE, LOOSE = 0, 1, 2, 3
+"""What it means for a component that a node is gone. One on which it has nothing: anything (FRAGILE), or nothing (the
+others). One with one of the instances that a clone has on every node: this instance is simply no more, if that is so
+(EVERYWHERE), or can also go without the others (LOOSE)."""
+
+
+_NONE: frozenset[int] = frozenset()
+
+
+class NodeFacts(msgspec.Struct):
+    """What a run knows of a node before anything is decided."""
+
+    index: int
+    kind: str
+    maintenance: bool
+    mode: str
+    name: str
+    online: bool
+    pending: bool
+    reset: bool
+    score: int
+    shutdown: bool
+    standby: bool
+    unclean: bool
+
+    @classmethod
+    def of(cls, node: Node) -> NodeFacts:
+        """Return what is known of the node now."""
+        return cls(*[getattr(node, name) for name in cls.__struct_fields__])
+
+    def is_remote(self) -> bool:
+        """Say whether there is a connection to it that has to be dealt with."""
+        return self.kind != "cluster"
+
+    def answers(self) -> bool:
+        """Say whether it can be asked what runs there."""
+        return self.online and not self.unclean
+
+    def usable(self) -> bool:
+        """Say whether resources may run there."""
+        return self.online and not (self.shutdown or self.unclean or self.standby or self.maintenance)
+
+
+class Rest:
+    """A component at rest.
+
+    `by_load`: it would be elsewhere, perhaps, if nodes had more or fewer resources. `strength`: FRAGILE, STURDY,
+    EVERYWHERE or LOOSE. `leaving`: the indices of nodes from which an instance of its clone still has to go.
+    `succession`: who is promoted, and who would be next.
+    """
+
+    __slots__ = ("by_load", "component", "heirs", "leaving", "left_out", "strength", "succession")
+
+    def __init__(
+        self,
+        component: Component,
+        left_out: list[LeftOutResource],
+        by_load: bool,
+        strength: int,
+        succession: Succession,
+        leaving: frozenset[int] = _NONE,
+    ) -> None:
+        self.component = component
+        self.left_out = left_out
+        self.by_load = by_load
+        self.strength = strength
+        self.succession = succession
+        self.leaving = leaving
+        self.heirs = succession.heirs(left_out[0].taken) if strength == LOOSE else _NONE
+        """The indices of nodes on which an instance is promoted in place of one that is leaving, or has left."""
+
+    @property
+    def moving(self) -> frozenset[int]:
+        """The indices of all nodes on which something has to be done."""
+        return self.leaving | self.heirs
+
+    def departure(self, order: Sequence[int]) -> Departure:
+        """Return for which instances of its clone something has to be done.
+
+        `order` is that in which the histories of nodes are read, by their indices.
+        """
+        staying = self.left_out[0].taken
+        tasks: tuple[str, ...] = ("start", "stop") if len(staying) > len(self.heirs) else ()
+        if self.succession.promoted.intersection(staying):
+            tasks = ("start", "stop", "promote", "demote")
+        return Departure(self.leaving, staying, order, self.heirs, tasks)
+
+    def without(self, gone: list[NodeFacts], *, fencing: bool) -> Rest | None:
+        """Return what it is once some nodes can't be used; None where it may not rest then.
+
+        `fencing`: whether these may have to be fenced.
+        """
+        if self.by_load or self.strength == FRAGILE:
+            return None
+        indices = {node.index for node in gone}
+        if not self.leaving and all(indices.isdisjoint(one.taken) for one in self.left_out):
+            return self
+        leaving = set(self.leaving)
+        for node in gone:
+            if node.index not in leaving and not any(node.index in one.taken for one in self.left_out):
+                continue
+            leaving.discard(node.index)
+            if self.strength < EVERYWHERE:
+                return None
+            if node.index in self.succession.promoted and (self.strength != LOOSE or not self.succession.is_settled):
+                return None
+            if not fencing and not node.online:
+                continue  # what was on a node that is off is simply no more
+            if self.strength != LOOSE or not ((node.online and not node.pending) or node.unclean):
+                return None
+            leaving.add(node.index)
+        left_out = [
+            LeftOutResource(
+                one.name, one.place, {index: count for index, count in one.taken.items() if index not in indices}
+            )
+            for one in self.left_out
+        ]
+        return Rest(self.component, left_out, self.by_load, self.strength, self.succession, frozenset(leaving))
+
+    def released(self, index: int) -> Rest:
+        """Return what it is once nothing is left of it on a node that it was leaving."""
+        leaving = self.leaving - {index}
+        return Rest(self.component, self.left_out, self.by_load, self.strength, self.succession, leaving)
+
+
+def rests_of(
+    cluster: Cluster, components: Components, known: dict[str, Rest], nodes: list[NodeFacts]
+) -> dict[str, Rest]:
+    """Return the components of a run that rest, by their names; those that are known to rest were not in it."""
+    if not _may_remember(cluster, components):
+        return {}
+    uneasy = _uneasy(cluster, components)
+    found: dict[str, Rest] = {}
+    for name, component in components.all.items():
+        if name in known or uneasy is None or name in uneasy or not component.steady:
+            continue
+        resources = [cluster.by_id.get(definition.id) for definition in component.resources]
+        members = [resource for resource in resources if resource is not None and resource.work.resting]
+        if len(members) < len(resources) or any(_is_device(resource) for resource in members):
+            continue
+        left_out = []
+        for resource in members:
+            place = (-score_or(resource.meta.get("priority")), components.positions[resource.id])
+            left_out.append(LeftOutResource(resource.id, place, cluster.taken.get(resource.id, {})))
+        by_load = any(resource.id in cluster.asked_for_load for resource in members)
+        strength = _strength(component, members, left_out[0].taken, nodes)
+        if strength == EVERYWHERE and _is_loose(cluster, members[0]):
+            strength = LOOSE
+        found[name] = Rest(component, left_out, by_load, strength, Succession(members[0]))
+    return found
+
+
+def _strength(component: Component, members: list[Resource], taken: dict[int, int], nodes: list[NodeFacts]) -> int:
+    """Say what it means for a component that a node is gone (see FRAGILE); `taken`: the places of its first member."""
+    if all(_is_sturdy(resource) for resource in members):
+        return STURDY
+    clone = members[0]
+    everywhere = (
+        len(members) == 1
+        and clone.kind == CLONE
+        and not (clone.settings.unique or clone.this_with or clone.with_this)
+        and clone.settings.clone_node_max == 1
+        and all(isinstance(constraint, LocationDefinition) for constraint in component.constraints)
+        and _has_no_dislikes(clone)
+        and all(_is_sturdy(instance) for instance in clone.children)
+        and all(node.index in taken for node in nodes if node.usable())
+    )
+    return EVERYWHERE if everywhere else FRAGILE
+
+
+def _is_loose(cluster: Cluster, clone: Resource) -> bool:
+    """Say whether one instance of a clone can go without a look at the others.
+
+    Their numbers are known only where each node has its own, and where all histories are read in one pass. Looking for
+    what has to be probed puts them into the order of their numbers.
+    """
+    return (
+        cluster.options.enable_startup_probes
+        and not (clone.settings.notify or clone.settings.ordered or cluster.options.remove_after_stop)
+        and clone.settings.clone_max == len(cluster.nodes)
+        and all(node.kind == "cluster" for node in cluster.nodes)
+    )
+
+
+def node_facts(cluster: Cluster) -> list[NodeFacts]:
+    """Return what a run knows of all nodes, to be asked before anything is decided."""
+    return [NodeFacts.of(node) for node in cluster.nodes]
+
+
+def gone_nodes(before: list[NodeFacts], now: list[NodeFacts]) -> list[NodeFacts] | None:
+    """Return the nodes that have changed, where none of them may be used now; None where others have changed.
+
+    One that has come is none of these, even if nothing may run there yet: everything has to be probed on it.
+    """
+    if [node.name for node in before] != [node.name for node in now]:
+        return None
+    gone: list[NodeFacts] = []
+    for old, new in zip(before, now, strict=True):
+        if old == new:
+            continue
+        if new.usable() or new.is_remote() or (new.answers() and not old.answers()):
+            return None
+        gone.append(new)
+    return gone
+
+
+def _is_sturdy(resource: Resource) -> bool:
+    """Say whether a resource that rests would choose the same node if there were fewer.
+
+    It would where no score in between was negative and yet no ban: whether any node is left is asked after each step.
+    """
+    return (
+        resource.kind in (PRIMITIVE, GROUP)
+        and _has_no_dislikes(resource)
+        and all(colocation.score >= INFINITY for colocation in resource.this_with)
+        and all(colocation.score >= INFINITY for colocation in resource.with_this)
+        and all(_is_sturdy(child) for child in resource.children)
+    )
+
+
+def _has_no_dislikes(resource: Resource) -> bool:
+    return all(score >= 0 or is_ban(score) for location in resource.locations for score in location.scores.values())
+
+
+def _may_remember(cluster: Cluster, components: Components) -> bool:
+    """Say whether nothing is in force that lets resources, nodes and time depend on each other in other ways."""
+    state, options = cluster.state, cluster.options
+    return not (
+        components.ambiguous
+        or state.options.has_rules
+        or state.resource_defaults.has_rules
+        or state.operation_defaults.has_rules
+        or options.shutdown_lock
+        or options.health_strategy != "none"
+        or options.priority_fencing_delay_s
+    )
+
+
+def _uneasy(cluster: Cluster, components: Components) -> set[str] | None:
+    """Return the components that rest for now only, or of which people are told something; None where that is
+    unclear."""
+    uneasy: set[str] = set()
+    for name in cluster.noted:
+        concerned = [component for item, component in components.constraints if item.id == name]
+        component_of = components.of(name)
+        if component_of is not None:
+            concerned.append(component_of.name)
+        if not concerned:
+            return None
+        uneasy.update(component for component in concerned if component is not None)
+    # What is left of something that had the name of a resource is known by the same histories.
+    namesakes = [components.of(resource.id) for resource in cluster.resources if resource.removed]
+    uneasy.update(component.name for component in namesakes if component is not None)
+    timed = {resource.base_id for resource in cluster.by_id.values() if resource.settings.failure_timeout_ms > 0}
+    if timed:
+        for name in _recently_failed(cluster, timed):
+            component_of = components.of(name)
+            if component_of is not None:
+                uneasy.add(component_of.name)
+    return uneasy
+
+
+def _recently_failed(cluster: Cluster, timed: set[str]) -> set[str]:
+    """Return those of some primitives of which any failure is recorded."""
+    failed: set[str] = set()
+    for node in cluster.nodes:
+        for attribute in node.attributes:
+            for prefix in (FAIL_COUNT, LAST_FAILURE):
+                if attribute.startswith(prefix):
+                    failed.add(base_name(attribute[len(prefix) :].partition("#")[0]))
+    for _, history, _ in cluster.histories:
+        name = base_name(history.id)
+        if name in timed and any(entry.rc != expected_rc(entry) for entry in history.entries):
+            failed.add(name)
+    return failed & timed
+
+
+def _is_device(resource: Resource) -> bool:
+    """Say whether there is a fence device in a resource: others have to know that there is one."""
+    return resource.is_fence_device or any(_is_device(child) for child in resource.children)
