@@ -13,7 +13,7 @@ from setuptools.command.bdist_wheel import bdist_wheel, get_platform
 from distutils.command.build_scripts import build_scripts  # isort: skip - setuptools brings it along
 
 sys.path.insert(0, str(Path(__file__).parent))
-from crmsh.commands import CARRIED_OUT, COMMANDS
+from host.commands import CARRIED_OUT, COMMANDS
 
 SCRIPT, SHELL, C = "crmsh/warm/pacekeeper", "crmsh/warm/launcher.sh", "crmsh/warm/launcher.c"
 

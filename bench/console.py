@@ -41,9 +41,9 @@ from console.web.guard import RequestGuard
 from console.web.own_login import ENTER, OwnAuthenticator
 from crmd.messages import AskOutline, Outline
 from crmd.serving.outline import outline
-from crmsh.status.followed_document import FollowedDocument
-from crmsh.status.live_parts import LiveParts
-from crmsh.status.recent_news import RecentNews
+from manage.status.followed_document import FollowedDocument
+from manage.status.live_parts import LiveParts
+from manage.status.recent_news import RecentNews
 from pengine.collector import paused_collector
 from pengine.explain.service_values import Service
 from pengine.explain.services import services

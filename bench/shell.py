@@ -21,11 +21,11 @@ from bench.commands import Call, calls, row
 from bench.figures import cell, machine, say, table
 from bench.generated import cluster, without
 from bench.peer import TOOLS
-from crmsh.backend import FileBackend
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from lab.namespaces.node import COMMANDS
+from manage.backend import FileBackend
 
 LOADED = 200
 TYPED = 10_000

@@ -41,12 +41,12 @@ from crmd.messages import (
     Subscribe,
 )
 from crmd.wire import MalformedClientMessage, decode_reply, encode
-from crmsh.ground.failure import Failure
-from crmsh.history.incidents import account_in
-from crmsh.status.live_parts import LiveParts, fencing_views
-from crmsh.status.sent_document import SentDocument
 from heartbeat.messages import Status
 from ipc import exit_codes, unix
+from manage.ground.failure import Failure
+from manage.history.incidents import account_in
+from manage.status.live_parts import LiveParts, fencing_views
+from manage.status.sent_document import SentDocument
 from pengine.explain.service_values import Service
 from pengine.local_zone import zone_here
 

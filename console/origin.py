@@ -18,15 +18,15 @@ from cib.document import Document
 from cib.errors import CibError
 from crmd.incidents.records import Incident
 from crmd.messages import ClusterState
-from crmsh.backend import Backend, FileBackend
-from crmsh.ground.failure import Failure
-from crmsh.ground.packing import read_file
-from crmsh.history.kept_inputs import kept_input, kept_inputs
-from crmsh.history.source import HistorySource, NodeLogs, open_source
-from crmsh.status.live_parts import LiveParts
-from crmsh.status.news import News
 from heartbeat.messages import Status
 from ipc import exit_codes
+from manage.backend import Backend, FileBackend
+from manage.ground.failure import Failure
+from manage.ground.packing import read_file
+from manage.history.kept_inputs import kept_input, kept_inputs
+from manage.history.source import HistorySource, NodeLogs, open_source
+from manage.status.live_parts import LiveParts
+from manage.status.news import News
 from pengine.document.state import ClusterState as EngineState
 from pengine.explain.service_values import Service
 from pengine.local_zone import zone_here

@@ -13,25 +13,25 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.values.reports import Report
 from console.origin import Contact, Reading, Rereadable
-from crmsh.actions.moving import leftovers
-from crmsh.backend import Backend
-from crmsh.configuration.verify import verify
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.ground.remedy import Remedy
-from crmsh.simulation.explanation import ways_out
-from crmsh.simulation.plans import plans
-from crmsh.simulation.standstill import standstills
-from crmsh.simulation.summary import TransitionSummary, summarize
-from crmsh.status.finding import Finding
-from crmsh.status.health import findings, findings_at_a_glance
-from crmsh.status.idle_resources import names_to_explain
-from crmsh.status.model import ClusterStatus
-from crmsh.status.readable_part import without_guesses
-from crmsh.status.reader import glance_at, operations_of, status_in
-from crmsh.status.served import decided
 from ipc import exit_codes
+from manage.actions.moving import leftovers
+from manage.backend import Backend
+from manage.configuration.verify import verify
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from manage.ground.remedy import Remedy
+from manage.simulation.explanation import ways_out
+from manage.simulation.plans import plans
+from manage.simulation.standstill import standstills
+from manage.simulation.summary import TransitionSummary, summarize
+from manage.status.finding import Finding
+from manage.status.health import findings, findings_at_a_glance
+from manage.status.idle_resources import names_to_explain
+from manage.status.model import ClusterStatus
+from manage.status.readable_part import without_guesses
+from manage.status.reader import glance_at, operations_of, status_in
+from manage.status.served import decided
 from pengine.collector import paused_collector
 from pengine.document.state import ClusterState, LocationDefinition
 from pengine.explain import resource as engine

@@ -20,10 +20,10 @@ from collections.abc import Iterator
 from importlib.metadata import Distribution, PackageNotFoundError, distribution
 from pathlib import Path
 
-from crmsh.commands import CARRIED_OUT, COMMANDS
-from crmsh.placing import grammars, machine, pages
-from crmsh.placing.installation import OWN_GRAMMARS, SHARED
-from crmsh.placing.system_files import mode_of, settings, units
+from host.commands import CARRIED_OUT, COMMANDS
+from host.placing import grammars, machine, pages
+from host.placing.installation import OWN_GRAMMARS, SHARED
+from host.placing.system_files import mode_of, settings, units
 
 NAME = "pacekeeper"
 HOME = Path("/usr/lib/pacekeeper")

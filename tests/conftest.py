@@ -10,7 +10,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from cib.tree.xml import serialise
-from crmsh.configuration.working_copy import WorkingCopy
+from manage.configuration.working_copy import WorkingCopy
 from tests import turns
 from tests.run import HANGS, TEST_HANGS_S
 from tests.seeds import FULL
@@ -41,7 +41,7 @@ SLOW = (
     "unit/crmd/test_back_from_a_stop.py", "unit/crmd/test_chaos.py", "unit/crmd/test_daemon_deaths.py",
     "unit/crmd/test_file_changes.py", "unit/crmd/test_journeys.py", "unit/crmd/test_legacy_files.py",
     "unit/crmd/test_private_attributes.py", "unit/crmd/test_resets.py", "unit/crmd/test_shutdown_locks.py",
-    "unit/crmsh/test_agent_trial.py", "unit/crmsh/test_placing.py", "unit/crmsh/test_sbd.py",
+    "unit/crmsh/test_agent_trial.py", "unit/host/test_placing.py", "unit/crmsh/test_sbd.py",
     "unit/crmsh/test_shell_completion.py", "unit/crmsh/test_warm.py", "unit/crmsh/test_warm_tools.py",
     "unit/heartbeat/test_command.py", "unit/heartbeat/test_daemon.py", "unit/heartbeat/test_membership.py",
     "unit/heartbeat/test_two_nodes.py", "unit/lrmd/test_daemon.py", "unit/lrmd/test_random_lives.py",

@@ -17,7 +17,22 @@ from typing import Literal
 
 ROOT = Path(__file__).parent.parent
 BIN = Path(sys.executable).parent
-CODE = ("ipc", "heartbeat", "cib", "pengine", "crmd", "stonith", "lrmd", "ocf", "crmsh", "console", "lab", "tests")
+CODE = (
+    "ipc",
+    "heartbeat",
+    "cib",
+    "pengine",
+    "crmd",
+    "stonith",
+    "lrmd",
+    "ocf",
+    "manage",
+    "host",
+    "crmsh",
+    "console",
+    "lab",
+    "tests",
+)
 TEST_HANGS_S = 400
 """A test that takes so long is taken to hang. Neither this nor the next is a verdict on speed."""
 HANGS = 20

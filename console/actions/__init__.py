@@ -8,5 +8,5 @@
 | `confirmation` | the signed proof of what somebody was shown |
 | `order_queue` | orders that were given, what came of them, and taking them back |
 
-All of it works on a `crmsh.backend.Backend`: a file, or the cluster as the one who gives the order may change it.
+All of it works on a `manage.backend.Backend`: a file, or the cluster as the one who gives the order may change it.
 """

@@ -18,9 +18,9 @@ from typing import Generic, NoReturn, TypeVar
 import msgspec
 
 from console.engine import Engine
-from crmsh.ground.errors import LanguageError
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
+from manage.ground.errors import LanguageError
+from manage.ground.failure import Failure
 
 Result = TypeVar("Result")
 PROCESSOR_S_MAX = 80

@@ -14,16 +14,16 @@ from console.actions.jobs import DONE, FAILED, Change, Job
 from console.actions.kinds import Order, OrderKind, rehearse
 from console.actions.outcome import missed
 from crmd.client import Client, ClientError
-from crmsh.actions.outcome import Before, outcome
-from crmsh.actions.waiting import StillToDo, wait_until_idle
-from crmsh.backend import Backend
-from crmsh.configuration.commit import touched_names
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.errors import LanguageError
-from crmsh.ground.failure import Failure
-from crmsh.status.activity import active_nodes
-from crmsh.status.readable_part import completed
 from ipc import exit_codes
+from manage.actions.outcome import Before, outcome
+from manage.actions.waiting import StillToDo, wait_until_idle
+from manage.backend import Backend
+from manage.configuration.commit import touched_names
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import LanguageError
+from manage.ground.failure import Failure
+from manage.status.activity import active_nodes
+from manage.status.readable_part import completed
 
 TAKING_BACK = "change.take-back"
 """The action whose name is that of a job."""

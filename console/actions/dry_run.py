@@ -10,8 +10,8 @@ from cib.operations import apply_requests
 from cib.requests import Request
 from cib.schema import validate
 from crmd.client import Client
-from crmsh.backend import Backend, BackendError
 from ipc import exit_codes
+from manage.backend import Backend, BackendError
 
 
 class MemoryBackend(Backend):

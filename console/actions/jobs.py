@@ -12,8 +12,8 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from console.actions.kinds import Order
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
+from manage.ground.failure import Failure
 
 JOBS_MAX = 100
 """More are forgotten, the oldest first, and what they changed with them."""

@@ -9,9 +9,9 @@ from cib.configuration import cluster_options
 from cib.document import Document
 from console.actions.kinds import Order, OrderKind, Tell
 from console.actions.without_status import WithoutStatus
-from crmsh.actions.access_roles import ALL, LOOK, NOTHING, OPERATE, WORDS, give_role, role_of, take_lists_away
-from crmsh.actions.editing import edit, set_property
-from crmsh.backend import Backend
+from manage.actions.access_roles import ALL, LOOK, NOTHING, OPERATE, WORDS, give_role, role_of, take_lists_away
+from manage.actions.editing import edit, set_property
+from manage.backend import Backend
 
 _COMMAND = "crm cluster remote role"
 _OFF = "Access lists are off: this begins to count when they are switched on. Until then everybody may do everything."

@@ -7,13 +7,13 @@ from functools import partial
 from console.actions.dry_run import MemoryBackend
 from console.actions.kinds import Order, OrderKind, Tell
 from console.actions.without_status import WithoutStatus
-from crmsh.actions.editing import ActionError, read_copy, set_property
-from crmsh.actions.fencing_test import ask_all_devices
-from crmsh.actions.tickets import change_ticket
-from crmsh.backend import Backend
-from crmsh.ground.errors import did_you_mean
-from crmsh.tickets import SWITCHES, tickets
 from ipc import exit_codes
+from manage.actions.editing import ActionError, read_copy, set_property
+from manage.actions.fencing_test import ask_all_devices
+from manage.actions.tickets import change_ticket
+from manage.backend import Backend
+from manage.ground.errors import did_you_mean
+from manage.tickets import SWITCHES, tickets
 
 
 def _property(name: str, value: str, backend: Backend, order: Order, tell: Tell) -> None:

@@ -10,15 +10,15 @@ from console.actions.dry_run import MemoryBackend
 from console.actions.kinds import Order, OrderKind, Tell
 from console.actions.without_status import WithoutStatus
 from crmd.client import Client, ClientError
-from crmsh.actions.editing import ActionError, read_copy
-from crmsh.actions.fencing_now import fence_now
-from crmsh.actions.nodes import change_attribute, end_standby, node_element
-from crmsh.actions.waiting import wait_until_idle
-from crmsh.backend import Backend, BackendError
-from crmsh.simulation.modifications import OFFLINE, Injections, NodeModified
-from crmsh.simulation.reach import out_of_reach
-from crmsh.simulation.status_copy import StatusCopy
-from crmsh.status.activity import node_is_online
+from manage.actions.editing import ActionError, read_copy
+from manage.actions.fencing_now import fence_now
+from manage.actions.nodes import change_attribute, end_standby, node_element
+from manage.actions.waiting import wait_until_idle
+from manage.backend import Backend, BackendError
+from manage.simulation.modifications import OFFLINE, Injections, NodeModified
+from manage.simulation.reach import out_of_reach
+from manage.simulation.status_copy import StatusCopy
+from manage.status.activity import node_is_online
 
 
 def _attribute(name: str, value: str, backend: Backend, order: Order, tell: Tell) -> None:

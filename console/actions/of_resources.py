@@ -8,17 +8,17 @@ from console.actions.dry_run import MemoryBackend
 from console.actions.kinds import Order, OrderKind, Tell
 from console.actions.without_status import WithoutStatus
 from crmd.client import ClientError
-from crmsh.actions.editing import ActionError, edit, read_copy
-from crmsh.actions.forgetting import forget_failures
-from crmsh.actions.leftovers import check_resource
-from crmsh.actions.moving import clear
-from crmsh.actions.parameters import find_resource, set_meta_of
-from crmsh.actions.pausing import restart_surely
-from crmsh.actions.relocating import Constrained, check_move, keep_from, move, settle
-from crmsh.actions.roles import left_alone, set_promotion
-from crmsh.backend import Backend, BackendError
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.status.reader import read_status
+from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.forgetting import forget_failures
+from manage.actions.leftovers import check_resource
+from manage.actions.moving import clear
+from manage.actions.parameters import find_resource, set_meta_of
+from manage.actions.pausing import restart_surely
+from manage.actions.relocating import Constrained, check_move, keep_from, move, settle
+from manage.actions.roles import left_alone, set_promotion
+from manage.backend import Backend, BackendError
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.reader import read_status
 
 
 def _meta(attribute: str, value: str, backend: Backend, order: Order, tell: Tell) -> None:

@@ -24,11 +24,11 @@ from console.actions.orders import kind_of
 from console.actions.preview import Preview, preview, unseen
 from console.actions.record import OrderGiver, Say, begun, ended, to_the_journal
 from console.picture import Picture
-from crmsh.actions.taking_back import take_back
-from crmsh.backend import Backend
-from crmsh.ground.errors import LanguageError
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
+from manage.actions.taking_back import take_back
+from manage.backend import Backend
+from manage.ground.errors import LanguageError
+from manage.ground.failure import Failure
 
 AT_ONCE_MAX = 16
 """So many orders are followed at the same time; more wait."""

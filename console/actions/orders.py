@@ -8,10 +8,10 @@ from console.actions import of_access, of_cluster, of_nodes, of_resources
 from console.actions.kinds import Order as Order
 from console.actions.kinds import OrderKind as OrderKind  # a part of this module for who gives orders
 from console.actions.kinds import Tell as Tell
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.ground.remedy import Remedy
 from ipc import exit_codes
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from manage.ground.remedy import Remedy
 
 KINDS = of_resources.KINDS | of_nodes.KINDS | of_cluster.KINDS | of_access.KINDS
 _ALSO = {"crm maintenance off": "resource.ready", "crm maintenance on": "resource.maintenance"}

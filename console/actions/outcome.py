@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from console.actions.kinds import Order
-from crmsh.configuration.plan import explanation_of
-from crmsh.status.locating import find_views
-from crmsh.status.model import ClusterStatus, ResourceView
-from crmsh.status.reader import read_status
+from manage.configuration.plan import explanation_of
+from manage.status.locating import find_views
+from manage.status.model import ClusterStatus, ResourceView
+from manage.status.reader import read_status
 
 _RUNS = ("resource.start", "resource.restart")
 _RESTS = ("resource.stop",)

@@ -13,14 +13,14 @@ from console.actions.dry_run import MemoryBackend
 from console.actions.kinds import Order, OrderKind, rehearse
 from console.actions.orders import command_of, damage_of, title_of
 from console.picture import Picture
-from crmsh.comparison import differences
-from crmsh.configuration.commit import touched_names
-from crmsh.configuration.removed_while_running import sentence
-from crmsh.configuration.sections import primitives
-from crmsh.configuration.show import text_of
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.simulation.plans import BLOCKED, brings_up, interruptions_in, subject_of
-from crmsh.simulation.status_copy import StatusCopy
+from manage.comparison import differences
+from manage.configuration.commit import touched_names
+from manage.configuration.removed_while_running import sentence
+from manage.configuration.sections import primitives
+from manage.configuration.show import text_of
+from manage.configuration.working_copy import WorkingCopy
+from manage.simulation.plans import BLOCKED, brings_up, interruptions_in, subject_of
+from manage.simulation.status_copy import StatusCopy
 from pengine.collector import paused_collector
 
 NAMELESS = "cluster"

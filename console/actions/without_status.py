@@ -8,7 +8,7 @@ from cib.document import Document
 from cib.requests import Request
 from console.actions.dry_run import MemoryBackend
 from crmd.client import Client
-from crmsh.backend import Backend
+from manage.backend import Backend
 
 
 class WithoutStatus(Backend):

@@ -10,9 +10,9 @@ from console.actions.kinds import needs_cluster
 from console.actions.orders import KINDS, Order, title_of
 from console.answers.offered import offers
 from console.picture import Picture
-from crmsh.actions.moving import leftovers
-from crmsh.status.model import NodeView, ResourceView
-from crmsh.tickets import tickets
+from manage.actions.moving import leftovers
+from manage.status.model import NodeView, ResourceView
+from manage.tickets import tickets
 
 
 class Choice(Struct, frozen=True):

@@ -6,10 +6,10 @@ from msgspec import Struct
 
 from cib.tree.xml import Element
 from console.picture import Picture
-from crmsh.actions.moving import leftovers
-from crmsh.configuration.references import constraints_of
-from crmsh.configuration.sections import kind_of
-from crmsh.configuration.show import text_of
+from manage.actions.moving import leftovers
+from manage.configuration.references import constraints_of
+from manage.configuration.sections import kind_of
+from manage.configuration.show import text_of
 
 ROWS_MAX = 500
 _NAMING = ("first", "then", "rsc", "with-rsc")

@@ -12,16 +12,16 @@ from console.answers.resources import Row, failures_by_resource, row_of
 from console.answers.ways import Way, way
 from console.answers.wording import plainly
 from console.picture import Picture
-from crmsh.configuration.references import constraints_of, refers_to
-from crmsh.configuration.sections import RESOURCES
-from crmsh.configuration.show import text_of
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.simulation.explanation import text_lines, ways_out
-from crmsh.simulation.explanation_words import cause, contribution
-from crmsh.status.locating import find_views
-from crmsh.status.model import ResourceView
 from ipc import exit_codes
+from manage.configuration.references import constraints_of, refers_to
+from manage.configuration.sections import RESOURCES
+from manage.configuration.show import text_of
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from manage.simulation.explanation import text_lines, ways_out
+from manage.simulation.explanation_words import cause, contribution
+from manage.status.locating import find_views
+from manage.status.model import ResourceView
 from pengine.explain.values import Explanation, NodeScore, PartView
 
 _NOT_KNOWN = "Why it is so can't be told from the part of the cluster that you may see."

@@ -12,7 +12,7 @@ from console.answers.choices import Choice, choices
 from console.answers.resources import Row, failures_by_resource, row_of
 from console.picture import Picture
 from crmd.recorded.fencing_link import devices_of
-from crmsh.status.model import ClusterStatus, FencingView, NodeView, ResourceView
+from manage.status.model import ClusterStatus, FencingView, NodeView, ResourceView
 from stonith.device import Device, TopologyLevel, is_same_node
 from stonith.hosts import in_static_list, static_names
 from stonith.messages import CLUSTER, MANUAL

@@ -7,8 +7,8 @@ from msgspec import Struct
 from console.answers.troubles import OFF
 from console.picture import Picture
 from crmd.incidents.records import Incident
-from crmsh.history.incidents import Availability, Incidents, availability, bounds_in_words, story
-from crmsh.status.finding import RISK, WRONG
+from manage.history.incidents import Availability, Incidents, availability, bounds_in_words, story
+from manage.status.finding import RISK, WRONG
 
 TOLD_MAX = 200
 

@@ -17,9 +17,9 @@ from cib.values.scalars import INFINITY, score_or
 from console.origin import Contact
 from console.picture import Picture
 from crmd.messages import Disks
-from crmsh.status.links import rings, votes_needed
-from crmsh.status.model import ClusterStatus, ResourceView
 from heartbeat.messages import Status
+from host.health.links import rings, votes_needed
+from manage.status.model import ClusterStatus, ResourceView
 from pengine.explain.service_values import STATES
 
 TYPE = "text/plain; version=0.0.4; charset=utf-8"

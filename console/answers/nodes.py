@@ -9,12 +9,12 @@ from console.answers.choices import Choice, choices, for_node
 from console.answers.resources import Row, failures_by_resource, row_of
 from console.answers.troubles import BUSY, Trouble, health
 from console.picture import Picture
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.language.secret_values import shown
-from crmsh.status.finding import RISK, WELL, WRONG
-from crmsh.status.model import ClusterStatus, NodeView
 from ipc import exit_codes
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from manage.language.secret_values import shown
+from manage.status.finding import RISK, WELL, WRONG
+from manage.status.model import ClusterStatus, NodeView
 from stonith.device import Device
 from stonith.hosts import in_static_list, static_names
 

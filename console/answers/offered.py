@@ -12,7 +12,7 @@ OPERATING = frozenset(
         "resource.promote", "resource.demote", "resource.cleanup", "resource.refresh", "node.standby", "node.online",
     }
 )  # fmt: skip
-"""What the role `operate` of `crmsh.actions.access_roles` allows."""
+"""What the role `operate` of `manage.actions.access_roles` allows."""
 _WRITTEN = {
     "resource.move": CONSTRAINTS, "resource.ban": CONSTRAINTS, "resource.clear": CONSTRAINTS,
     "resource.cleanup": STATUS, "resource.refresh": STATUS, "node.fence": STATUS, "node.confirm-off": STATUS,

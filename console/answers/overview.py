@@ -9,9 +9,9 @@ from console.answers.choices import Choice, choices, for_cluster
 from console.answers.offered import why_not_configured
 from console.answers.troubles import health
 from console.picture import Picture
-from crmsh.status.current_work import sentences
-from crmsh.status.finding import WRONG
-from crmsh.status.model import UNKNOWN
+from manage.status.current_work import sentences
+from manage.status.finding import WRONG
+from manage.status.model import UNKNOWN
 
 
 class Overview(Struct, frozen=True):

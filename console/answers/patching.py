@@ -8,9 +8,9 @@ from __future__ import annotations
 from msgspec import Struct
 
 from console.picture import Picture
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
 
 BEGIN, MOVING, EMPTY, AWAY, LOST = "begin", "moving", "empty", "away", "lost"
 

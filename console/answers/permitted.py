@@ -12,12 +12,12 @@ from cib.errors import CibError
 from cib.operations import apply_requests
 from cib.requests import Request
 from console.actions.dry_run import MemoryBackend
-from crmsh.actions.editing import edit, read_copy, set_property
-from crmsh.actions.nodes import change_attribute
-from crmsh.actions.parameters import set_meta_of
-from crmsh.backend import Backend, BackendError
-from crmsh.ground.errors import LanguageError
-from crmsh.ground.failure import Failure
+from manage.actions.editing import edit, read_copy, set_property
+from manage.actions.nodes import change_attribute
+from manage.actions.parameters import set_meta_of
+from manage.backend import Backend, BackendError
+from manage.ground.errors import LanguageError
+from manage.ground.failure import Failure
 
 
 class PermittedTask(Struct, frozen=True):

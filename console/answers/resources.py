@@ -12,12 +12,12 @@ from console.answers.choices import Choice as Button
 from console.answers.choices import at_a_glance
 from console.answers.troubles import BUSY, OFF
 from console.picture import Picture
-from crmsh.ground.failure import Failure
-from crmsh.status.failures import FailureCount, failure_counts
-from crmsh.status.finding import RISK, WELL, WRONG
-from crmsh.status.idle_resources import listed
-from crmsh.status.model import ClusterStatus, NodeView, ResourceView
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.status.failures import FailureCount, failure_counts
+from manage.status.finding import RISK, WELL, WRONG
+from manage.status.idle_resources import listed
+from manage.status.model import ClusterStatus, NodeView, ResourceView
 
 _LEVELS = (WRONG, BUSY, RISK, OFF, WELL)
 ROWS_MAX = 500

@@ -9,7 +9,7 @@ from msgspec import Struct
 from console.answers.choices import Choice, at_a_glance
 from console.answers.troubles import BUSY, OFF
 from console.picture import Picture
-from crmsh.status.finding import RISK, WELL, WRONG
+from manage.status.finding import RISK, WELL, WRONG
 from pengine.explain.service_values import Service, State
 
 CHIPS_MAX = 30

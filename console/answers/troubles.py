@@ -10,10 +10,10 @@ from msgspec import Struct
 from console.answers.ways import Way, last_remedy, way
 from console.answers.wording import begun, plainly
 from console.picture import Picture
-from crmsh.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
-from crmsh.status.idle_resources import listed
-from crmsh.status.model import ClusterStatus
-from crmsh.status.service_findings import names_of
+from manage.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
+from manage.status.idle_resources import listed
+from manage.status.model import ClusterStatus
+from manage.status.service_findings import names_of
 
 ALL_WELL = "All is well"
 OFF, BUSY = "off", "busy"

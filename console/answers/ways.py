@@ -12,7 +12,7 @@ from console.actions.orders import KINDS, Order, order_of, title_of
 from console.answers.choices import is_possible
 from console.answers.wording import begun
 from console.picture import Picture
-from crmsh.ground.remedy import Remedy
+from manage.ground.remedy import Remedy
 
 _EXPLAINING = ("crm explain", "crm_simulate --explain", "crm resource failures")
 """Commands that tell what the page of a resource has."""

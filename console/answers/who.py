@@ -13,10 +13,10 @@ from cib.document import Document
 from console.answers.permitted import PermittedTask, deeds
 from console.picture import Picture
 from console.privileged.register import AccessRegister, ActiveLogin, Certificate, Person, TokenOf
-from crmsh.actions.access_roles import ALL, WORDS, role_of
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
 from ipc.credentials import GROUP
+from manage.actions.access_roles import ALL, WORDS, role_of
+from manage.ground.failure import Failure
 
 UNKNOWN = "unknown"
 """The role of somebody who may not read what the lists say of him."""

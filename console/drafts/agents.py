@@ -10,7 +10,8 @@ from cib.catalogue.device_parameters import DEVICE_PARAMETERS
 from cib.catalogue.setting import Setting
 from cib.tree.xml import MalformedXml
 from crmd.client_errors import ClientError
-from crmsh.agents.metadata import (
+from ipc import exit_codes
+from manage.agents.metadata import (
     AgentMetadata,
     AgentParameter,
     agent_types,
@@ -19,11 +20,10 @@ from crmsh.agents.metadata import (
     read_metadata,
     standards,
 )
-from crmsh.backend import Backend
-from crmsh.ground.failure import Failure
-from crmsh.language.agents import agent_text, find_agent
-from crmsh.language.objects import AgentSpec
-from ipc import exit_codes
+from manage.backend import Backend
+from manage.ground.failure import Failure
+from manage.language.agents import agent_text, find_agent
+from manage.language.objects import AgentSpec
 
 FRESH_S = 600.0
 """Agents are installed and replaced while this process runs: they are asked again after so long."""
@@ -68,7 +68,7 @@ class KnownAgents:
             return None
 
     def metadata(self, agent: str) -> bytes:
-        """See `crmsh.configuration.agents_check.AgentSource`."""
+        """See `manage.configuration.agents_check.AgentSource`."""
         if not self._told.get(agent):
             raise ClientError(exit_codes.NO_SUCH, f"nothing is known of {agent}")
         return self._told[agent]

@@ -10,12 +10,12 @@ from cib.tree.xml import Element, children, descendants
 from console.drafts.draft import Draft, copy_of, only_text
 from console.drafts.store import Drafts
 from console.drafts.texts import lines_of, take_lines
-from crmsh.configuration.order import as_loaded
-from crmsh.configuration.sections import RESOURCES
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.errors import LanguageError
-from crmsh.ground.failure import Failure
-from crmsh.language.secret_values import MASK, is_secret
+from manage.configuration.order import as_loaded
+from manage.configuration.sections import RESOURCES
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import LanguageError
+from manage.ground.failure import Failure
+from manage.language.secret_values import MASK, is_secret
 
 
 class BrowserCopy(Struct, frozen=True):

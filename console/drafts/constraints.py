@@ -6,11 +6,11 @@ from collections.abc import Mapping
 
 from cib.catalogue.setting import Setting
 from console.drafts.fields import Field, FieldGroup, field_of
-from crmsh.language.objects import Colocation, ConfigurationObject, Location, Order
-from crmsh.language.parse import parse_line
-from crmsh.language.resource_sets import KINDS
-from crmsh.language.translation import write
-from crmsh.language.words import quote
+from manage.language.objects import Colocation, ConfigurationObject, Location, Order
+from manage.language.parse import parse_line
+from manage.language.resource_sets import KINDS
+from manage.language.translation import write
+from manage.language.words import quote
 
 Constraint = Location | Colocation | Order
 _SCORE = Setting("score", "score", "INFINITY", "how much it counts", "INFINITY: always, -INFINITY: never.")

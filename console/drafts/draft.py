@@ -19,12 +19,12 @@ from msgspec.structs import replace
 
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, clone, parse_xml, serialise
-from crmsh.configuration.commit import touched_names
-from crmsh.configuration.merge_documents import Clash, Key, merged, put_object, says, top_objects
-from crmsh.configuration.sections import configuration_in
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.errors import LanguageError
-from crmsh.ground.failure import NO_TEXT, is_about_characters
+from manage.configuration.commit import touched_names
+from manage.configuration.merge_documents import Clash, Key, merged, put_object, says, top_objects
+from manage.configuration.sections import configuration_in
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import LanguageError
+from manage.ground.failure import NO_TEXT, is_about_characters
 
 STEPS_MAX = 100
 SAID_MAX = 100

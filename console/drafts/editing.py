@@ -16,13 +16,14 @@ from console.drafts.forms import Known, filled, form_of, thing_of
 from console.drafts.removing import remove
 from console.drafts.resources import free_name, new_primitive
 from console.drafts.texts import add_lines, lines_of, object_of, take_lines, take_xml, whole_text, xml_of_object
-from crmsh.configuration.many_objects import replace_objects
-from crmsh.configuration.remarks import remarks_of
-from crmsh.configuration.sections import kind_of, object_id
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.errors import LanguageError, did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.language.objects import (
+from ipc import exit_codes
+from manage.configuration.many_objects import replace_objects
+from manage.configuration.remarks import remarks_of
+from manage.configuration.sections import kind_of, object_id
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import LanguageError, did_you_mean
+from manage.ground.failure import Failure
+from manage.language.objects import (
     AttributeSet,
     Colocation,
     ConfigurationObject,
@@ -32,8 +33,7 @@ from crmsh.language.objects import (
     Properties,
     RawXml,
 )
-from crmsh.language.translation import write
-from ipc import exit_codes
+from manage.language.translation import write
 
 SETS = ("property", "rsc_defaults", "op_defaults")
 NEW_KINDS = ("primitive", "group", "clone", "location", "colocation", "order", *SETS, "text", "all")

@@ -8,9 +8,9 @@ from msgspec import Struct, field
 
 from cib.catalogue.problems import problem
 from cib.catalogue.setting import Setting
-from crmsh.ground.errors import did_you_mean
-from crmsh.language.objects import AttributeSet, Pair
-from crmsh.language.secret_values import MASK, is_secret
+from manage.ground.errors import did_you_mean
+from manage.language.objects import AttributeSet, Pair
+from manage.language.secret_values import MASK, is_secret
 
 NEW = "+"
 """Stands behind the name of a set in the fields for values that have no field: `params+0.name`, `params+0.value`."""

@@ -13,9 +13,9 @@ from cib.tree.xml import Element
 from console.drafts.constraints import constraint_parts, filled_constraint, is_simple
 from console.drafts.fields import Field, FieldGroup, given_values, set_part, setting_problem, with_values
 from console.drafts.resources import container_parts, filled_container, filled_primitive, primitive_parts
-from crmsh.agents.metadata import AgentMetadata
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.objects import (
+from manage.agents.metadata import AgentMetadata
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.objects import (
     AgentSpec,
     AttributeSet,
     Colocation,
@@ -27,8 +27,8 @@ from crmsh.language.objects import (
     Primitive,
     Properties,
 )
-from crmsh.language.read import NotExpressible
-from crmsh.language.translation import read
+from manage.language.read import NotExpressible
+from manage.language.translation import read
 
 Known = Callable[[AgentSpec], AgentMetadata | None]
 """What an agent says about itself."""

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from cib.tree.xml import Element, children, descendants
 from cib.values.reports import Report
-from crmsh.configuration.masked_values import unmask
-from crmsh.configuration.sections import RESOURCES, kind_of, object_id
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.secret_values import MASK
+from manage.configuration.masked_values import unmask
+from manage.configuration.sections import RESOURCES, kind_of, object_id
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.secret_values import MASK
 
 
 def unmasked(element: Element, copy: WorkingCopy) -> Element:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from cib.tree.xml import Element, clone, new_element, parent_of, tag_of, to_line
-from crmsh.configuration.many_objects import replace_objects
-from crmsh.configuration.remarks import remarks_of
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.objects import ConfigurationObject, RawXml
-from crmsh.language.read import NotExpressible
-from crmsh.language.translation import read
+from manage.configuration.many_objects import replace_objects
+from manage.configuration.remarks import remarks_of
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.objects import ConfigurationObject, RawXml
+from manage.language.read import NotExpressible
+from manage.language.translation import read
 
 
 def remove(copy: WorkingCopy, name: str) -> None:

@@ -12,11 +12,11 @@ from cib.catalogue.setting import Setting
 from cib.values.scalars import interval_ms_or
 from console.drafts.agents import settings_of
 from console.drafts.fields import Field, FieldGroup, field_of, given_values, set_part, with_values
-from crmsh.agents.metadata import AgentMetadata
-from crmsh.configuration.advice import BUILT_IN_TIMEOUT
-from crmsh.configuration.agents_check import GIVEN_BY_THE_CLUSTER
-from crmsh.language.objects import AgentSpec, AttributeSet, Container, Operation, Operations, Primitive
 from ipc.agent_classes import WITH_PARAMETERS
+from manage.agents.metadata import AgentMetadata
+from manage.configuration.advice import BUILT_IN_TIMEOUT
+from manage.configuration.agents_check import GIVEN_BY_THE_CLUSTER
+from manage.language.objects import AgentSpec, AttributeSet, Container, Operation, Operations, Primitive
 
 _OPERATION = {setting.name: setting for setting in OPERATION_ATTRIBUTES}
 _SHOWN = ("interval", "timeout", "on-fail", "role")

@@ -10,11 +10,11 @@ from console.drafts.agents import KnownAgents
 from console.drafts.draft import DraftedConfiguration
 from console.drafts.forms import agent_of, thing_of
 from console.drafts.masks import masks_left
-from crmsh.configuration.agents_check import as_warnings, check_agents
-from crmsh.configuration.review import problems
-from crmsh.configuration.sections import RESOURCES, object_id
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.objects import AgentSpec
+from manage.configuration.agents_check import as_warnings, check_agents
+from manage.configuration.review import problems
+from manage.configuration.sections import RESOURCES, object_id
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.objects import AgentSpec
 
 
 class DraftProblem(Struct, frozen=True):

@@ -9,10 +9,10 @@ from console.actions.orders import Order, OrderKind, Tell
 from console.actions.without_status import WithoutStatus
 from console.drafts.draft import Draft, DraftStage, copy_of
 from console.drafts.masks import masks_left
-from crmsh.backend import Backend
-from crmsh.configuration.commit import Conflict, commit
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
+from manage.backend import Backend
+from manage.configuration.commit import Conflict, commit
+from manage.ground.failure import Failure
 
 APPLY = "draft.apply"
 """The action of the order. Its name is that of a draft and of the stage that somebody was shown: `DRAFT.STAGE`."""

@@ -7,17 +7,17 @@ from collections.abc import Iterable
 from cib.tree.xml import Element, MalformedXml, parse_xml, to_line, to_text
 from console.drafts.masks import unmasked
 from console.drafts.removing import in_its_section
-from crmsh.configuration.loading import parse_text
-from crmsh.configuration.many_objects import load_objects, replace_objects
-from crmsh.configuration.order import as_loaded
-from crmsh.configuration.sections import objects_in
-from crmsh.configuration.show import select, text_of
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.errors import LanguageError, did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.language.objects import ConfigurationObject, RawXml
-from crmsh.language.secret_values import without_secrets
 from ipc import exit_codes
+from manage.configuration.loading import parse_text
+from manage.configuration.many_objects import load_objects, replace_objects
+from manage.configuration.order import as_loaded
+from manage.configuration.sections import objects_in
+from manage.configuration.show import select, text_of
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import LanguageError, did_you_mean
+from manage.ground.failure import Failure
+from manage.language.objects import ConfigurationObject, RawXml
+from manage.language.secret_values import without_secrets
 
 SOURCE = "text"
 """What faults of a text name it by: `text:3`."""

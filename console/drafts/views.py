@@ -10,12 +10,12 @@ from cib.tree.xml import Element
 from console.drafts.draft import Draft, DraftedConfiguration
 from console.drafts.review import DraftProblem
 from console.drafts.texts import with_members
-from crmsh.comparison import differences
-from crmsh.configuration.merge_documents import Clash
-from crmsh.configuration.sections import kind_of, object_id
-from crmsh.configuration.show import text_of
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.secret_values import PATTERNS
+from manage.comparison import differences
+from manage.configuration.merge_documents import Clash
+from manage.configuration.sections import kind_of, object_id
+from manage.configuration.show import text_of
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.secret_values import PATTERNS
 
 _CONTEXT = 20
 """So many equal lines around what differs: nearly every object is shown whole."""

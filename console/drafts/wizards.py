@@ -10,21 +10,21 @@ from msgspec import Struct
 from cib.catalogue.setting import Setting
 from cib.tree.xml import descendants
 from console.drafts.fields import Field, FieldGroup, field_of
-from crmsh.actions.fencing_devices import Given, devices, lines, questions
-from crmsh.agents.metadata import AgentMetadata
-from crmsh.configuration.many_objects import load_objects
-from crmsh.configuration.properties import property_value
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.errors import LanguageError
-from crmsh.ground.failure import Failure
-from crmsh.language.parse import parse_line
-from crmsh.wizards.definition import NamedParameter, UnknownWizard, Wizard, load, names, slots
-from crmsh.wizards.describing import default_in_words
-from crmsh.wizards.filling import WizardError, fill, is_wanted, problem_of
-from crmsh.wizards.finding import with_found
-from crmsh.wizards.placing import place
-from crmsh.wizards.values import KINDS
 from ipc import exit_codes
+from manage.actions.fencing_devices import Given, devices, lines, questions
+from manage.agents.metadata import AgentMetadata
+from manage.configuration.many_objects import load_objects
+from manage.configuration.properties import property_value
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import LanguageError
+from manage.ground.failure import Failure
+from manage.language.parse import parse_line
+from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, load, names, slots
+from manage.wizards.describing import default_in_words
+from manage.wizards.filling import WizardError, fill, is_wanted, problem_of
+from manage.wizards.finding import with_found
+from manage.wizards.placing import place
+from manage.wizards.values import KINDS
 
 _RARE = ("broadcast", "iflabel", "nic")
 """Parameters that a form folds away."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable
 from typing import TypeVar, cast
 
-from crmsh.history.kept_file import KeptFile
+from manage.history.kept_file import KeptFile
 
 Value = TypeVar("Value")
 VALUES_MAX = 5000

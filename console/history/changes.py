@@ -13,9 +13,9 @@ from console.history.cache import FileCache
 from console.history.node_archive import Missing, NodeArchive
 from console.history.undoing import GO_BACK, TAKE_BACK, Documents, InTheWay, clashes
 from console.history.versions import Version, configuration, find, kept, told
-from crmsh.actions.taking_back import changed_secrets
-from crmsh.comparison import configuration_differences
-from crmsh.language.secret_values import without_secrets
+from manage.actions.taking_back import changed_secrets
+from manage.comparison import configuration_differences
+from manage.language.secret_values import without_secrets
 
 _WHOLE = 1_000_000
 """Lines around a difference: all."""

@@ -13,14 +13,14 @@ from console.history.node_archive import Missing, NodeArchive
 from console.history.pictures import picture_of
 from console.history.timeline import TimelineFilter, story_of, together
 from console.history.versions import number_of
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.ground.packing import plain_name
-from crmsh.history.commits import configuration_in, read_document, words_between
-from crmsh.history.kept_file import KeptFile
-from crmsh.history.timeline import Happening, Kind
-from crmsh.simulation.plans import plan
 from ipc import exit_codes
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from manage.ground.packing import plain_name
+from manage.history.commits import configuration_in, read_document, words_between
+from manage.history.kept_file import KeptFile
+from manage.history.timeline import Happening, Kind
+from manage.simulation.plans import plan
 
 _AROUND_S = 30
 """So far from its input the log's account of a decision is looked for."""

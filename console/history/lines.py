@@ -8,8 +8,8 @@ from msgspec import Struct
 
 from console.history.node_archive import Missing, NodeArchive
 from console.history.time_range import written
-from crmsh.history.events import is_notable
-from crmsh.report.masking import Masking
+from manage.history.events import is_notable
+from manage.report.masking import Masking
 
 LINES_MAX = 1000
 

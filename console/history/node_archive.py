@@ -17,14 +17,14 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.disk.archives import ARCHIVE, HEAD_BYTES
-from crmsh.ground.failure import Failure
-from crmsh.history.commits import read_document
-from crmsh.history.kept_file import KeptFile, kept_at
-from crmsh.history.kept_inputs import NAME_OF_INPUT, decided_at
-from crmsh.history.log_files import with_rotated
-from crmsh.history.log_window import last_written
-from crmsh.history.source import VERSIONS, HistorySource, NodeLogs
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.history.commits import read_document
+from manage.history.kept_file import KeptFile, kept_at
+from manage.history.kept_inputs import NAME_OF_INPUT, decided_at
+from manage.history.log_files import with_rotated
+from manage.history.log_window import last_written
+from manage.history.source import VERSIONS, HistorySource, NodeLogs
 from pengine.local_zone import zone_here
 
 Read = Callable[[str, str], Awaitable[int]]

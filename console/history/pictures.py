@@ -9,11 +9,11 @@ from console.history.cache import FileCache, stamp
 from console.history.node_archive import NodeArchive
 from console.origin import Reading
 from console.picture import Picture
-from crmsh.ground.failure import Failure
-from crmsh.ground.packing import plain_name
-from crmsh.history.commits import read_document
-from crmsh.history.kept_file import KeptFile
-from crmsh.history.kept_inputs import decided_at
+from manage.ground.failure import Failure
+from manage.ground.packing import plain_name
+from manage.history.commits import read_document
+from manage.history.kept_file import KeptFile
+from manage.history.kept_inputs import decided_at
 
 READ_ONLY = "this is what was"
 PLANS_MAX = 4
@@ -34,7 +34,8 @@ def _picture(archive: NodeArchive, file: KeptFile) -> Picture:
     at = decided_at(data[:HEAD_BYTES])
     return Picture(
         Reading(
-            document, f"{archive.node}:{plain_name(file.name)}", int(file.changed_at) if at is None else at, archive.zone,
+            document, f"{archive.node}:{plain_name(file.name)}", int(file.changed_at) if at is None else at,
+            archive.zone,
             archive.masked, read_only=READ_ONLY,
         )
     )  # fmt: skip

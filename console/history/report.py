@@ -11,13 +11,13 @@ from msgspec import Struct
 
 from console.history.node_archive import Missing, NodeArchive
 from console.history.time_range import written
-from crmsh.ground.failure import Failure
-from crmsh.ground.packing import packed
-from crmsh.history.commits import read_document
-from crmsh.history.kept_file import KeptFile
-from crmsh.history.source import INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, zone_name
-from crmsh.report.masking import Masking
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.ground.packing import packed
+from manage.history.commits import read_document
+from manage.history.kept_file import KeptFile
+from manage.history.source import INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, zone_name
+from manage.report.masking import Masking
 
 LOG_BYTES_MAX = 8 << 20
 """Of one node the newest part of the time."""

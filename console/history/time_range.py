@@ -7,9 +7,9 @@ from heapq import merge
 from msgspec.structs import replace
 
 from console.history.node_archive import Missing, NodeArchive
-from crmsh.ground.failure import Failure
-from crmsh.history.log_window import WINDOW_BYTES, Window, newest
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.history.log_window import WINDOW_BYTES, Window, newest
 
 
 def written(

@@ -14,13 +14,13 @@ from console.history.node_archive import Missing, NodeArchive
 from console.history.pictures import words_of
 from console.history.time_range import written
 from console.history.versions import Version, all_versions, versions_of
-from crmsh.ground.failure import Failure
-from crmsh.ground.packing import plain_name
-from crmsh.history.log_entry import LogEntry
-from crmsh.history.log_window import Window, following
-from crmsh.history.narration import tell
-from crmsh.history.timeline import Happening, Kind, joined
-from crmsh.report.masking import Masking
+from manage.ground.failure import Failure
+from manage.ground.packing import plain_name
+from manage.history.log_entry import LogEntry
+from manage.history.log_window import Window, following
+from manage.history.narration import tell
+from manage.history.timeline import Happening, Kind, joined
+from manage.report.masking import Masking
 
 AFTER_S = 600.0
 """So long after the time frame the end of a transition that began in it is looked for."""

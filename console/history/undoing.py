@@ -11,14 +11,14 @@ from cib.errors import CibError
 from console.actions.orders import Order, OrderKind, Tell
 from console.actions.without_status import WithoutStatus
 from console.history.versions import Version
-from crmsh.actions.editing import read_copy
-from crmsh.actions.taking_back import contested, in_the_way, take_back, with_today_s_secrets
-from crmsh.backend import Backend
-from crmsh.configuration.commit import commit
-from crmsh.configuration.versions import take_document
-from crmsh.ground.failure import Failure
-from crmsh.language.secret_values import MASK
 from ipc import exit_codes
+from manage.actions.editing import read_copy
+from manage.actions.taking_back import contested, in_the_way, take_back, with_today_s_secrets
+from manage.backend import Backend
+from manage.configuration.commit import commit
+from manage.configuration.versions import take_document
+from manage.ground.failure import Failure
+from manage.language.secret_values import MASK
 
 TAKE_BACK, GO_BACK = "version.take-back", "version.go-back"
 """Actions whose name is that of a version."""

@@ -12,12 +12,12 @@ from cib.document import Document
 from cib.errors import CibError
 from console.history.cache import FileCache, stamp
 from console.history.node_archive import Missing, NodeArchive
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.history.commits import KeptVersion, configuration_in, head_in, kept_versions_in, words_between
-from crmsh.history.kept_file import KeptFile
-from crmsh.status.change_words import may_undo
 from ipc import exit_codes
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from manage.history.commits import KeptVersion, configuration_in, head_in, kept_versions_in, words_between
+from manage.history.kept_file import KeptFile
+from manage.status.change_words import may_undo
 
 READ_BYTES_MAX = 8 << 20
 """So much is compared at once, the newest versions first: what was found out is known from then on."""
@@ -27,7 +27,7 @@ _FIRST_WORDS = (
     "standby", "maintenance", "end", "stop", "start", "promotion", "move", "option", "an", "another",
     "new:", "removed:",
 )  # fmt: skip
-"""Of what `crmsh.status.change_words` says; all else begins with a name."""
+"""Of what `manage.status.change_words` says; all else begins with a name."""
 
 
 class Version(Struct, frozen=True):

@@ -9,9 +9,9 @@ from pathlib import Path
 from pyroute2 import IPRoute
 
 from crmd.remote_access.files import CA, CA_KEY, OWN_CA, UnusableFile, read_private
-from crmsh.certificates import NotSigned, issue_for_browsers, make_ca, names_in
 from ipc.modes import confine, make_directory
 from ipc.whole_files import replace_file
+from manage.certificates import NotSigned, issue_for_browsers, make_ca, names_in
 
 OWN = "console.pem"
 """Beside ha.cf: key and certificates that somebody has put there. It comes first."""

@@ -23,10 +23,10 @@ from console.privileged.questions import SocketQuestions
 from console.privileged.register import Certificate
 from console.privileged.serving import Handed, Serving
 from crmd.remote_access.files import UnusableFile
-from crmsh.certificates import NotSigned, fingerprint, names_and_end
 from ipc.directories import NodeDirectories
 from ipc.module_command import module_command
 from ipc.note import Note, render
+from manage.certificates import NotSigned, fingerprint, names_and_end
 
 LOOK_S = 2.0
 """How often it is looked at who may stay,"""

@@ -19,8 +19,8 @@ from cib.disk.archives import ARCHIVE
 from console.privileged import journal
 from console.privileged.other_clusters import FILE as CLUSTERS
 from console.privileged.other_clusters import other_clusters
-from crmsh.history.source import INPUTS, log_of
 from ipc.directories import NodeDirectories
+from manage.history.source import INPUTS, log_of
 
 LIST = "list"
 """The kind that tells the names of another one."""

@@ -27,8 +27,8 @@ from console.web.groups import Groups
 from console.web.pages import render
 from console.web.problems import API
 from console.web.request_context import context_of
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
+from manage.ground.failure import Failure
 
 PLACE = "/access"
 _ORDER_BYTES_MAX = 4096

@@ -12,8 +12,8 @@ from console.privileged.client import PrivilegedClient
 from console.privileged.messages import Refused
 from console.privileged.register import AccessRegister
 from console.web.peers import Peers
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
+from manage.ground.failure import Failure
 
 END = "/api/v1/access/end"
 _RC = {"login": exit_codes.DISCONNECT, "rights": exit_codes.INSUFFICIENT_PRIVILEGES, "missing": exit_codes.NO_SUCH}

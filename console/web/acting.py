@@ -30,9 +30,9 @@ from console.web.pages import address_of_order, render
 from console.web.patching import PatchingRoutes
 from console.web.problems import API, problem
 from console.web.request_context import RequestContext, context_of
-from crmsh.ground.failure import Failure
-from crmsh.status.locating import find_views
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.status.locating import find_views
 
 Result = TypeVar("Result")
 PROGRAM_S = 100.0

@@ -41,10 +41,10 @@ from console.web.problems import path_of, problem
 from console.web.request_context import context_of, place_of
 from console.web.stream import stream
 from console.web.what_if import Supposing
-from crmsh.ground.failure import Failure
-from crmsh.simulation.explanation import text_lines
-from crmsh.simulation.plans import BLOCKED
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.simulation.explanation import text_lines
+from manage.simulation.plans import BLOCKED
 
 Answer = Callable[[Picture, Request], object]
 """Makes what is told of a request; of a page: the values of its template. Raises Failure."""

@@ -11,8 +11,8 @@ from starlette.requests import Request
 from cib.values.scalars import ValueFormatError
 from console.history.timeline import TimelineFilter
 from console.web.cluster_history import HistoryPlace
-from crmsh.history.timeline import KINDS, Kind
-from crmsh.history.times import parse_time
+from manage.history.timeline import KINDS, Kind
+from manage.history.times import parse_time
 
 DAY_S = 86_400.0
 _AGO = re.compile(r"\d+[mhdw]")

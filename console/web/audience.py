@@ -7,8 +7,8 @@ import socket
 
 from console.privileged.client import PrivilegedClient
 from console.privileged.messages import Refused
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
+from manage.ground.failure import Failure
 
 SESSIONS_MAX = 20
 

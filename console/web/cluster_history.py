@@ -20,10 +20,10 @@ from console.history.node_archive import Missing, NodeArchive, end_of, own_archi
 from console.web.answer_cache import AnswerCache
 from console.web.problems import API
 from console.web.request_context import RequestContext, context_of
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.history.source import HistorySource
 from ipc import exit_codes
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from manage.history.source import HistorySource
 from pengine.local_zone import zone_here
 
 Part = TypeVar("Part")

@@ -21,8 +21,8 @@ from console.web.pages import render
 from console.web.peers import ask_console
 from console.web.problems import API
 from console.web.request_context import context_of
-from crmsh.ground.failure import Failure
-from crmsh.status.finding import WRONG
+from manage.ground.failure import Failure
+from manage.status.finding import WRONG
 
 PLACE = "/clusters"
 _KEPT_S = 3.0

@@ -14,15 +14,15 @@ from console.drafts.wizards import wizard_named
 from console.picture import Picture
 from console.web.draft_context import DraftContext
 from console.web.problems import API
-from crmsh.configuration.as_json import values_of
-from crmsh.configuration.show import select, xml_of
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.failure import Failure
-from crmsh.language.agents import full_name
-from crmsh.language.secret_values import PATTERNS
-from crmsh.wizards.definition import load, names
-from crmsh.wizards.describing import as_entry, as_value
 from ipc import exit_codes
+from manage.configuration.as_json import values_of
+from manage.configuration.show import select, xml_of
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.failure import Failure
+from manage.language.agents import full_name
+from manage.language.secret_values import PATTERNS
+from manage.wizards.definition import load, names
+from manage.wizards.describing import as_entry, as_value
 
 LINES, XML = ("text/x-crm", "text/plain"), ("application/xml", "text/xml")
 _V1 = f"{API}v1"

@@ -18,8 +18,8 @@ from console.actions.record import OrderGiver
 from console.actions.slow_answers import Asking
 from console.engine import Engine
 from console.web.request_context import RequestContext, context_of
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
+from manage.ground.failure import Failure
 
 PATIENCE_S = 3.0
 """A page waits no longer for what an order would lead to."""

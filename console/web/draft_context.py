@@ -25,10 +25,10 @@ from console.web.heads import Head
 from console.web.pages import render
 from console.web.problems import path_of, problem
 from console.web.request_context import context_of
-from crmsh.ground.errors import LanguageError
-from crmsh.ground.failure import Failure
-from crmsh.language.objects import AgentSpec
 from ipc import exit_codes
+from manage.ground.errors import LanguageError
+from manage.ground.failure import Failure
+from manage.language.objects import AgentSpec
 
 Result = TypeVar("Result")
 STATUS = {exit_codes.NO_SUCH: 404, exit_codes.USAGE: 400, exit_codes.INSUFFICIENT_PRIVILEGES: 403}

@@ -20,12 +20,12 @@ from console.web.bodies import form_of
 from console.web.draft_context import PLACE, DraftContext, reasons
 from console.web.problems import path_of
 from console.web.request_context import context_of
-from crmsh.configuration.sections import RESOURCES
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.errors import LanguageError
-from crmsh.ground.failure import Failure
-from crmsh.language.objects import AgentSpec
 from ipc.limits import CONFIGURATION_BYTES_MAX
+from manage.configuration.sections import RESOURCES
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import LanguageError
+from manage.ground.failure import Failure
+from manage.language.objects import AgentSpec
 
 _USUAL = ("IPaddr2", "Filesystem", "LVM-activate", "apache", "nginx", "pgsql", "mysql", "VirtualDomain", "exportfs")
 

@@ -19,12 +19,12 @@ from console.web.bodies import form_of
 from console.web.confirming import PATIENCE_S, needs_login
 from console.web.draft_context import PLACE, DraftContext, reasons, status_of
 from console.web.request_context import context_of
-from crmsh.configuration.sections import kind_of, object_id
-from crmsh.configuration.show import select
-from crmsh.ground.errors import LanguageError
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
 from ipc.limits import CONFIGURATION_BYTES_MAX
+from manage.configuration.sections import kind_of, object_id
+from manage.configuration.show import select
+from manage.ground.errors import LanguageError
+from manage.ground.failure import Failure
 
 LISTED_MAX = 500
 COMPARED_MAX = 5

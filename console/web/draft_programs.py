@@ -24,10 +24,10 @@ from console.web.confirming import NotConfirmed
 from console.web.draft_context import DraftContext
 from console.web.problems import API, path_of, problem
 from console.web.request_context import context_of
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
 from ipc.limits import CONFIGURATION_BYTES_MAX
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.failure import Failure
 
 Result = TypeVar("Result")
 PROGRAM_S = 100.0

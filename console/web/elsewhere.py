@@ -20,7 +20,7 @@ from console.web.heads import Head
 from console.web.pages import render
 from console.web.problems import API
 from console.web.request_context import RequestContext, context_of
-from crmsh.ground.failure import Failure
+from manage.ground.failure import Failure
 
 FRESH_S = 12
 """What is older than that the other node does not know any more either."""

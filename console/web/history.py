@@ -27,8 +27,8 @@ from console.history.versions import Version, Versions, all_versions, covering, 
 from console.web.asked_time import asked_frame, frame_in, wanted_in
 from console.web.cluster_history import HERE, ClusterHistory, HistoryPlace, path_here, place_of
 from console.web.request_context import context_of
-from crmsh.ground.failure import Failure
-from crmsh.simulation.explanation import text_lines
+from manage.ground.failure import Failure
+from manage.simulation.explanation import text_lines
 
 NOW = "now"
 """In the place of a version: the configuration in force."""

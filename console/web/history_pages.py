@@ -22,9 +22,9 @@ from console.web.history import HistoryAnswers, ReportDownload
 from console.web.pages import render
 from console.web.problems import API, problem
 from console.web.request_context import context_of
-from crmsh.ground.failure import Failure
-from crmsh.history.timeline import KINDS
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.history.timeline import KINDS
 
 HISTORY = "/history"
 FRAMES = (("1h", "hour"), ("12h", "12 hours"), ("24h", "24 hours"), ("7d", "week"))

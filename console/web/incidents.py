@@ -19,10 +19,10 @@ from console.web.pages import render
 from console.web.problems import API
 from console.web.request_context import context_of
 from crmd.incidents.files import NodeIncidents
-from crmsh.actions.other_nodes import AT_ONCE
-from crmsh.ground.failure import Failure
-from crmsh.history import incidents
 from ipc import exit_codes
+from manage.actions.other_nodes import AT_ONCE
+from manage.ground.failure import Failure
+from manage.history import incidents
 
 PLACE = f"{HISTORY}/incidents"
 FRAMES = (("24h", "24 hours"), ("7d", "week"), ("30d", "30 days"), ("365d", "year"))

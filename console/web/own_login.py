@@ -12,7 +12,7 @@ from starlette.responses import RedirectResponse, Response
 from console.picture import Watcher
 from console.web.problems import path_of, problem
 from console.web.request_context import RequestContext
-from crmsh.backend import Backend
+from manage.backend import Backend
 
 ENTER = "/enter/"
 """Before the word."""

@@ -15,7 +15,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from cib.values.scalars import readable_interval
 from console.actions.orders import Order
 from console.answers.wording import begun, plainly
-from crmsh.ground.durations import in_words
+from manage.ground.durations import in_words
 
 _TYPES = {"css": "text/css", "js": "text/javascript", "svg": "image/svg+xml"}
 

@@ -15,7 +15,7 @@ from console.web.confirming import PATIENCE_S, Confirming
 from console.web.heads import Head
 from console.web.pages import render
 from console.web.request_context import context_of
-from crmsh.ground.failure import Failure
+from manage.ground.failure import Failure
 
 _NEXT = {BEGIN: "node.standby", EMPTY: "node.online"}
 """What is ordered in a step."""

@@ -14,9 +14,9 @@ import msgspec
 from console.privileged.client import PrivilegedClient
 from console.privileged.messages import Refused
 from console.web.problems import ProblemDetails
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
 
 ANSWER_S = 3.0
 """For the connection, the question and the whole answer."""

@@ -8,8 +8,8 @@ from cib.access.lists import Subject, are_in_force, may_write_something
 from console.answers.offered import Operated
 from console.origin import Reading
 from console.picture import Picture, Watcher
-from crmsh.actions.access_roles import OPERATE, role_of
-from crmsh.backend import Backend
+from manage.actions.access_roles import OPERATE, role_of
+from manage.backend import Backend
 
 
 class _Seen(Picture):

@@ -13,7 +13,7 @@ from starlette.responses import Response
 from console.picture import Watcher
 from console.web.account import AccountRoutes
 from console.web.user_feed import UserFeed
-from crmsh.backend import Backend
+from manage.backend import Backend
 
 
 async def _always() -> bool:

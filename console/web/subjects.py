@@ -21,10 +21,10 @@ from console.web.read_only import Onlooker
 from console.web.request_context import RequestContext
 from console.web.user_feed import UserFeed
 from crmd.client import Client
-from crmsh.backend import Backend, LiveBackend
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
 from ipc.blocking import FramedSocket
+from manage.backend import Backend, LiveBackend
+from manage.ground.failure import Failure
 
 IDLE_S = 600.0
 """So long after the last look the cluster is followed no more."""

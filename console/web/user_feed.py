@@ -11,7 +11,7 @@ from console.answers.overview import overview
 from console.cluster_feed import ClusterFeed
 from console.engine import Engine
 from console.picture import Watcher
-from crmsh.ground.failure import Failure
+from manage.ground.failure import Failure
 
 RESTS = 3
 """So many times as long as the last status took, the engine leaves the processors to the cluster."""

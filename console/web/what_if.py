@@ -26,8 +26,8 @@ from console.web.problems import API, problem
 from console.web.request_context import RequestContext, context_of
 from console.what_if.consequences import Supposed, suppose
 from console.what_if.steps import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Supposition, parse
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
+from manage.ground.failure import Failure
 
 PLACE = "/what-if"
 PROGRAM_S = 100.0

@@ -24,14 +24,14 @@ from console.picture import Picture
 from console.web.bodies import form_of
 from console.web.draft_context import PLACE, DraftContext, reasons
 from console.web.request_context import context_of
-from crmsh.actions.fencing_choice import choices
-from crmsh.agents.metadata import AgentMetadata, agent_types
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.errors import LanguageError, did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.language.objects import AgentSpec
-from crmsh.wizards.describing import preparations
 from ipc import exit_codes
+from manage.actions.fencing_choice import choices
+from manage.agents.metadata import AgentMetadata, agent_types
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import LanguageError, did_you_mean
+from manage.ground.failure import Failure
+from manage.language.objects import AgentSpec
+from manage.wizards.describing import preparations
 
 WIZARDS = "/wizards"
 

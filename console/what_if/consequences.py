@@ -10,14 +10,14 @@ from msgspec.structs import replace
 from cib.document import Document
 from console.picture import Picture
 from console.what_if.steps import LOST, STEPS_MAX, Supposition, put_in
-from crmsh.ground.failure import Failure
-from crmsh.simulation.explanation import text_lines
-from crmsh.simulation.plans import BLOCKED
-from crmsh.simulation.reach import out_of_reach
-from crmsh.simulation.status_copy import StatusCopy
-from crmsh.status.finding import RISK, WELL, WRONG
-from crmsh.status.model import ClusterStatus, ResourceView
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.simulation.explanation import text_lines
+from manage.simulation.plans import BLOCKED
+from manage.simulation.reach import out_of_reach
+from manage.simulation.status_copy import StatusCopy
+from manage.status.finding import RISK, WELL, WRONG
+from manage.status.model import ClusterStatus, ResourceView
 
 ROUNDS_MAX = 10
 """After so many decisions a cluster that has still something to do is left as it is."""

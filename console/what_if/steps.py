@@ -7,10 +7,11 @@ from typing import Literal
 from msgspec import Struct
 
 from cib.values.scalars import ValueFormatError, parse_interval_ms
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.simulation.modifications import (
+from ipc import exit_codes
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from manage.simulation.modifications import (
     ACTIVATING,
     GRANTING,
     OFFLINE,
@@ -22,8 +23,7 @@ from crmsh.simulation.modifications import (
     ResultInjected,
     TicketModified,
 )
-from crmsh.simulation.status_copy import StatusCopy
-from ipc import exit_codes
+from manage.simulation.status_copy import StatusCopy
 
 STEPS_MAX = 50
 LOST = "lost"

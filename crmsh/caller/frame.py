@@ -16,11 +16,11 @@ from typing import NoReturn
 
 from cib.errors import CibError
 from crmd.client_errors import ClientError
-from crmsh.ground.envelope import XmlTag, envelope, finish
-from crmsh.ground.failure import NO_TEXT, Failure, in_words, is_about_characters
-from crmsh.ground.options import REQUIRED, VERSION_LINE, Option, Parsed, UsageError, help_text, parse
 from ipc import exit_codes
 from ipc.modes import private
+from manage.ground.envelope import XmlTag, envelope, finish
+from manage.ground.failure import NO_TEXT, Failure, in_words, is_about_characters
+from manage.ground.options import REQUIRED, VERSION_LINE, Option, Parsed, UsageError, help_text, parse
 
 INTERRUPTED = 130
 """128 and the number of SIGINT."""

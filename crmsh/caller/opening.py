@@ -5,12 +5,12 @@ from __future__ import annotations
 import os
 import sys
 
-from crmsh.backend import Backend, FileBackend, LiveBackend
 from crmsh.caller.shadow_copies import shadow_path
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
 from ipc.blocking import BlockingConnection, DaemonUnreachable
 from ipc.directories import NodeDirectories
+from manage.backend import Backend, FileBackend, LiveBackend
+from manage.ground.failure import Failure
 
 
 def acting_user() -> str:

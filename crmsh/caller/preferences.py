@@ -11,10 +11,10 @@ from collections.abc import Iterator
 
 import msgspec
 
-from crmsh.ground.failure import Failure
-from crmsh.ground.whole_files import write_whole
 from ipc import exit_codes
 from ipc.modes import confine, make_directory, open_to_others
+from manage.ground.failure import Failure
+from manage.ground.whole_files import write_whole
 
 SYSTEM_FILE = "/etc/crm/crm.conf"
 _YES, _NO = ("yes", "true", "on", "1"), ("no", "false", "off", "0")

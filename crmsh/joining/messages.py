@@ -1,168 +1,49 @@
-"""All that a new machine and the inviting node say to each other.
+"""`host.joining.messages`, by the name under which it was released."""
 
-The new one speaks first and leads; the secret is in its first message. Nothing else can be asked with a token than to
-be let in.
-"""
+from host.joining.messages import (
+    FILES_BYTES_MAX,
+    KNOCK_BYTES_MAX,
+    PROTOCOL,
+    Admitted,
+    File,
+    Finding,
+    FromInviting,
+    FromNew,
+    Heard,
+    Interface,
+    Joined,
+    Knock,
+    LetIn,
+    LinkOffer,
+    Machine,
+    Member,
+    PathsTried,
+    Refused,
+    Running,
+    TryPaths,
+    Welcome,
+)
 
-from __future__ import annotations
-
-from ipaddress import IPv4Interface, IPv4Network
-from typing import Literal
-
-from msgspec import Struct
-
-PROTOCOL = 1
-"""Later versions only add fields with defaults; another number is for what can't be said in this way."""
-KNOCK_BYTES_MAX = 64 * 1024
-"""What a stranger may send."""
-FILES_BYTES_MAX = 16 * 1024 * 1024
-
-
-class Interface(Struct, frozen=True):
-    """A network interface that is up, with its first IPv4 address: others may be the cluster's own."""
-
-    device: str
-    address: str
-    prefix: int
-    mtu: int
-
-    @property
-    def network(self) -> IPv4Network:
-        """The network that it is in."""
-        return IPv4Interface(f"{self.address}/{self.prefix}").network
-
-
-class Machine(Struct, frozen=True):
-    """What a machine tells about itself."""
-
-    name: str
-    """As `uname -n` prints it."""
-    version: str
-    clock_ms: int
-    """Since the epoch, when this was sent."""
-    interfaces: tuple[Interface, ...]
-
-
-class LinkOffer(Struct, frozen=True):
-    """A link of the cluster, as the inviting node has it."""
-
-    kind: Literal["ucast", "bcast", "mcast"]
-    device: str
-    address: str
-    """The inviting node's."""
-    prefix: int
-    mtu: int
-    port: int
-    stream_port: int
-    group: str = ""
-    ttl: int = 0
-
-
-class Member(Struct, frozen=True):
-    """A node of the cluster."""
-
-    name: str
-    addresses: tuple[str, ...]
-    """Where it was heard; none where that is not known."""
-
-
-class Finding(Struct, frozen=True):
-    """What is wrong, and what puts it right. `refuses`: with it nobody joins, unless that is forced."""
-
-    text: str
-    remedy: str = ""
-    refuses: bool = True
-
-
-# new machine -> inviting node
-
-
-class Knock(Struct, frozen=True, tag=True):
-    """The first message; answered with Welcome or Refused."""
-
-    protocol: int
-    secret: bytes
-    machine: Machine
-
-
-class TryPaths(Struct, frozen=True, tag=True):
-    """Datagrams are sent and waited for now, at this address for each link. Answered with PathsTried."""
-
-    addresses: tuple[str, ...]
-
-
-class LetIn(Struct, frozen=True, tag=True):
-    """Everything is right here: let this machine in. Answered with Admitted or Refused."""
-
-    addresses: tuple[str, ...]
-    """For each link."""
-    replaces: bool = False
-    """Somebody said that this is the new machine of a node that is lost."""
-
-
-class Running(Struct, frozen=True, tag=True):
-    """The node is started. Answered with Joined or Refused."""
-
-
-FromNew = Knock | TryPaths | LetIn | Running
-
-# inviting node -> new machine
-
-
-class Refused(Struct, frozen=True, tag=True):
-    """It ends here, and nothing is changed in the cluster."""
-
-    text: str
-
-
-class Welcome(Struct, frozen=True, tag=True):
-    """The secret is right."""
-
-    machine: Machine
-    """The inviting node."""
-    cluster: str
-    members: tuple[Member, ...]
-    links: tuple[LinkOffer, ...]
-    marker: bytes
-    """What the datagrams of the test begin with."""
-    findings: tuple[Finding, ...] = ()
-    """What the inviting node finds wrong with the new one."""
-    replaceable: bool = False
-    """A node of this name is known, and is not there. It can be replaced."""
-
-
-class Heard(Struct, frozen=True):
-    """What came through on one link to whoever says so. `whole`: also with as many bytes as a packet can have."""
-
-    small: bool
-    whole: bool
-    stream: bool
-    """A TCP connection to the other side could be made."""
-
-
-class PathsTried(Struct, frozen=True, tag=True):
-    """What the inviting node heard on each link."""
-
-    heard: tuple[Heard, ...]
-
-
-class File(Struct, frozen=True):
-    """A file that all nodes have. `place` is below the directory of the configuration, or of the state."""
-
-    place: Literal["config", "state"]
-    name: str
-    content: bytes
-    mode: int
-
-
-class Admitted(Struct, frozen=True, tag=True):
-    """The members know the new node; with these files it can start."""
-
-    files: tuple[File, ...]
-
-
-class Joined(Struct, frozen=True, tag=True):
-    """The new node is a member and has its vote."""
-
-
-FromInviting = Refused | Welcome | PathsTried | Admitted | Joined
+__all__ = [
+    "FILES_BYTES_MAX",
+    "KNOCK_BYTES_MAX",
+    "PROTOCOL",
+    "Admitted",
+    "File",
+    "Finding",
+    "FromInviting",
+    "FromNew",
+    "Heard",
+    "Interface",
+    "Joined",
+    "Knock",
+    "LetIn",
+    "LinkOffer",
+    "Machine",
+    "Member",
+    "PathsTried",
+    "Refused",
+    "Running",
+    "TryPaths",
+    "Welcome",
+]

@@ -7,19 +7,19 @@ import time
 
 from cib.configuration import nodes
 from cib.document import Document
-from crmsh.actions.editing import set_property
-from crmsh.adopting import changing, from_heartbeat, handed_tickets, heartbeat_here, stashed
-from crmsh.adopting.changing import Theirs
-from crmsh.adopting.our_files import our_cib
-from crmsh.backend import BackendError
-from crmsh.configuration.units_check import check_units
-from crmsh.configuration.verify import verify_cib
 from crmsh.levels import classic_adoption
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person, refuse_file, with_answers
 from crmsh.levels.steps import refuse, told, wait_until_it_answers
 from crmsh.levels.waiting import wait_until_idle
+from host.adopting import changing, from_heartbeat, handed_tickets, heartbeat_here, stashed
+from host.adopting.changing import Theirs
+from host.adopting.our_files import our_cib
 from ipc.directories import NodeDirectories
+from manage.actions.editing import set_property
+from manage.backend import BackendError
+from manage.configuration.units_check import check_units
+from manage.configuration.verify import verify_cib
 
 BACK = "--back"
 _JOINS_S_MAX = 180.0

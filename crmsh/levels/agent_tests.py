@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import os
 
-from crmsh.actions.other_nodes import run_on
-from crmsh.agents.agent_process import Answered, ask_agent
-from crmsh.agents.by_hand import UNNAMED, operation_of, primitive_of, tell_result
-from crmsh.agents.trial import try_agent
-from crmsh.ground.options import named_values
-from crmsh.language.agents import find_agent
-from crmsh.language.objects import AgentSpec
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.status.activity import active_nodes
 from lrmd.messages import AgentName, Operation
+from manage.actions.other_nodes import run_on
+from manage.agents.agent_process import Answered, ask_agent
+from manage.agents.by_hand import UNNAMED, operation_of, primitive_of, tell_result
+from manage.agents.trial import try_agent
+from manage.ground.options import named_values
+from manage.language.agents import find_agent
+from manage.language.objects import AgentSpec
+from manage.status.activity import active_nodes
 
 _CHECK_MS = 20_000
 _NOT_RUNNING = 7

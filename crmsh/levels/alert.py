@@ -9,10 +9,10 @@ from crmd.alerts.configuration import AlertTarget, alerts
 from crmd.alerts.events import KINDS, AlertEvent, Kind
 from crmd.alerts.running import AlertRun, run, user
 from crmd.alerts.variables import variables
-from crmsh.ground.errors import did_you_mean
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from ipc.directories import NodeDirectories
 from lrmd.agent_environment import base_environment
+from manage.ground.errors import did_you_mean
 
 
 def test(session: ShellSession, arguments: list[str]) -> None:

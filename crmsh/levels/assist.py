@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from crmsh.configuration.assisting import make_template, make_weak_bond
 from crmsh.levels import configure
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
+from manage.configuration.assisting import make_template, make_weak_bond
 
 
 def template(session: ShellSession, arguments: list[str]) -> None:

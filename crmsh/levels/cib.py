@@ -11,17 +11,17 @@ from cib.requests import Request
 from cib.tree.xml import children, parse_xml, to_line
 from cib.typed.initial import empty_document
 from crmd.client import ClientError
-from crmsh.backend import Backend, BackendError
 from crmsh.caller.opening import file_backend, live_backend, open_backend
 from crmsh.caller.shadow_copies import make_shadow_directory, shadow_names, shadow_path
-from crmsh.comparison import configuration_differences
-from crmsh.configuration.removed_while_running import let_go, sentence
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.packing import read_file
 from crmsh.levels.editing import FORCE_WORDS
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.shell.dry_run_backend import DryRunBackend
 from ipc.directories import NodeDirectories
+from manage.backend import Backend, BackendError
+from manage.comparison import configuration_differences
+from manage.configuration.removed_while_running import let_go, sentence
+from manage.ground.errors import did_you_mean
+from manage.ground.packing import read_file
 
 LIVE, UNNAMED = "live", "tmp"
 ARCHIVES_SHOWN = 10

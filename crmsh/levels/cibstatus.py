@@ -8,14 +8,15 @@ from contextlib import redirect_stderr, redirect_stdout
 
 from cib.tree.xml import MalformedXml, parse_xml, to_text
 from cib.values.scalars import ValueFormatError, is_false, is_true, parse_interval_ms
-from crmsh.backend import Backend, BackendError, FileBackend
 from crmsh.caller.opening import file_backend
 from crmsh.caller.shadow_copies import shadow_path
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.options import UsageError
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.shell.candidates import source
-from crmsh.simulation.modifications import (
+from crmsh.tools import crm_simulate
+from manage.backend import Backend, BackendError, FileBackend
+from manage.ground.errors import did_you_mean
+from manage.ground.options import UsageError
+from manage.simulation.modifications import (
     ACTIVATING,
     FAILING,
     GRANTING,
@@ -28,9 +29,8 @@ from crmsh.simulation.modifications import (
     ResultInjected,
     TicketModified,
 )
-from crmsh.simulation.status_copy import StatusCopy
-from crmsh.status.activity import active_nodes
-from crmsh.tools import crm_simulate
+from manage.simulation.status_copy import StatusCopy
+from manage.status.activity import active_nodes
 
 EXIT_CODES = ("success", "generic", "args", "unimplemented", "perm", "installed", "configured", "not_running",
               "master", "failed_master")  # fmt: skip

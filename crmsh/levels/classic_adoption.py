@@ -7,15 +7,15 @@ import os
 from cib.document import Document
 from cib.typed.status_view import node_states
 from crmd.classic.importing import describe
-from crmsh.actions.editing import set_property
-from crmsh.adopting import from_heartbeat
-from crmsh.configuration.units_check import check_units
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person
 from crmsh.levels.steps import refuse, told, wait_until_it_answers
 from crmsh.levels.waiting import wait_until_idle
-from crmsh.status.activity import running_on
+from host.adopting import from_heartbeat
 from ipc.directories import NodeDirectories
+from manage.actions.editing import set_property
+from manage.configuration.units_check import check_units
+from manage.status.activity import running_on
 
 _DIFFERENT = """\
 what is different from then on:

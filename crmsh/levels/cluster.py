@@ -10,13 +10,13 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from crmsh.actions.editing import set_property
-from crmsh.actions.other_nodes import is_here, known_nodes, put_file, run_on
-from crmsh.backend import BackendError
-from crmsh.comparison import differences
 from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
 from crmsh.levels.waiting import wait_until_idle
 from ipc.on_demand import on_demand
+from manage.actions.editing import set_property
+from manage.actions.other_nodes import is_here, known_nodes, put_file, run_on
+from manage.backend import BackendError
+from manage.comparison import differences
 
 if TYPE_CHECKING:
     from crmsh.levels import (

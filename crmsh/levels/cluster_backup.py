@@ -9,22 +9,22 @@ from pathlib import Path
 
 from cib.configuration import cluster_options
 from cib.document import Document
-from crmsh.backend import BackendError
-from crmsh.backups import restoring, survivors, taking
-from crmsh.backups.archive import BackupOrigin
-from crmsh.backups.fitting import Fitted, fitted, is_address
-from crmsh.ground.failure import Failure
-from crmsh.joining.beginning import RUNS_S_MAX
-from crmsh.joining.machine import other_software, this_machine
-from crmsh.joining.messages import Finding
-from crmsh.joining.node_files import JoinFiles
 from crmsh.levels import console_service
 from crmsh.levels.cluster_join import clear_up, ending_in_order, finish, has_cluster, refuse_findings, refuse_running
 from crmsh.levels.framework import TRY_OUT, CommandError, ShellSession
 from crmsh.levels.person import has_person, refuse_file, with_answers
 from heartbeat.packets import Heartbeat
+from host.backups import restoring, survivors, taking
+from host.backups.archive import BackupOrigin
+from host.backups.fitting import Fitted, fitted, is_address
+from host.joining.beginning import RUNS_S_MAX
+from host.joining.machine import other_software, this_machine
+from host.joining.messages import Finding
+from host.joining.node_files import JoinFiles
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
+from manage.backend import BackendError
+from manage.ground.failure import Failure
 
 _LOOK_S = 0.2
 

@@ -8,17 +8,17 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address
 
 from crmd.client import ClientError
-from crmsh.backend import BackendError
-from crmsh.ground.remedy import Remedy
-from crmsh.joining.comparison import about_resolving
-from crmsh.joining.compatibility import Aspect, compare, refused_nodes
-from crmsh.joining.machine import addresses_of, interfaces, other_software
-from crmsh.joining.messages import Finding
-from crmsh.joining.whole_packets import AddressPair, about_packets
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.status.finding import RISK, WELL, WRONG
-from crmsh.status.finding import Finding as Line
 from heartbeat.file_changes import NodeNow
+from host.joining.comparison import about_resolving
+from host.joining.compatibility import Aspect, compare, refused_nodes
+from host.joining.machine import addresses_of, interfaces, other_software
+from host.joining.messages import Finding
+from host.joining.whole_packets import AddressPair, about_packets
+from manage.backend import BackendError
+from manage.ground.remedy import Remedy
+from manage.status.finding import RISK, WELL, WRONG
+from manage.status.finding import Finding as Line
 
 
 def check(session: ShellSession, arguments: list[str]) -> None:

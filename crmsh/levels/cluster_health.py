@@ -6,9 +6,9 @@ import time
 
 import msgspec
 
-from crmsh.actions.examining import examine
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.status.finding import WELL, WRONG
+from host.health.examining import examine
+from manage.status.finding import WELL, WRONG
 
 _QUIET = ("--quiet", "-q")
 

@@ -8,14 +8,6 @@ from collections.abc import Sequence
 
 from msgspec import Struct, field
 
-from crmsh.actions.fencing_choice import choices
-from crmsh.joining import new_cluster
-from crmsh.joining.beginning import begin
-from crmsh.joining.comparison import about_name
-from crmsh.joining.inviting import VALID_MIN
-from crmsh.joining.machine import interfaces, other_software
-from crmsh.joining.messages import Interface
-from crmsh.joining.node_files import JoinFiles
 from crmsh.levels.cluster_join import (
     VALID,
     clear_up,
@@ -29,7 +21,15 @@ from crmsh.levels.cluster_join import (
 )
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person, refuse_file, with_answers
+from host.joining import new_cluster
+from host.joining.beginning import begin
+from host.joining.comparison import about_name
+from host.joining.inviting import VALID_MIN
+from host.joining.machine import interfaces, other_software
+from host.joining.messages import Interface
+from host.joining.node_files import JoinFiles
 from ipc.directories import NodeDirectories
+from manage.actions.fencing_choice import choices
 
 NAME_DEFAULT = "hacluster"
 _NAME = re.compile(r"\w[\w .-]{0,62}")

@@ -7,23 +7,23 @@ import signal
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from crmsh.backend import BackendError
-from crmsh.joining import service
-from crmsh.joining.cluster_side import ClusterSide
-from crmsh.joining.comparison import about_name
-from crmsh.joining.connection import PORT_DEFAULT, Host, NotTrusted, RefusedThere, connect
-from crmsh.joining.entering import JoinFindings, examine, has_joined, join_as_member, leave_no_trace
-from crmsh.joining.inviting import VALID_MIN, VALID_MIN_MAX, invite, withdraw
-from crmsh.joining.machine import other_software
-from crmsh.joining.messages import Finding
-from crmsh.joining.node_files import HA_CF, JoinFiles
-from crmsh.joining.token import JoinToken, NoToken
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person, refuse_file, with_answers
-from crmsh.placing.errors import PlacingError
-from crmsh.placing.machine import claim
 from heartbeat.ha_cf_values import BadValue, host, node_name, whole_number
+from host.joining import service
+from host.joining.cluster_side import ClusterSide
+from host.joining.comparison import about_name
+from host.joining.connection import PORT_DEFAULT, Host, NotTrusted, RefusedThere, connect
+from host.joining.entering import JoinFindings, examine, has_joined, join_as_member, leave_no_trace
+from host.joining.inviting import VALID_MIN, VALID_MIN_MAX, invite, withdraw
+from host.joining.machine import other_software
+from host.joining.messages import Finding
+from host.joining.node_files import HA_CF, JoinFiles
+from host.joining.token import JoinToken, NoToken
+from host.placing.errors import PlacingError
+from host.placing.machine import claim
 from ipc.directories import NodeDirectories
+from manage.backend import BackendError
 
 VALID = "--valid"
 _WITHDRAW = "--withdraw"

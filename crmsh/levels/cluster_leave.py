@@ -5,18 +5,18 @@ from __future__ import annotations
 from functools import partial
 
 from crmd.client import ClientError
-from crmsh.actions.editing import edit, read_copy
-from crmsh.actions.nodes import change_attribute, remove_node
-from crmsh.backend import BackendError, own_name
-from crmsh.joining import service
-from crmsh.joining.node_removal import put_away
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person, with_answers
 from crmsh.levels.waiting import wait_until_idle
-from crmsh.status.activity import running_on
 from heartbeat.file_changes import FileChange, MoveAddress, RemoveNode
 from heartbeat.ha_cf_values import BadValue, host
+from host.joining import service
+from host.joining.node_removal import put_away
 from ipc.directories import NodeDirectories
+from manage.actions.editing import edit, read_copy
+from manage.actions.nodes import change_attribute, remove_node
+from manage.backend import BackendError, own_name
+from manage.status.activity import running_on
 
 
 def change_files(session: ShellSession, change: FileChange) -> None:

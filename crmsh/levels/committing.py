@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.backend import BackendError
-from crmsh.configuration.agents_check import check_agent
-from crmsh.configuration.commit import Conflict
-from crmsh.configuration.commit import commit as write
-from crmsh.configuration.removed_while_running import sentence
-from crmsh.configuration.review import agents_reports, consequences, problems, stopped_by
-from crmsh.language.words import split_words
 from crmsh.levels.dry_run import try_out
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import followed
 from ipc.on_demand import on_demand
+from manage.backend import BackendError
+from manage.configuration.agents_check import check_agent
+from manage.configuration.commit import Conflict
+from manage.configuration.commit import commit as write
+from manage.configuration.removed_while_running import sentence
+from manage.configuration.review import agents_reports, consequences, problems, stopped_by
+from manage.language.words import split_words
 
 if TYPE_CHECKING:
     from crmsh.levels import texts

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.configuration.order import as_loaded
-from crmsh.configuration.show import in_document_order, select, text_of, xml_of
-from crmsh.language.keywords import is_object_word
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.resource import LEVEL as RESOURCE
 from ipc.on_demand import on_demand
+from manage.configuration.order import as_loaded
+from manage.configuration.show import in_document_order, select, text_of, xml_of
+from manage.language.keywords import is_object_word
 
 if TYPE_CHECKING:
-    from crmsh.configuration import as_json
     from crmsh.levels import agent_tests, committing, consulting, going_back, schema, texts
     from crmsh.shell import value_completion
+    from manage.configuration import as_json
 else:
-    as_json = on_demand("crmsh.configuration.as_json")
+    as_json = on_demand("manage.configuration.as_json")
     agent_tests = on_demand("crmsh.levels.agent_tests")
     committing = on_demand("crmsh.levels.committing")
     consulting = on_demand("crmsh.levels.consulting")

@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from crmsh.certificates import NotSigned, check_own
-from crmsh.ground.whole_files import write_whole
 from crmsh.levels.console_words import names_and_options
 from crmsh.levels.framework import CommandError, ShellSession
 from ipc.directories import NodeDirectories
+from manage.certificates import NotSigned, check_own
+from manage.ground.whole_files import write_whole
 
 OWN = "console.pem"
 """Beside ha.cf, as `console.privileged.certificate` looks for it."""

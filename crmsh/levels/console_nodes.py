@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from crmsh.actions.other_nodes import is_here, known_nodes, run_on, why
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.remote import copy_to
+from manage.actions.other_nodes import is_here, known_nodes, run_on, why
 
 ENABLE_S = 120.0
 

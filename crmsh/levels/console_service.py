@@ -12,17 +12,17 @@ from pathlib import Path
 
 import msgspec
 
-from crmsh.ground.whole_files import write_whole
-from crmsh.joining.service import run_program
 from crmsh.levels.console_certificate import certificate
 from crmsh.levels.console_nodes import enable_others
 from crmsh.levels.console_tokens import token
 from crmsh.levels.console_words import names_and_options
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.placing.machine import prepare_console
-from crmsh.placing.system_files import CONSOLE, CONSOLE_OPTIONS
+from host.joining.service import run_program
+from host.placing.machine import prepare_console
+from host.placing.system_files import CONSOLE, CONSOLE_OPTIONS
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
+from manage.ground.whole_files import write_whole
 
 START_S = 60.0
 ANSWER_S = 10.0

@@ -8,10 +8,10 @@ import time
 from datetime import datetime
 
 from crmd.remote_access.users import RemoteUsers, StoredToken, read_users, with_token, without_token
-from crmsh.ground.errors import did_you_mean
 from crmsh.levels.console_words import names_and_options
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.remote import keep_users, tell_rights, users_text
+from manage.ground.errors import did_you_mean
 from pengine.local_zone import zone_here
 
 PREFIX = "pk_"

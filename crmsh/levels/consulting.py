@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from cib.document import Document
 from cib.tree.xml import to_line
-from crmsh.comparison import configuration_differences
-from crmsh.configuration.advice import apply_advised_timeouts, operation_lines
-from crmsh.configuration.dot import dot_of
-from crmsh.configuration.plan import actions_of, capacities_of, explanation_of, plan_of, scores_of
-from crmsh.configuration.properties import PROPERTY_DEFAULTS, property_value
-from crmsh.ground.errors import did_you_mean
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.programs import draw
+from manage.comparison import configuration_differences
+from manage.configuration.advice import apply_advised_timeouts, operation_lines
+from manage.configuration.dot import dot_of
+from manage.configuration.plan import actions_of, capacities_of, explanation_of, plan_of, scores_of
+from manage.configuration.properties import PROPERTY_DEFAULTS, property_value
+from manage.ground.errors import did_you_mean
 
 
 def show_changes(session: ShellSession, arguments: list[str]) -> None:

@@ -7,10 +7,6 @@ from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 from cib.errors import CibError
-from crmsh.ground.errors import LanguageError, did_you_mean
-from crmsh.ground.failure import NO_TEXT, Failure, in_words, is_about_characters
-from crmsh.language.keywords import OBJECT_WORDS
-from crmsh.language.words import UnbalancedQuote, Word, split_words
 from crmsh.levels.dry_run import acts_at_once, is_tried, refuse_in_trial, try_out
 from crmsh.levels.finding import EVERYWHERE, begun_keyword, meant_name
 from crmsh.levels.framework import ANSWERS, TRY_OUT, Command, CommandError, Level, Quit, ShellSession, level_below
@@ -18,6 +14,10 @@ from crmsh.levels.other_ways import other_way
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.levels.skills import refuse_unskilled
 from ipc.on_demand import on_demand
+from manage.ground.errors import LanguageError, did_you_mean
+from manage.ground.failure import NO_TEXT, Failure, in_words, is_about_characters
+from manage.language.keywords import OBJECT_WORDS
+from manage.language.words import UnbalancedQuote, Word, split_words
 
 if TYPE_CHECKING:
     from crmsh.levels import help as help_pages

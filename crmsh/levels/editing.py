@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from crmsh.actions.editing import ActionError, edit
-from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.framework import CommandError, ShellSession
+from manage.actions.editing import ActionError, edit
+from manage.configuration.working_copy import WorkingCopy
 
 FORCE_WORDS = ("force", "-f", "--force")
 

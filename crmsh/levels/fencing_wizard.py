@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from getpass import getpass
 
-from crmsh.actions.fencing_choice import SuitableAgent, choices
-from crmsh.actions.fencing_devices import (
+from crmsh.levels.committing import report_problems, write_copy
+from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.person import has_person
+from manage.actions.fencing_choice import SuitableAgent, choices
+from manage.actions.fencing_devices import (
     Given,
     OpenParameter,
     WrongValue,
@@ -15,15 +18,12 @@ from crmsh.actions.fencing_devices import (
     questions,
     try_out,
 )
-from crmsh.agents.metadata import AgentMetadata, agent_types, read_metadata
-from crmsh.configuration.many_objects import load_objects
-from crmsh.configuration.show import changed_objects, text_of
-from crmsh.ground.errors import did_you_mean
-from crmsh.language.parse import parse_line
-from crmsh.language.secret_values import is_secret
-from crmsh.levels.committing import report_problems, write_copy
-from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.levels.person import has_person
+from manage.agents.metadata import AgentMetadata, agent_types, read_metadata
+from manage.configuration.many_objects import load_objects
+from manage.configuration.show import changed_objects, text_of
+from manage.ground.errors import did_you_mean
+from manage.language.parse import parse_line
+from manage.language.secret_values import is_secret
 from stonith.messages import DeviceAnswer
 
 

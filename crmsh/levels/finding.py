@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from crmsh.language.keywords import KEYWORDS
-from crmsh.language.words import Word
 from crmsh.levels.framework import Command, Level, level_below
+from manage.language.keywords import KEYWORDS
+from manage.language.words import Word
 
 EVERYWHERE = ("help", "cd", "up", "back", "ls", "quit", "exit", "bye", "end", "?")
 """Commands of every level."""

@@ -12,29 +12,29 @@ from typing import TYPE_CHECKING, TextIO
 from msgspec import Struct, field
 
 from cib.tree.xml import Element
-from crmsh.backend import Backend, read_cib
 from crmsh.caller.messages import has_colours, write_message
 from crmsh.caller.opening import live_backend
 from crmsh.caller.preferences import PREFERENCES
 from crmsh.caller.wrapping import fitted
-from crmsh.ground.failure import Failure
-from crmsh.language.secret_values import PATTERNS
 from ipc import exit_codes
 from ipc.on_demand import on_demand
+from manage.backend import Backend, read_cib
+from manage.ground.failure import Failure
+from manage.language.secret_values import PATTERNS
 
 if TYPE_CHECKING:
-    from crmsh.configuration import working_copy
-    from crmsh.configuration.working_copy import WorkingCopy
-    from crmsh.history.view import HistoryBrowser
-    from crmsh.language import write
     from crmsh.shell import programs
-    from crmsh.simulation.status_copy import StatusCopy
-    from crmsh.status import activity
+    from manage.configuration import working_copy
+    from manage.configuration.working_copy import WorkingCopy
+    from manage.history.view import HistoryBrowser
+    from manage.language import write
+    from manage.simulation.status_copy import StatusCopy
+    from manage.status import activity
 else:
-    write = on_demand("crmsh.language.write")
+    write = on_demand("manage.language.write")
     programs = on_demand("crmsh.shell.programs")
-    activity = on_demand("crmsh.status.activity")
-    working_copy = on_demand("crmsh.configuration.working_copy")
+    activity = on_demand("manage.status.activity")
+    working_copy = on_demand("manage.configuration.working_copy")
 
 _LONG_LINES = 10
 """No screen has fewer lines: shorter answers need no look at it."""

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from cib.disk.archives import ArchivedCib
-from crmsh.configuration.versions import checkpoints as checkpoints_of
-from crmsh.configuration.versions import kept_versions, take_version
 from crmsh.levels.framework import CommandError, ShellSession
 from ipc.directories import NodeDirectories
+from manage.configuration.versions import checkpoints as checkpoints_of
+from manage.configuration.versions import kept_versions, take_version
 
 CHECKPOINTS_SHOWN = 21
 """So many versions are compared for `checkpoints`."""

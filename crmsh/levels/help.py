@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from textwrap import wrap
 
-from crmsh.ground.errors import did_you_mean
 from crmsh.help.options import option_names, option_page
 from crmsh.help.texts import TOPICS, all_messages, line_page, message_pages, topic_page, topics_text
-from crmsh.language.keywords import OBJECT_WORDS, OTHER_WORDS, usage_of
 from crmsh.levels.framework import Command, CommandError, Level, level_below
 from crmsh.levels.root import LEVEL as ROOT
+from manage.ground.errors import did_you_mean
+from manage.language.keywords import OBJECT_WORDS, OTHER_WORDS, usage_of
 
 
 def command_help(level: Level, command: Command) -> str:

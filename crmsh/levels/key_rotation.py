@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 
 from crmd.client_errors import ClientError
-from crmsh.actions.key_rotation import rotate_key
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.ha_cf import read_ha_cf
 from ipc.directories import NodeDirectories
+from manage.actions.key_rotation import rotate_key
 
 
 def rotate(session: ShellSession, arguments: list[str]) -> None:

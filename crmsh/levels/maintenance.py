@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from crmsh.actions.editing import set_property
 from crmsh.levels import resource_roles
 from crmsh.levels.agent_tests import act
 from crmsh.levels.framework import Command, Level, ShellSession, commands
+from manage.actions.editing import set_property
 
 
 def _set(session: ShellSession, arguments: list[str], value: str) -> None:

@@ -6,9 +6,12 @@ from typing import TYPE_CHECKING
 
 from cib.tree.xml import Element, children, to_text
 from crmd.client import ClientError
-from crmsh.actions.editing import ActionError, edit, read_copy
-from crmsh.actions.leftovers import remove_node_everywhere
-from crmsh.actions.nodes import (
+from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
+from crmsh.levels.person import has_person
+from ipc.on_demand import on_demand
+from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.leftovers import remove_node_everywhere
+from manage.actions.nodes import (
     Lifetime,
     add_node,
     change_attribute,
@@ -18,12 +21,9 @@ from crmsh.actions.nodes import (
     node_element,
     set_attribute,
 )
-from crmsh.backend import own_name
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
-from crmsh.levels.person import has_person
-from crmsh.status.activity import node_is_online
-from ipc.on_demand import on_demand
+from manage.backend import own_name
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.activity import node_is_online
 
 if TYPE_CHECKING:
     from crmsh.shell import value_completion

@@ -14,28 +14,28 @@ from functools import partial
 from ipaddress import IPv4Address
 
 from crmd.client import ClientError
-from crmsh.actions.changing_files import change_file
-from crmsh.actions.editing import ActionError, edit, read_copy
-from crmsh.actions.nodes import forget_node_status, node_element, remove_node
-from crmsh.actions.other_nodes import NodeResult, is_here, run_on, why
-from crmsh.joining.compatibility import unclaimed
-from crmsh.joining.machine import addresses_of
-from crmsh.joining.node_removal import REMOVED
 from crmsh.levels.cluster_leave import change_files, empty
 from crmsh.levels.framework import YES, CommandError, ShellSession
 from crmsh.levels.person import has_person
-from crmsh.status.activity import node_is_online, running_on
 from heartbeat.file_changes import RemoveNode
 from heartbeat.ha_cf_nodes import without_node
+from host.joining.compatibility import unclaimed
+from host.joining.machine import addresses_of
+from host.joining.node_removal import REMOVED
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
+from manage.actions.changing_files import change_file
+from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.nodes import forget_node_status, node_element, remove_node
+from manage.actions.other_nodes import NodeResult, is_here, run_on, why
+from manage.status.activity import node_is_online, running_on
 
 FORCE = ("-F", "--force")
 _NAMES_FOLLOW = ("-c", "--cluster-node")
 """How crmsh's scripts say which node is meant."""
 STOP_S_MAX, FILE_S_MAX = 3600.0, 60.0
 _PUT_AWAY = 'mv "$1" "$1$2" && ! command -v pacekeeper >/dev/null || pacekeeper take-back >/dev/null'
-"""As `crmsh.joining.node_removal` does it there."""
+"""As `host.joining.node_removal` does it there."""
 GOODBYE_S_MAX = 60.0
 """A node that has stopped is seen to be gone long before."""
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from crmsh.caller.preferences import PREFERENCES, checked, keep, name_of
-from crmsh.ground.errors import did_you_mean
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
+from manage.ground.errors import did_you_mean
 
 
 def show(session: ShellSession, arguments: list[str]) -> None:

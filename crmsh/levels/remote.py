@@ -13,16 +13,16 @@ from cib.configuration import cluster_options
 from cib.requests import Request
 from crmd.remote_access.files import CA, CA_KEY, DEFAULT_PORT, OWN_CA, SERVER, SESSIONS, USERS
 from crmd.remote_access.users import SALT_BYTES, is_user_name, read_users, with_certificate, with_password, without_user
-from crmsh.actions.access_roles import NOTHING, ROLES, WORDS, give_role, take_lists_away
-from crmsh.actions.editing import edit
-from crmsh.actions.other_nodes import is_here, known_nodes, put_file
-from crmsh.backend import BackendError
-from crmsh.certificates import NotSigned, fingerprint, issue, make_ca
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.whole_files import write_whole
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 from ipc.directories import NodeDirectories
 from ipc.modes import confine, make_directory
+from manage.actions.access_roles import NOTHING, ROLES, WORDS, give_role, take_lists_away
+from manage.actions.editing import edit
+from manage.actions.other_nodes import is_here, known_nodes, put_file
+from manage.backend import BackendError
+from manage.certificates import NotSigned, fingerprint, issue, make_ca
+from manage.ground.errors import did_you_mean
+from manage.ground.whole_files import write_whole
 
 COPY_TIMEOUT_S = 60.0
 _NO_ROLE = "none"

@@ -5,15 +5,15 @@ from __future__ import annotations
 import datetime
 from functools import partial
 
-from crmsh.actions import relocating
-from crmsh.actions.editing import read_copy
-from crmsh.actions.moving import clear, lifetime_end
-from crmsh.actions.parameters import find_resource
-from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.editing import FORCE_WORDS, tell_edit
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import tell, wait_until_idle
-from crmsh.status.activity import active_nodes
+from manage.actions import relocating
+from manage.actions.editing import read_copy
+from manage.actions.moving import clear, lifetime_end
+from manage.actions.parameters import find_resource
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.activity import active_nodes
 
 KEEP = "--keep"
 """Behind move: the constraint is to stay."""

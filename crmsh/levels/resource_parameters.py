@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from crmsh.actions.editing import ActionError, read_copy
-from crmsh.actions.parameters import (
+from crmsh.levels.editing import tell_edit
+from crmsh.levels.framework import CommandError, ShellSession
+from ipc import exit_codes
+from manage.actions.editing import ActionError, read_copy
+from manage.actions.parameters import (
     Written,
     delete_parameter,
     find_resource,
     get_parameter,
     set_parameter,
 )
-from crmsh.configuration.verify import verify
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.levels.editing import tell_edit
-from crmsh.levels.framework import CommandError, ShellSession
-from ipc import exit_codes
+from manage.configuration.verify import verify
+from manage.configuration.working_copy import WorkingCopy
 
 
 def _value_command(tag: str) -> Callable[[ShellSession, list[str]], None]:

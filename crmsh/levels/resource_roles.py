@@ -5,22 +5,22 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from crmsh.actions.parameters import set_meta_of
-from crmsh.actions.roles import left_alone, set_promotion
-from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.editing import tell_edit
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import tell
-from crmsh.status.activity import active_nodes
 from ipc.on_demand import on_demand
+from manage.actions.parameters import set_meta_of
+from manage.actions.roles import left_alone, set_promotion
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.activity import active_nodes
 
 if TYPE_CHECKING:
-    from crmsh.actions import restarting
-    from crmsh.configuration import plan
     from crmsh.levels import resource_showing
+    from manage.actions import restarting
+    from manage.configuration import plan
 else:
-    plan = on_demand("crmsh.configuration.plan")
-    restarting = on_demand("crmsh.actions.restarting")
+    plan = on_demand("manage.configuration.plan")
+    restarting = on_demand("manage.actions.restarting")
     resource_showing = on_demand("crmsh.levels.resource_showing")
 
 

@@ -6,17 +6,17 @@ import os
 import sys
 from collections.abc import Callable
 
-from crmsh.actions.editing import ActionError, edit, read_copy
-from crmsh.actions.other_nodes import known_nodes
-from crmsh.actions.parameters import delete_parameter, find_resource, get_parameter, set_parameter
-from crmsh.actions.secrets import Secret
 from crmsh.caller.opening import refuse_beside_the_node
-from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.remote import ask_secret
 from crmsh.levels.resource import SECRET_USAGE
 from ipc.directories import NodeDirectories
 from ipc.secret_files import MARK
+from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.other_nodes import known_nodes
+from manage.actions.parameters import delete_parameter, find_resource, get_parameter, set_parameter
+from manage.actions.secrets import Secret
+from manage.configuration.working_copy import WorkingCopy
 
 _TAG = "instance_attributes"
 

@@ -4,22 +4,22 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.actions.editing import read_copy
-from crmsh.actions.leftovers import check_resource
-from crmsh.configuration.references import constraints_of, refers_to
-from crmsh.configuration.show import text_of
-from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root_commands import tell_leftovers
-from crmsh.status.locating import location_lines
 from crmsh.tools import crm_mon
 from crmsh.tools.resource_history import operation_lines
 from ipc.on_demand import on_demand
+from manage.actions.editing import read_copy
+from manage.actions.leftovers import check_resource
+from manage.configuration.references import constraints_of, refers_to
+from manage.configuration.show import text_of
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.locating import location_lines
 
 if TYPE_CHECKING:
-    from crmsh.configuration import plan
+    from manage.configuration import plan
 else:
-    plan = on_demand("crmsh.configuration.plan")
+    plan = on_demand("manage.configuration.plan")
 
 
 def operations(session: ShellSession, arguments: list[str]) -> None:

@@ -7,18 +7,18 @@ import time
 from cib.tree.xml import descendants
 from cib.values.attribute_names import base_name
 from crmd.client import ClientError
-from crmsh.actions.editing import ActionError, read_copy
-from crmsh.actions.failcounts import delete_failcount, failcounts_of, set_failcount
-from crmsh.actions.leftovers import check_resource
-from crmsh.actions.nodes import node_element
-from crmsh.actions.tracing import trace as let_trace
-from crmsh.actions.tracing import untrace as end_trace
-from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.editing import FORCE_WORDS, edited
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.status.current_work import sentences
-from crmsh.status.failures import failure_lines
-from crmsh.status.reader import read_status
+from manage.actions.editing import ActionError, read_copy
+from manage.actions.failcounts import delete_failcount, failcounts_of, set_failcount
+from manage.actions.leftovers import check_resource
+from manage.actions.nodes import node_element
+from manage.actions.tracing import trace as let_trace
+from manage.actions.tracing import untrace as end_trace
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.current_work import sentences
+from manage.status.failures import failure_lines
+from manage.status.reader import read_status
 
 
 def _cleanup(session: ShellSession, arguments: list[str], refresh: bool) -> None:

@@ -4,22 +4,22 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmsh.ground.errors import did_you_mean
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.root import STATUS_OPTIONS
 from crmsh.tools import crm_mon
 from ipc.on_demand import on_demand
+from manage.ground.errors import did_you_mean
 
 if TYPE_CHECKING:
-    from crmsh.actions import editing, moving
-    from crmsh.configuration import plan
-    from crmsh.configuration import verify as verifying
     from crmsh.shell import report_command
+    from manage.actions import editing, moving
+    from manage.configuration import plan
+    from manage.configuration import verify as verifying
 else:
-    editing = on_demand("crmsh.actions.editing")
-    moving = on_demand("crmsh.actions.moving")
-    plan = on_demand("crmsh.configuration.plan")
-    verifying = on_demand("crmsh.configuration.verify")
+    editing = on_demand("manage.actions.editing")
+    moving = on_demand("manage.actions.moving")
+    plan = on_demand("manage.configuration.plan")
+    verifying = on_demand("manage.configuration.verify")
     report_command = on_demand("crmsh.shell.report_command")
 
 

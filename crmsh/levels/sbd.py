@@ -11,11 +11,14 @@ import re
 from collections.abc import Mapping
 from functools import partial
 
-from crmsh.actions.changing_files import change_file
-from crmsh.actions.editing import edit, read_copy
-from crmsh.actions.other_nodes import is_here, known_nodes, put_file, run_on, why
-from crmsh.actions.parameters import find_resource, get_parameter, set_parameter
-from crmsh.actions.sbd import (
+from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
+from crmsh.levels.person import has_person
+from crmsh.shell.candidates import source
+from manage.actions.changing_files import change_file
+from manage.actions.editing import edit, read_copy
+from manage.actions.other_nodes import is_here, known_nodes, put_file, run_on, why
+from manage.actions.parameters import find_resource, get_parameter, set_parameter
+from manage.actions.sbd import (
     DEFAULTS,
     POWER_TIMEOUT_S,
     SbdDaemon,
@@ -26,13 +29,10 @@ from crmsh.actions.sbd import (
     read_timeouts,
     write_disk,
 )
-from crmsh.configuration.properties import property_value
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.durations import seconds
-from crmsh.ground.errors import did_you_mean
-from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
-from crmsh.levels.person import has_person
-from crmsh.shell.candidates import source
+from manage.configuration.properties import property_value
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.durations import seconds
+from manage.ground.errors import did_you_mean
 from stonith.sbd import SETTINGS, with_settings
 
 DISKS_MAX = 3

@@ -5,11 +5,11 @@ from __future__ import annotations
 import time
 
 from cib.tree.xml import Element
-from crmsh.actions.tickets import change_ticket, forget_ticket
-from crmsh.ground.errors import did_you_mean
 from crmsh.levels.editing import FORCE_WORDS
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
-from crmsh.tickets import SWITCHES, TicketAttributes, tickets
+from manage.actions.tickets import change_ticket, forget_ticket
+from manage.ground.errors import did_you_mean
+from manage.tickets import SWITCHES, TicketAttributes, tickets
 
 _VERBS = (*SWITCHES, "show", "time", "delete")
 _QUESTIONS = {

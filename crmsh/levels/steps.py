@@ -6,10 +6,10 @@ import time
 from collections.abc import Callable, Iterable
 from typing import TypeVar
 
-from crmsh.backend import BackendError
-from crmsh.ground.failure import Failure
-from crmsh.joining.messages import Finding
 from crmsh.levels.framework import CommandError, ShellSession
+from host.joining.messages import Finding
+from manage.backend import BackendError
+from manage.ground.failure import Failure
 
 _ANSWERS_S_MAX = 60.0
 Result = TypeVar("Result")

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from crmsh.configuration.many_objects import load_objects
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.options import named_values
-from crmsh.ground.whole_files import write_whole
-from crmsh.language.objects import ConfigurationObject
-from crmsh.language.translation import write
-from crmsh.language.write import Writer
 from crmsh.levels import configure
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.wizards import complete_parameters, find_wizard, refused
 from crmsh.shell.candidates import source
 from crmsh.shell.programs import edit_file
 from crmsh.shell.stored_parameters import path_of, read_objects, stored_names, text_of
-from crmsh.wizards.definition import names
 from ipc.modes import make_directory
+from manage.configuration.many_objects import load_objects
+from manage.ground.errors import did_you_mean
+from manage.ground.options import named_values
+from manage.ground.whole_files import write_whole
+from manage.language.objects import ConfigurationObject
+from manage.language.translation import write
+from manage.language.write import Writer
+from manage.wizards.definition import names
 
 
 def _file(session: ShellSession, arguments: list[str]) -> Path:

@@ -6,21 +6,21 @@ import subprocess
 import sys
 from urllib.request import urlopen
 
-from crmsh.configuration.loading import configuration_of, load_xml, parse_text
-from crmsh.configuration.many_objects import load_objects, replace_objects, take_xml
-from crmsh.configuration.order import as_loaded
-from crmsh.configuration.show import changed_objects, in_document_order, select, xml_of
-from crmsh.configuration.show import text_of as shown
-from crmsh.ground.errors import LanguageError
-from crmsh.ground.failure import Failure
-from crmsh.ground.packing import read_file
-from crmsh.ground.text_files import is_xml, piped, text_of
-from crmsh.ground.whole_files import write_whole
-from crmsh.language.doubts import doubts
-from crmsh.language.objects import ConfigurationObject
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.edited_texts import keep, text_to_edit
 from crmsh.shell.programs import edit_file
+from manage.configuration.loading import configuration_of, load_xml, parse_text
+from manage.configuration.many_objects import load_objects, replace_objects, take_xml
+from manage.configuration.order import as_loaded
+from manage.configuration.show import changed_objects, in_document_order, select, xml_of
+from manage.configuration.show import text_of as shown
+from manage.ground.errors import LanguageError
+from manage.ground.failure import Failure
+from manage.ground.packing import read_file
+from manage.ground.text_files import is_xml, piped, text_of
+from manage.ground.whole_files import write_whole
+from manage.language.doubts import doubts
+from manage.language.objects import ConfigurationObject
 
 
 def load(session: ShellSession, arguments: list[str]) -> None:

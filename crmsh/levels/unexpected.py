@@ -6,11 +6,11 @@ import os
 import traceback
 from pathlib import Path
 
-from crmsh.ground.failure import Failure
-from crmsh.ground.whole_files import write_whole
 from crmsh.levels.framework import ShellSession
 from ipc.modes import make_directory
 from ipc.version import VERSION
+from manage.ground.failure import Failure
+from manage.ground.whole_files import write_whole
 
 
 def cache_directory() -> Path:

@@ -8,12 +8,12 @@ from functools import partial
 
 from cib.errors import CibError
 from crmd.client import ClientError
-from crmsh.actions import waiting
-from crmsh.actions.outcome import Before, outcome
-from crmsh.actions.restarting import Told
-from crmsh.actions.waiting import WAIT_LIMIT_MS, OperationFailed, plans_of
-from crmsh.ground.failure import Failure
 from crmsh.levels.framework import CommandError, ShellSession
+from manage.actions import waiting
+from manage.actions.outcome import Before, outcome
+from manage.actions.restarting import Told
+from manage.actions.waiting import WAIT_LIMIT_MS, OperationFailed, plans_of
+from manage.ground.failure import Failure
 
 TOLD_BYTES_MAX = 500_000
 """For a larger cluster deciding takes longer than a person wants to wait for a remark."""

@@ -8,19 +8,19 @@ from contextlib import contextmanager
 from typing import Any
 
 from cib.tree.xml import to_line
-from crmsh.configuration.sections import kind_of, object_id
-from crmsh.configuration.show import changed_objects, text_of
-from crmsh.ground.options import named_values
 from crmsh.levels.committing import report_problems, write_copy
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.levels.person import has_person
 from crmsh.shell.candidates import REQUIRED, source
 from crmsh.shell.dry_run_backend import effects
-from crmsh.wizards.definition import NamedParameter, UnknownWizard, Wizard, load, names, slots
-from crmsh.wizards.describing import as_entry, as_value, list_text, page_text
-from crmsh.wizards.filling import WizardError, fill, is_wanted, problem_of
-from crmsh.wizards.finding import with_found
-from crmsh.wizards.placing import place
+from manage.configuration.sections import kind_of, object_id
+from manage.configuration.show import changed_objects, text_of
+from manage.ground.options import named_values
+from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, load, names, slots
+from manage.wizards.describing import as_entry, as_value, list_text, page_text
+from manage.wizards.filling import WizardError, fill, is_wanted, problem_of
+from manage.wizards.finding import with_found
+from manage.wizards.placing import place
 
 _LONGEST_DIALOG = 5
 """Answers to one question that are looked at before the wizard gives up."""

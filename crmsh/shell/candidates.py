@@ -6,15 +6,15 @@ from collections.abc import Callable
 from pathlib import Path
 
 from cib.tree.schema_versions import schema_names
-from crmsh.agents.metadata import agent_types, providers_of, standards
 from crmsh.caller.shadow_copies import shadow_names
-from crmsh.configuration.properties import PROPERTY_DEFAULTS
-from crmsh.configuration.sections import KIND_OF, RESOURCES, kind_of, object_id
-from crmsh.history.times import show_time
 from crmsh.levels.console import ON_NODE
 from crmsh.levels.framework import Completion, ShellSession
 from crmsh.shell.history_saved import history_of, saved_names
-from crmsh.wizards.definition import load, names
+from manage.agents.metadata import agent_types, providers_of, standards
+from manage.configuration.properties import PROPERTY_DEFAULTS
+from manage.configuration.sections import KIND_OF, RESOURCES, kind_of, object_id
+from manage.history.times import show_time
+from manage.wizards.definition import load, names
 from pengine.local_zone import zone_here
 
 REQUIRED = "required: "

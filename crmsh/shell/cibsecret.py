@@ -5,18 +5,18 @@ from __future__ import annotations
 import os
 import sys
 
-from crmsh.actions.editing import read_copy
-from crmsh.actions.other_nodes import known_nodes
-from crmsh.actions.parameters import find_resource, get_parameter
-from crmsh.actions.secrets import Secret, kept_secrets
-from crmsh.backend import Backend
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import open_backend, refuse_beside_the_node
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import Option, UsageError
 from crmsh.shell import crm
 from ipc import exit_codes
 from ipc.secret_files import MARK
+from manage.actions.editing import read_copy
+from manage.actions.other_nodes import known_nodes
+from manage.actions.parameters import find_resource, get_parameter
+from manage.actions.secrets import Secret, kept_secrets
+from manage.backend import Backend
+from manage.ground.failure import Failure
+from manage.ground.options import Option, UsageError
 
 TOOL = Tool(
     "cibsecret",

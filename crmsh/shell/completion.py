@@ -5,14 +5,14 @@ Configuration lines ask the grammar what it accepts; everything else is in the t
 
 from __future__ import annotations
 
-from crmsh.ground.failure import Failure
 from crmsh.help.texts import TOPICS
-from crmsh.language.keywords import USAGES
-from crmsh.language.words import Word, split_words
 from crmsh.levels.finding import EVERYWHERE, find
 from crmsh.levels.framework import Command, Completion, Level, ShellSession
 from crmsh.shell.candidates import REQUIRED, source
 from crmsh.shell.object_completion import object_candidates
+from manage.ground.failure import Failure
+from manage.language.keywords import USAGES
+from manage.language.words import Word, split_words
 
 
 def complete_line(session: ShellSession, line: str) -> list[Completion]:

@@ -12,18 +12,18 @@ from crmsh.caller.opening import open_backend
 from crmsh.caller.preferences import EDIT_PREFIX, checked, directory, distrusted, name_of, place_of_edits
 from crmsh.caller.preferences import load as load_preferences
 from crmsh.caller.shadow_copies import shadow_path
-from crmsh.ground.failure import Failure, in_words
-from crmsh.ground.options import REQUIRED, Option, Parsed, UsageError, help_text, parse
-from crmsh.ground.text_files import piped_text, text_of
-from crmsh.language.grammar_tables import keep_tables_in
-from crmsh.language.script import logical_lines
-from crmsh.language.words import quote
 from crmsh.levels.dispatch import leave_all, run_line
 from crmsh.levels.framework import ANSWERS, Quit, ShellSession
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.tidy_end import tidy_end
 from ipc.on_demand import on_demand
 from ipc.version import VERSION
+from manage.ground.failure import Failure, in_words
+from manage.ground.options import REQUIRED, Option, Parsed, UsageError, help_text, parse
+from manage.ground.text_files import piped_text, text_of
+from manage.language.grammar_tables import keep_tables_in
+from manage.language.script import logical_lines
+from manage.language.words import quote
 
 if TYPE_CHECKING:
     from crmsh.shell import completion, edited_texts, interactive

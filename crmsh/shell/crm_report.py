@@ -6,8 +6,8 @@ import sys
 import time
 
 from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.ground.options import REQUIRED, Option, UsageError
 from crmsh.shell import crm
+from manage.ground.options import REQUIRED, Option, UsageError
 
 _SAME = {"from": "-f", "to": "-t", "nodes": "-n", "log": "-E", "pattern": "-p", "looked-for": "-L", "user": "-u"}
 """What `crm report` calls options that have a value."""

@@ -11,10 +11,10 @@ from cib.operations import apply_requests
 from cib.requests import Request
 from cib.schema import validate
 from crmd.client import Client
-from crmsh.backend import Backend, BackendError
-from crmsh.comparison import configuration_differences
-from crmsh.configuration.plan import plan_of
 from ipc import exit_codes
+from manage.backend import Backend, BackendError
+from manage.comparison import configuration_differences
+from manage.configuration.plan import plan_of
 
 CONTEXT = 1
 """So many equal lines are shown around what would change."""

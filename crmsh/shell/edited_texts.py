@@ -14,13 +14,13 @@ from hashlib import sha256
 from pathlib import Path
 
 from crmsh.caller.preferences import EDIT_PREFIX, place_of_edits
-from crmsh.ground.failure import Failure
-from crmsh.ground.text_files import is_xml
-from crmsh.ground.whole_files import write_whole
-from crmsh.ground.working_directory import WorkingDirectory, abandoned
 from crmsh.levels.unexpected import cache_directory
-from crmsh.report.masking import Masking
 from ipc.modes import make_directory, private
+from manage.ground.failure import Failure
+from manage.ground.text_files import is_xml
+from manage.ground.whole_files import write_whole
+from manage.ground.working_directory import WorkingDirectory, abandoned
+from manage.report.masking import Masking
 
 _TEXT, _DIGEST = "crm-edit.crm", "before"
 

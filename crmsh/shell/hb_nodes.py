@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import sys
 
-from crmsh.actions.other_nodes import known_nodes
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import live_backend
-from crmsh.ground.failure import Failure
 from crmsh.shell import crm
 from ipc import exit_codes
+from manage.actions.other_nodes import known_nodes
+from manage.ground.failure import Failure
 
 ADD = Tool(
     "hb_addnode",

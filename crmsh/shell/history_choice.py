@@ -6,11 +6,11 @@ import re
 import time
 
 from cib.values.scalars import ValueFormatError
-from crmsh.history.source import open_source
-from crmsh.history.times import parse_time
-from crmsh.history.view import HistoryBrowser
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.history_saved import delete, history_of, load, save, saved_names
+from manage.history.source import open_source
+from manage.history.times import parse_time
+from manage.history.view import HistoryBrowser
 from pengine.local_zone import zone_here
 
 

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from crmsh.caller.opening import file_backend
-from crmsh.comparison import configuration_text, differences, word_differences
-from crmsh.configuration.dot import dot_of
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.history.decision import ReplayedDecision, read_input
-from crmsh.history.source import LIVE
 from crmsh.levels.framework import ShellSession
 from crmsh.shell.history_saved import history_of
 from crmsh.shell.programs import draw
 from crmsh.tools.crm_mon import status_text
+from manage.comparison import configuration_text, differences, word_differences
+from manage.configuration.dot import dot_of
+from manage.configuration.working_copy import WorkingCopy
+from manage.history.decision import ReplayedDecision, read_input
+from manage.history.source import LIVE
 
 
 def _texts(session: ShellSession, words: list[str], status: bool) -> list[str]:

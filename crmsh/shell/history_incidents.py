@@ -13,16 +13,16 @@ import msgspec
 
 from cib.errors import CibError
 from cib.values.scalars import ValueFormatError
-from crmsh.actions.other_nodes import known_nodes
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.ground.packing import read_file
-from crmsh.history import incidents as account
-from crmsh.history.source import HistorySource
-from crmsh.history.times import parse_time, show_time
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.history_saved import history_of
-from crmsh.status.served import read_served
+from manage.actions.other_nodes import known_nodes
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from manage.ground.packing import read_file
+from manage.history import incidents as account
+from manage.history.source import HistorySource
+from manage.history.times import parse_time, show_time
+from manage.status.served import read_served
 from pengine.local_zone import zone_here
 
 USUAL_S = 30 * 86400

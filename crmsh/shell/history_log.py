@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from cib.tree.xml import descendants
-from crmsh.configuration.sections import RESOURCES
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.errors import did_you_mean
-from crmsh.history.decision import read_input
-from crmsh.history.events import about_nodes, about_resources, is_event, is_notable
-from crmsh.history.log_entry import LogEntry
-from crmsh.history.view import HistoryBrowser
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.history_saved import history_of
+from manage.configuration.sections import RESOURCES
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import did_you_mean
+from manage.history.decision import read_input
+from manage.history.events import about_nodes, about_resources, is_event, is_notable
+from manage.history.log_entry import LogEntry
+from manage.history.view import HistoryBrowser
 
 
 def show_entries(

@@ -11,16 +11,16 @@ import re
 import shutil
 from pathlib import Path
 
-from crmsh.backend import Backend
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.history.source import LIVE, open_source
-from crmsh.history.view import HistoryBrowser
 from crmsh.levels.framework import ShellSession
-from crmsh.report.request import ReportRequest
 from crmsh.shell.report_command import make_report
 from ipc import exit_codes
 from ipc.modes import make_directory
+from manage.backend import Backend
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from manage.history.source import LIVE, open_source
+from manage.history.view import HistoryBrowser
+from manage.report.request import ReportRequest
 
 _CHOICES, _REPORT = "session.json", "report"
 

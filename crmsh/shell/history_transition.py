@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from crmsh.backend import BackendError
-from crmsh.ground.failure import Failure
-from crmsh.history.decision import ReplayedDecision
-from crmsh.history.events import tags_of
-from crmsh.history.kept_inputs import KeptInput
-from crmsh.history.log_entry import LogEntry
-from crmsh.history.times import show_time
-from crmsh.history.transitions import PastTransition
-from crmsh.history.view import AFTER_S, HistoryBrowser
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import wait_until_idle
 from crmsh.shell.history_log import in_detail, show_entries
 from crmsh.shell.history_saved import history_of
+from manage.backend import BackendError
+from manage.ground.failure import Failure
+from manage.history.decision import ReplayedDecision
+from manage.history.events import tags_of
+from manage.history.kept_inputs import KeptInput
+from manage.history.log_entry import LogEntry
+from manage.history.times import show_time
+from manage.history.transitions import PastTransition
+from manage.history.view import AFTER_S, HistoryBrowser
 from pengine.local_zone import zone_here
 
 PLANS_SHOWN = 8

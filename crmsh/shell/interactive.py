@@ -18,16 +18,16 @@ from prompt_toolkit.key_binding import KeyBindings, KeyPressEvent
 from prompt_toolkit.lexers import Lexer
 from prompt_toolkit.styles import Style
 
-from crmsh.agents.metadata import AgentMetadata, read_metadata
-from crmsh.language.script import logical_lines
-from crmsh.language.secret_values import is_secret
-from crmsh.language.words import split_words
 from crmsh.levels.dispatch import leave_all, run_line
 from crmsh.levels.framework import Quit, ShellSession
-from crmsh.report.masking import Masking
 from crmsh.shell.completion import complete_line
 from crmsh.shell.typed_line import LINES_MAX, Span, remark, spans, typed_lines
 from ipc.modes import make_directory
+from manage.agents.metadata import AgentMetadata, read_metadata
+from manage.language.script import logical_lines
+from manage.language.secret_values import is_secret
+from manage.language.words import split_words
+from manage.report.masking import Masking
 
 STYLE = Style.from_dict(
     {

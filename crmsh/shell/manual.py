@@ -8,14 +8,14 @@ from contextlib import redirect_stdout
 from importlib import import_module
 from pathlib import Path
 
-from crmsh.commands import TOOLS
 from crmsh.help.options import option_names, option_page
 from crmsh.help.texts import TOPICS, all_messages, topic_page
-from crmsh.language.keywords import OBJECT_WORDS
 from crmsh.levels.framework import Level, level_below
 from crmsh.levels.help import command_help, object_help
 from crmsh.levels.root import LEVEL as ROOT
+from host.commands import TOOLS
 from ipc.version import VERSION
+from manage.language.keywords import OBJECT_WORDS
 
 PLACES = TOOLS | {"crm_simulate": "crmsh.tools.crm_simulate:main"}  # which, unlike the command, returns
 

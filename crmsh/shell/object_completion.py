@@ -10,15 +10,15 @@ from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
 from cib.catalogue.resource_meta import CLONE_META, RESOURCE_META
 from cib.catalogue.setting import Setting
-from crmsh.agents.metadata import AgentMetadata, read_metadata
-from crmsh.configuration.sections import CONTAINERS
-from crmsh.language.agents import find_agent
-from crmsh.language.parse import expectation
-from crmsh.language.resource_sets import ACTIONS, ROLES
-from crmsh.language.terminals import literals
-from crmsh.language.words import Word
 from crmsh.levels.framework import Completion, ShellSession
 from crmsh.shell.candidates import REQUIRED, source
+from manage.agents.metadata import AgentMetadata, read_metadata
+from manage.configuration.sections import CONTAINERS
+from manage.language.agents import find_agent
+from manage.language.parse import expectation
+from manage.language.resource_sets import ACTIONS, ROLES
+from manage.language.terminals import literals
+from manage.language.words import Word
 
 AskAgent = Callable[[str, str, str], AgentMetadata | None]
 

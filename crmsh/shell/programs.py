@@ -9,10 +9,10 @@ import subprocess
 import sys
 from contextlib import suppress
 
-from crmsh.ground.failure import Failure
-from crmsh.ground.whole_files import write_whole
 from crmsh.shell.tidy_end import end_held_back
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.ground.whole_files import write_whole
 
 EDITOR_END_S = 1.0
 """How long an editor may take to end when the shell has to."""

@@ -7,9 +7,9 @@ import re
 import time
 
 from cib.values.scalars import ValueFormatError
-from crmsh.ground.options import REQUIRED, Option, UsageError, help_text, parse
-from crmsh.history.times import parse_time
-from crmsh.report.request import ReportRequest
+from manage.ground.options import REQUIRED, Option, UsageError, help_text, parse
+from manage.history.times import parse_time
+from manage.report.request import ReportRequest
 from pengine.local_zone import zone_here
 
 DEFAULT_FRAME_S = 12 * 3600

@@ -9,22 +9,22 @@ import tarfile
 from collections.abc import Callable
 from pathlib import Path
 
-from crmsh.actions.other_nodes import known_nodes
-from crmsh.backend import Backend, BackendError
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import UsageError
-from crmsh.ground.working_directory import WorkingDirectory, clear_up
-from crmsh.history.log_files import entries_between, merged
-from crmsh.history.source import open_source
-from crmsh.history.times import show_time
 from crmsh.levels.framework import CommandError, ShellSession
-from crmsh.report.findings import Findings
-from crmsh.report.other_nodes import PROBLEMS, fetch, told_about
-from crmsh.report.request import ReportRequest
 from crmsh.shell.report_arguments import PACKED, read_request
 from crmsh.tools.report_node_part import NodePart
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
+from manage.actions.other_nodes import known_nodes
+from manage.backend import Backend, BackendError
+from manage.ground.failure import Failure
+from manage.ground.options import UsageError
+from manage.ground.working_directory import WorkingDirectory, clear_up
+from manage.history.log_files import entries_between, merged
+from manage.history.source import open_source
+from manage.history.times import show_time
+from manage.report.findings import Findings
+from manage.report.other_nodes import PROBLEMS, fetch, told_about
+from manage.report.request import ReportRequest
 from pengine.local_zone import zone_here
 
 ANALYSIS = "analysis.txt"

@@ -8,10 +8,10 @@ from configparser import Error as ParserError
 from pathlib import Path
 
 from crmsh.caller.preferences import directory
-from crmsh.language.objects import ConfigurationObject
-from crmsh.wizards.definition import UnknownWizard, Wizard, load, slots
-from crmsh.wizards.filling import WizardError, fill
-from crmsh.wizards.placing import objects_of
+from manage.language.objects import ConfigurationObject
+from manage.wizards.definition import UnknownWizard, Wizard, load, slots
+from manage.wizards.filling import WizardError, fill
+from manage.wizards.placing import objects_of
 
 
 def path_of(name: str) -> Path:

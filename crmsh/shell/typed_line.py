@@ -7,16 +7,16 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from crmsh.configuration.sections import RESOURCES
-from crmsh.ground.errors import LanguageError, did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.language.doubts import doubts
-from crmsh.language.keywords import OBJECT_WORDS, OTHER_WORDS, USAGES
-from crmsh.language.parse import parse_words
-from crmsh.language.words import UnbalancedQuote, Word, split_words
 from crmsh.levels.finding import FoundCommand, find
 from crmsh.levels.framework import Level, ShellSession
 from crmsh.shell.object_completion import AskAgent, known_options
+from manage.configuration.sections import RESOURCES
+from manage.ground.errors import LanguageError, did_you_mean
+from manage.ground.failure import Failure
+from manage.language.doubts import doubts
+from manage.language.keywords import OBJECT_WORDS, OTHER_WORDS, USAGES
+from manage.language.parse import parse_words
+from manage.language.words import UnbalancedQuote, Word, split_words
 
 LINES_MAX = 30
 """Of a longer text, which was pasted, only colours are shown: judging each line at each key would take too long."""

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cib.tree.xml import Element, children, descendants
-from crmsh.actions.fencing_choice import choices
-from crmsh.agents.metadata import agent_types, read_metadata
-from crmsh.configuration.sections import RESOURCES
-from crmsh.joining.machine import interfaces
 from crmsh.levels.framework import Completion, ShellSession
 from crmsh.shell.candidates import source
 from crmsh.shell.object_completion import KnownOption, known_options
+from host.joining.machine import interfaces
+from manage.actions.fencing_choice import choices
+from manage.agents.metadata import agent_types, read_metadata
+from manage.configuration.sections import RESOURCES
 
 _VERBS = ("set", "delete", "show")
 _USUAL_ATTRIBUTES = ("standby", "maintenance")

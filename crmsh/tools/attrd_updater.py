@@ -8,12 +8,12 @@ import sys
 from cib.tree.xml import descendants
 from cib.values.scalars import parse_interval_ms
 from crmd.client import Client
-from crmsh.actions.nodes import Lifetime
 from crmsh.caller.frame import Tool, ToolCall, run, stray_words
 from crmsh.caller.opening import acting_user, is_live
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import REQUIRED, Option, UsageError
 from crmsh.tools.live_elements import elements_at, literal
+from manage.actions.nodes import Lifetime
+from manage.ground.failure import Failure
+from manage.ground.options import REQUIRED, Option, UsageError
 
 TOOL = Tool(
     "attrd_updater",

@@ -6,7 +6,7 @@ import os
 import sys
 
 from crmsh.caller.frame import ToolCall
-from crmsh.ground.options import OPTIONAL, REQUIRED, Option, Parsed, UsageError
+from manage.ground.options import OPTIONAL, REQUIRED, Option, Parsed, UsageError
 
 OPTIONS = (
     Option("name", ("-n", "--name", "--attr-name"), "the attribute", REQUIRED, "NAME"),

@@ -6,9 +6,13 @@ import re
 
 from cib.tree.xml import Element, children, descendants
 from cib.values.scalars import interval_ms_or
-from crmsh.actions.editing import edit, read_copy
-from crmsh.actions.failcounts import delete_failcount, failcounts_of
-from crmsh.actions.nodes import (
+from crmsh.caller.frame import ToolCall
+from crmsh.caller.opening import open_backend
+from crmsh.tools.attribute_request import MISSING, AttributeRequest, tell_value
+from ipc import exit_codes
+from manage.actions.editing import edit, read_copy
+from manage.actions.failcounts import delete_failcount, failcounts_of
+from manage.actions.nodes import (
     Lifetime,
     change_attribute,
     delete_attribute,
@@ -16,16 +20,12 @@ from crmsh.actions.nodes import (
     node_element,
     set_attribute,
 )
-from crmsh.backend import Backend, own_name
-from crmsh.caller.frame import ToolCall
-from crmsh.caller.opening import open_backend
-from crmsh.configuration.sections import section_for
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import UsageError
-from crmsh.language.kinds.cluster import DEFAULT_SET_IDS
-from crmsh.tools.attribute_request import MISSING, AttributeRequest, tell_value
-from ipc import exit_codes
+from manage.backend import Backend, own_name
+from manage.configuration.sections import section_for
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.failure import Failure
+from manage.ground.options import UsageError
+from manage.language.kinds.cluster import DEFAULT_SET_IDS
 
 _SET_TAGS = {"crm_config": "cluster_property_set", "rsc_defaults": "meta_attributes", "op_defaults": "meta_attributes"}
 _KEYWORDS = {"crm_config": "property", "rsc_defaults": "rsc_defaults", "op_defaults": "op_defaults"}

@@ -8,10 +8,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 from crmsh.caller.frame import need_own_process
-from crmsh.ground.durations import seconds
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import Option, Parsed, UsageError
 from ipc import exit_codes
+from manage.ground.durations import seconds
+from manage.ground.failure import Failure
+from manage.ground.options import Option, Parsed, UsageError
 
 USUAL_INTERVAL = "5s"
 _OWN = ("daemonize", "pid-file", "interval", "output-to", "as-html", "once")

@@ -17,18 +17,18 @@ from cib.tree.schema_versions import schema_names
 from cib.tree.xml import MalformedXml, add_element, descendants, new_element, parse_xml, tag_of, to_text
 from cib.typed.initial import empty_document
 from cib.values.section_names import SECTIONS
-from crmsh.access_view import FORMS, show_access
-from crmsh.backend import Backend, query_node
 from crmsh.caller.frame import Tool, ToolCall, run, standard_input
 from crmsh.caller.opening import open_backend
-from crmsh.ground.durations import seconds
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import BackendError, Failure
-from crmsh.ground.options import OPTIONAL, REQUIRED, Option, Parsed, UsageError
-from crmsh.ground.packing import read_file
 from crmsh.tools import membership_words
 from ipc import exit_codes
 from ipc.accounts import groups_of
+from manage.access_view import FORMS, show_access
+from manage.backend import Backend, query_node
+from manage.ground.durations import seconds
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import BackendError, Failure
+from manage.ground.options import OPTIONAL, REQUIRED, Option, Parsed, UsageError
+from manage.ground.packing import read_file
 
 _C, _D, _A = "Commands", "Data", "Advanced options"
 TOOL = Tool(

@@ -12,8 +12,6 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import Option
 from crmsh.tools.messaging import ask_heartbeat
 from heartbeat.ha_cf import HaConfig, read_ha_cf
 from heartbeat.messages import Status
@@ -21,6 +19,8 @@ from ipc.directories import NodeDirectories
 from ipc.on_demand import on_demand
 from ipc.problems import lines_of
 from ipc.version import VERSION
+from manage.ground.failure import Failure
+from manage.ground.options import Option
 
 if TYPE_CHECKING:
     from crmsh.tools import hb_moves

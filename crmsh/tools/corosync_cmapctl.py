@@ -5,12 +5,12 @@ from __future__ import annotations
 import sys
 
 from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import REQUIRED, Option
 from crmsh.tools.corosync_quorumtool import node_ids
 from crmsh.tools.messaging import ask_heartbeat
 from heartbeat.messages import Status
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.ground.options import REQUIRED, Option
 
 _ONLY_READ = "this cluster is configured by 'crm'"
 TOOL = Tool(

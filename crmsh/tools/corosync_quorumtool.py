@@ -8,14 +8,14 @@ import time
 from crmd.client import Client
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import acting_user
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import REQUIRED, Option
-from crmsh.status.blocks import when
-from crmsh.status.links import votes_needed
 from crmsh.tools.live_elements import elements_at
 from crmsh.tools.messaging import ask_heartbeat
 from heartbeat.messages import Status
+from host.health.links import votes_needed
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.ground.options import REQUIRED, Option
+from manage.status.blocks import when
 
 _CONFIGURED = "votes are counted from the nodes that are configured"
 TOOL = Tool(

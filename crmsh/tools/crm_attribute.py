@@ -13,9 +13,6 @@ from crmd.client import Client
 from crmsh.caller.frame import Tool, ToolCall
 from crmsh.caller.frame import run as run_tool
 from crmsh.caller.opening import acting_user, is_live
-from crmsh.configuration.cluster_options import options_text, options_xml
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import UsageError
 from crmsh.tools.attribute_request import (
     MISSING,
     OPTIONS,
@@ -29,6 +26,9 @@ from crmsh.tools.attribute_request import (
 )
 from crmsh.tools.attribute_tool import failcount, run
 from crmsh.tools.live_elements import elements_at, literal
+from manage.configuration.cluster_options import options_text, options_xml
+from manage.ground.failure import Failure
+from manage.ground.options import UsageError
 
 NO_SUCH = 105
 

@@ -12,11 +12,11 @@ from cib.patches.peer import PeerComparison
 from cib.tree.xml import parse_xml, path_step, to_text
 from cib.values.version import VERSION_ATTRIBUTES, CibVersion
 from crmsh.caller.frame import Tool, ToolCall, run, standard_input
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import REQUIRED, Option, UsageError
-from crmsh.ground.packing import unpacked
 from crmsh.tools.input_xml import parse_given, unreadable
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.ground.options import REQUIRED, Option, UsageError
+from manage.ground.packing import unpacked
 
 _X, _O, _A = "Original XML", "Operation", "Additional options"
 TOOL = Tool(

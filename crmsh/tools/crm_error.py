@@ -7,9 +7,9 @@ import sys
 from errno import errorcode
 
 from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.ground.options import Option, UsageError
-from crmsh.ground.result_codes import EXIT_NAMES, LEGACY, RETURN_CODES
 from ipc import exit_codes
+from manage.ground.options import Option, UsageError
+from manage.ground.result_codes import EXIT_NAMES, LEGACY, RETURN_CODES
 
 TOOL = Tool(
     "crm_error",

@@ -10,29 +10,29 @@ from io import StringIO
 from typing import TYPE_CHECKING, TextIO
 
 from cib.document import Document
-from crmsh.backend import Backend
 from crmsh.caller.frame import INTERRUPTED, Tool, ToolCall, need_own_process
 from crmsh.caller.frame import run as run_tool
 from crmsh.caller.opening import file_backend, open_backend
-from crmsh.ground.envelope import XmlTag
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import OPTIONAL, REQUIRED, Option, Parsed, UsageError
-from crmsh.status.live_parts import LiveParts, live_parts
-from crmsh.status.model import ClusterStatus
-from crmsh.status.options import ALWAYS_KNOWN, GROUPS, ShowOptions, nodes_named, parts_of, resources_named
-from crmsh.status.reader import read_status
-from crmsh.status.text import render_text
 from ipc import exit_codes
 from ipc.on_demand import on_demand
+from manage.backend import Backend
+from manage.ground.envelope import XmlTag
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from manage.ground.options import OPTIONAL, REQUIRED, Option, Parsed, UsageError
+from manage.status.live_parts import LiveParts, live_parts
+from manage.status.model import ClusterStatus
+from manage.status.options import ALWAYS_KNOWN, GROUPS, ShowOptions, nodes_named, parts_of, resources_named
+from manage.status.reader import read_status
+from manage.status.text import render_text
 
 if TYPE_CHECKING:
-    from crmsh.status import other_output, served, xml_output
     from crmsh.tools import background_view, live_view
+    from manage.status import other_output, served, xml_output
 else:
-    other_output = on_demand("crmsh.status.other_output")
-    served = on_demand("crmsh.status.served")
-    xml_output = on_demand("crmsh.status.xml_output")
+    other_output = on_demand("manage.status.other_output")
+    served = on_demand("manage.status.served")
+    xml_output = on_demand("manage.status.xml_output")
     background_view = on_demand("crmsh.tools.background_view")
     live_view = on_demand("crmsh.tools.live_view")
 

@@ -6,12 +6,12 @@ import os
 import sys
 
 from crmd.client import Client
-from crmsh.actions.leftovers import remove_node_everywhere
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import acting_user, open_backend
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import REQUIRED, Option, UsageError
 from crmsh.tools.live_elements import elements_at
+from manage.actions.leftovers import remove_node_everywhere
+from manage.ground.failure import Failure
+from manage.ground.options import REQUIRED, Option, UsageError
 
 TOOL = Tool(
     "crm_node",

@@ -7,31 +7,9 @@ import sys
 
 from cib.catalogue.resource_meta import RESOURCE_META
 from cib.tree.xml import parent_of, tag_of, to_text
-from crmsh.actions.constraint_listing import add_listing, listing
-from crmsh.actions.editing import ActionError, edit, read_copy
-from crmsh.actions.parameters import found_resource
-from crmsh.actions.restarting import Told, restart, restart_on, where_it_runs
-from crmsh.actions.waiting import OperationFailed
-from crmsh.agents.by_hand import operation_of
-from crmsh.agents.metadata import agent_types, metadata_text, providers_of, standards
-from crmsh.backend import Backend, BackendError
 from crmsh.caller.frame import Tool, ToolCall, run, stray_words
 from crmsh.caller.messages import write_message
 from crmsh.caller.opening import file_backend, open_backend
-from crmsh.configuration.plan import explanation_of
-from crmsh.configuration.sections import CONTAINERS
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.durations import seconds
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import REQUIRED, Option, UsageError
-from crmsh.language.agents import full_name
-from crmsh.status.activity import active_nodes
-from crmsh.status.blocks import item_lines
-from crmsh.status.locating import find_views, location_lines, places_of
-from crmsh.status.options import ShowOptions
-from crmsh.status.reader import read_status
-from crmsh.status.reasons import Hindrance, reasons
-from crmsh.status.resource_text import resource_item
 from crmsh.tools import crm_mon
 from crmsh.tools.resource_by_hand import by_hand
 from crmsh.tools.resource_cleanup import check_known, cleanup
@@ -41,6 +19,28 @@ from crmsh.tools.resource_history import history
 from crmsh.tools.resource_moves import ban_resource, clear_resource, move
 from crmsh.tools.resource_values import delete_value, get_value, set_value
 from ipc import exit_codes
+from manage.actions.constraint_listing import add_listing, listing
+from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.parameters import found_resource
+from manage.actions.restarting import Told, restart, restart_on, where_it_runs
+from manage.actions.waiting import OperationFailed
+from manage.agents.by_hand import operation_of
+from manage.agents.metadata import agent_types, metadata_text, providers_of, standards
+from manage.backend import Backend, BackendError
+from manage.configuration.plan import explanation_of
+from manage.configuration.sections import CONTAINERS
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.durations import seconds
+from manage.ground.failure import Failure
+from manage.ground.options import REQUIRED, Option, UsageError
+from manage.language.agents import full_name
+from manage.status.activity import active_nodes
+from manage.status.blocks import item_lines
+from manage.status.locating import find_views, location_lines, places_of
+from manage.status.options import ShowOptions
+from manage.status.reader import read_status
+from manage.status.reasons import Hindrance, reasons
+from manage.status.resource_text import resource_item
 
 _Q, _C, _L, _H, _O = "Queries", "Commands", "Location", "Past the cluster, on this node", "Options"
 _BY_HAND = ("validate", "force-check", "force-start", "force-stop", "force-promote", "force-demote")

@@ -13,10 +13,10 @@ from cib.values.rules import AFTER, BEFORE, MALFORMED, RuleContext, compare_with
 from cib.values.scalars import ValueFormatError
 from crmsh.caller.frame import Tool, ToolCall, run, standard_input
 from crmsh.caller.opening import open_backend
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import REQUIRED, Option, Parsed, UsageError
 from crmsh.tools.input_xml import parse_given
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.ground.options import REQUIRED, Option, Parsed, UsageError
 from pengine.local_zone import zone_here
 
 _M, _D = "Modes", "Data"

@@ -14,15 +14,15 @@ from cib.requests import Request
 from cib.tree.schema_versions import schema_names
 from cib.tree.xml import parse, serialise_pretty
 from cib.typed.initial import empty_document
-from crmsh.backend import Backend, BackendError
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import file_backend, open_backend
 from crmsh.caller.shadow_copies import make_shadow_directory, shadow_path
-from crmsh.ground.envelope import finish
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import REQUIRED, Option, UsageError
-from crmsh.patch_text import patch_lines
 from ipc import exit_codes
+from manage.backend import Backend, BackendError
+from manage.ground.envelope import finish
+from manage.ground.failure import Failure
+from manage.ground.options import REQUIRED, Option, UsageError
+from manage.patch_text import patch_lines
 
 _Q, _C, _A = "Queries", "Commands", "Additional options"
 TOOL = Tool(

@@ -11,20 +11,20 @@ from cib.tree.xml import Element
 from cib.values.dates import parse_instant
 from cib.values.scalars import ValueFormatError, leading_integer
 from crmsh.caller.frame import ToolCall, run
-from crmsh.ground.failure import Failure
-from crmsh.simulation.details import Details
-from crmsh.simulation.document import read_document
-from crmsh.simulation.explanation import explain
-from crmsh.simulation.injection import inject
-from crmsh.simulation.profile import profile
-from crmsh.simulation.status_document import write_changes
-from crmsh.simulation.summary import summarize
-from crmsh.simulation.text import TextWriter
-from crmsh.simulation.xml_output import XmlWriter
-from crmsh.status.reader import outline_of
 from crmsh.tools.simulation_arguments import LIVE, TOOL, Arguments
 from crmsh.tools.simulation_files import Store, name_of, place_to_write_back, read, write_document, write_text
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.simulation.details import Details
+from manage.simulation.document import read_document
+from manage.simulation.explanation import explain
+from manage.simulation.injection import inject
+from manage.simulation.profile import profile
+from manage.simulation.status_document import write_changes
+from manage.simulation.summary import summarize
+from manage.simulation.text import TextWriter
+from manage.simulation.xml_output import XmlWriter
+from manage.status.reader import outline_of
 from pengine.collector import paused_collector
 from pengine.document.state import ClusterState
 from pengine.graph import Graph

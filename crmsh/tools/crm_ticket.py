@@ -5,17 +5,17 @@ from __future__ import annotations
 import sys
 
 from cib.tree.xml import Element, MalformedXml, children, descendants, new_element, parse_xml, to_text
-from crmsh.actions.tickets import change_ticket, forget_ticket
-from crmsh.backend import Backend
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import open_backend
-from crmsh.ground.envelope import XmlTag
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import REQUIRED, Option, Parsed, UsageError
-from crmsh.ground.packing import read_file
-from crmsh.status.blocks import when
-from crmsh.tickets import LAST_GRANTED, SWITCHES, TicketAttributes, constraints, states, tickets
 from ipc import exit_codes
+from manage.actions.tickets import change_ticket, forget_ticket
+from manage.backend import Backend
+from manage.ground.envelope import XmlTag
+from manage.ground.failure import Failure
+from manage.ground.options import REQUIRED, Option, Parsed, UsageError
+from manage.ground.packing import read_file
+from manage.status.blocks import when
+from manage.tickets import LAST_GRANTED, SWITCHES, TicketAttributes, constraints, states, tickets
 
 _Q, _C, _A, _O = "Queries", "Commands", "Advanced options", "Additional options"
 TOOL = Tool(

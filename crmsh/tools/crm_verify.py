@@ -8,15 +8,15 @@ from cib.tree.xml import MalformedXml, parse_xml
 from cib.values.reports import Report
 from crmsh.caller.frame import Tool, ToolCall, run, standard_input
 from crmsh.caller.opening import open_backend
-from crmsh.configuration.agents_check import check_installed_agents
-from crmsh.configuration.classic_reports import classic_lines
-from crmsh.configuration.verify import verify_cib
-from crmsh.configuration.verify_file import ATTENTION, further_reports
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import REQUIRED, Option
-from crmsh.ground.packing import read_file
-from crmsh.ground.whole_files import write_whole
 from ipc import exit_codes
+from manage.configuration.agents_check import check_installed_agents
+from manage.configuration.classic_reports import classic_lines
+from manage.configuration.verify import verify_cib
+from manage.configuration.verify_file import ATTENTION, further_reports
+from manage.ground.failure import Failure
+from manage.ground.options import REQUIRED, Option
+from manage.ground.packing import read_file
+from manage.ground.whole_files import write_whole
 
 TOOL = Tool(
     "crm_verify",

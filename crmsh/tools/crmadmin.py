@@ -6,11 +6,11 @@ import sys
 
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import open_backend
-from crmsh.ground.durations import seconds
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import OPTIONAL, REQUIRED, Option, UsageError
-from crmsh.status.reader import read_status
 from ipc import exit_codes
+from manage.ground.durations import seconds
+from manage.ground.failure import Failure
+from manage.ground.options import OPTIONAL, REQUIRED, Option, UsageError
+from manage.status.reader import read_status
 
 TOOL = Tool(
     "crmadmin",

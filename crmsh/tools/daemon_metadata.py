@@ -12,10 +12,10 @@ from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.device_parameters import DEVICE_PARAMETERS
 from cib.catalogue.setting import Setting
 from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.ground.envelope import XmlTag
-from crmsh.ground.options import VERSION_LINE, UsageError
 from ipc import exit_codes
 from ipc.version import VERSION
+from manage.ground.envelope import XmlTag
+from manage.ground.options import VERSION_LINE, UsageError
 
 _KINDS = {"boolean": "boolean", "select": "select", "integer": "integer", "percentage": "percentage"}
 """The types that readers know; all others are texts to them."""

@@ -5,10 +5,10 @@ from __future__ import annotations
 import sys
 from contextlib import suppress
 
-from crmsh.ground.failure import Failure
-from crmsh.joining import service
-from crmsh.joining.node_removal import put_away
+from host.joining import service
+from host.joining.node_removal import put_away
 from ipc.directories import NodeDirectories
+from manage.ground.failure import Failure
 
 
 def main() -> int:

@@ -9,14 +9,14 @@ import sys
 import time
 from collections.abc import Callable
 
-from crmsh.actions.editing import edit, read_copy
-from crmsh.actions.home_nodes import Share, give_away, held, take_over
-from crmsh.backend import own_name
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import live_backend, open_backend
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
+from manage.actions.editing import edit, read_copy
+from manage.actions.home_nodes import Share, give_away, held, take_over
+from manage.backend import own_name
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.failure import Failure
 
 Move = Callable[[WorkingCopy, Share, str], list[str]]
 

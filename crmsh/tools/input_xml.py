@@ -5,8 +5,8 @@ from __future__ import annotations
 from cib.errors import CibError
 from cib.tree.xml import Element, parse
 from crmsh.caller.frame import ToolCall
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
+from manage.ground.failure import Failure
 
 
 def parse_given(call: ToolCall, data: bytes, source: str, refusal: str) -> Element:

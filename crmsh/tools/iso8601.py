@@ -21,9 +21,9 @@ from cib.values.date_forms import (
 from cib.values.dates import add_duration, parse_moment
 from cib.values.scalars import ValueFormatError
 from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import REQUIRED, Option
 from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.ground.options import REQUIRED, Option
 from pengine.local_zone import zone_here
 
 _C, _M = "Commands", "Output modifiers"

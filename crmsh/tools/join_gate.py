@@ -9,10 +9,10 @@ from __future__ import annotations
 import os
 import sys
 
-from crmsh.ground.failure import Failure, in_words
-from crmsh.joining.listener import hold_open
+from host.joining.listener import hold_open
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
+from manage.ground.failure import Failure, in_words
 
 
 def main(arguments: list[str]) -> int:

@@ -18,9 +18,9 @@ from cib.errors import CibError
 from cib.patches.patch import Patch
 from crmd.client import ClientError, WatchEvent
 from crmd.messages import CibChanged, CibContent, ClusterState
-from crmsh.backend import Backend
-from crmsh.status.live_parts import LiveParts, fencing_views
 from ipc import exit_codes
+from manage.backend import Backend
+from manage.status.live_parts import LiveParts, fencing_views
 
 REDRAW_EVERY_S = 0.1
 """Changes that come in a burst are drawn together."""

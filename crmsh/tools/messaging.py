@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import msgspec
 
-from crmsh.ground.failure import Failure
 from heartbeat.messages import Status, StatusQuery
 from ipc.blocking import BlockingConnection, DaemonUnreachable
 from ipc.directories import NodeDirectories
 from ipc.refusal import NotPermitted
+from manage.ground.failure import Failure
 
 ASK_S_MAX = 5.0
 

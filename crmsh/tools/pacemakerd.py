@@ -7,9 +7,9 @@ import sys
 from cib.values.parameter_digests import FEATURE_SET
 from crmsh.caller.frame import Tool, ToolCall, need_own_process, run
 from crmsh.caller.opening import open_backend
-from crmsh.ground.options import REQUIRED, VERSION_LINE, Option, UsageError
-from crmsh.joining import service
+from host.joining import service
 from ipc import exit_codes
+from manage.ground.options import REQUIRED, VERSION_LINE, Option, UsageError
 
 FEATURES = ("acls", "alerts", "cibsecrets", "systemd")
 TOOL = Tool(

@@ -6,11 +6,11 @@ from collections.abc import Callable
 from pathlib import Path
 
 from crmsh.caller.frame import Tool, ToolCall, run
-from crmsh.joining import service
-from crmsh.placing import machine
-from crmsh.placing.installation import package_home
-from crmsh.placing.system_files import CONSOLE
 from heartbeat.by_systemd import SYSTEMD
+from host.joining import service
+from host.placing import machine
+from host.placing.installation import package_home
+from host.placing.system_files import CONSOLE
 from ipc import exit_codes
 
 INSTALL = Tool(

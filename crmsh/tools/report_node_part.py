@@ -15,18 +15,18 @@ import msgspec
 
 from cib.disk.archives import archived
 from crmd.incidents.files import DIRECTORY, IncidentFiles
-from crmsh.backend import Backend, BackendError
-from crmsh.comparison import configuration_text
-from crmsh.ground.failure import Failure
-from crmsh.ground.packing import packed
-from crmsh.history.kept_inputs import kept_inputs
-from crmsh.history.log_files import lines_between
-from crmsh.history.source import INCIDENTS, INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, log_of, zone_name
-from crmsh.report.masking import Masking
-from crmsh.report.request import ReportRequest
 from crmsh.tools.crm_mon import status_text
 from ipc.directories import NodeDirectories
 from ipc.version import VERSION
+from manage.backend import Backend, BackendError
+from manage.comparison import configuration_text
+from manage.ground.failure import Failure
+from manage.ground.packing import packed
+from manage.history.kept_inputs import kept_inputs
+from manage.history.log_files import lines_between
+from manage.history.source import INCIDENTS, INPUTS, LOG_NAMES, VERSIONS, ZONE_FILE, log_of, zone_name
+from manage.report.masking import Masking
+from manage.report.request import ReportRequest
 from pengine.local_zone import zone_here
 
 SYSTEM_LOGS = ("/var/log/syslog", "/var/log/messages")

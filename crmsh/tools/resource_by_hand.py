@@ -5,19 +5,19 @@ from __future__ import annotations
 import os
 import sys
 
-from crmsh.agents.agent_process import Answered, ask_agent
-from crmsh.agents.by_hand import TIMEOUT_MS, UNNAMED, operation_of, tell_result
-from crmsh.backend import Backend
 from crmsh.caller.frame import ToolCall
 from crmsh.caller.opening import refuse_beside_the_node
-from crmsh.ground.durations import seconds
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import UsageError, named_values
-from crmsh.language.agents import find_agent
-from crmsh.status.locating import places_of
 from ipc import exit_codes
 from lrmd.exit_words import CODE_WORDS
 from lrmd.messages import AgentName, Operation, OperationStatus
+from manage.agents.agent_process import Answered, ask_agent
+from manage.agents.by_hand import TIMEOUT_MS, UNNAMED, operation_of, tell_result
+from manage.backend import Backend
+from manage.ground.durations import seconds
+from manage.ground.failure import Failure
+from manage.ground.options import UsageError, named_values
+from manage.language.agents import find_agent
+from manage.status.locating import places_of
 
 ACTIONS = {
     "validate": "validate-all",

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from cib.tree.xml import Element, descendants
 from cib.values.scalars import interval_ms_or
-from crmsh.actions.editing import ActionError, read_copy
-from crmsh.actions.leftovers import resources_left
-from crmsh.actions.parameters import found_resource
-from crmsh.backend import Backend
 from crmsh.caller.frame import ToolCall
-from crmsh.configuration.working_copy import WorkingCopy
 from ipc import exit_codes
+from manage.actions.editing import ActionError, read_copy
+from manage.actions.leftovers import resources_left
+from manage.actions.parameters import found_resource
+from manage.backend import Backend
+from manage.configuration.working_copy import WorkingCopy
 
 
 def cleanup(call: ToolCall, backend: Backend) -> int:

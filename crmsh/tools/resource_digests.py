@@ -6,12 +6,12 @@ import sys
 from collections.abc import Collection
 
 from cib.values.parameter_digests import DEFAULT_SECRETS, digest_parameters, filter_parameters
-from crmsh.agents.by_hand import operation_of, primitive_of
-from crmsh.backend import Backend
 from crmsh.caller.frame import ToolCall
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import named_values
 from ipc import exit_codes
+from manage.agents.by_hand import operation_of, primitive_of
+from manage.backend import Backend
+from manage.ground.failure import Failure
+from manage.ground.options import named_values
 from pengine.run.nodes import find_node
 
 _WORDS = {"all": "all parameters", "nonprivate": "non-private parameters", "nonreloadable": "non-reloadable parameters"}

@@ -12,14 +12,14 @@ from cib.status import HistoryResource, OperationRecord, record_operation, set_t
 from cib.tree.xml import parse_xml, remove_element, to_line
 from cib.typed.status_view import recorded_agent, resource_history, transient_attributes
 from cib.values.attribute_names import fail_count_name, last_failure_name
-from crmsh.backend import Backend
 from crmsh.caller.frame import ToolCall
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import UsageError
-from crmsh.status.locating import places_of
 from crmsh.tools.resource_cleanup import check_known
 from ipc import exit_codes
+from manage.backend import Backend
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.failure import Failure
+from manage.ground.options import UsageError
+from manage.status.locating import places_of
 
 _OPERATION = "asyncmon"
 """A result that nobody ordered. Source: Pacemaker's controller, which records this one."""

@@ -6,13 +6,13 @@ import sys
 from collections.abc import Iterator
 
 from cib.document import Document
-from crmsh.backend import Backend
 from crmsh.caller.frame import ToolCall
-from crmsh.status.blocks import when
-from crmsh.status.codes import status_text
-from crmsh.status.model import ResourceView
-from crmsh.status.reader import read_status
 from ipc import exit_codes
+from manage.backend import Backend
+from manage.status.blocks import when
+from manage.status.codes import status_text
+from manage.status.model import ResourceView
+from manage.status.reader import read_status
 from pengine.document.state import HistoryEntry
 from pengine.local_zone import zone_here
 from pengine.status.history_order import active_range, sort_entries

@@ -6,16 +6,16 @@ import datetime
 import sys
 
 from cib.tree.xml import children, descendants
-from crmsh.actions.editing import ActionError, edit, read_copy
-from crmsh.actions.moving import ban, clear, for_the_whole, lifetime_end, node_of, prefer
-from crmsh.actions.parameters import found_resource
-from crmsh.backend import Backend
 from crmsh.caller.frame import ToolCall
 from crmsh.caller.messages import write_message
-from crmsh.configuration.nesting import Nesting
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.status.activity import active_nodes
 from ipc import exit_codes
+from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.moving import ban, clear, for_the_whole, lifetime_end, node_of, prefer
+from manage.actions.parameters import found_resource
+from manage.backend import Backend
+from manage.configuration.nesting import Nesting
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.activity import active_nodes
 
 
 def _end(call: ToolCall) -> str:

@@ -7,8 +7,10 @@ import time
 
 from cib.document import Document
 from cib.tree.xml import Element, children, descendants, parent_of, without_status
-from crmsh.actions.editing import ActionError, edit, read_copy
-from crmsh.actions.parameters import (
+from crmsh.caller.frame import ToolCall
+from ipc import exit_codes
+from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.parameters import (
     SET_TAGS,
     Written,
     delete_parameter,
@@ -17,13 +19,11 @@ from crmsh.actions.parameters import (
     get_parameter,
     set_parameter,
 )
-from crmsh.backend import Backend
-from crmsh.caller.frame import ToolCall
-from crmsh.configuration.references import constraints_of
-from crmsh.configuration.sections import RESOURCES
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.options import UsageError
-from ipc import exit_codes
+from manage.backend import Backend
+from manage.configuration.references import constraints_of
+from manage.configuration.sections import RESOURCES
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.options import UsageError
 from pengine.bounds import BeyondBoundsError
 from pengine.local_zone import zone_here
 from pengine.run.resources import evaluate_for, parameters_on

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from crmsh.caller.frame import Tool
-from crmsh.ground.options import REQUIRED, Option, Parsed, UsageError
-from crmsh.simulation.modifications import (
+from manage.ground.options import REQUIRED, Option, Parsed, UsageError
+from manage.simulation.modifications import (
     ACTIVATING,
     FAILING,
     GRANTING,

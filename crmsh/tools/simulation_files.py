@@ -6,13 +6,13 @@ import sys
 from collections.abc import Callable
 
 from cib.tree.xml import Element, serialise_pretty
-from crmsh.backend import FileBackend
 from crmsh.caller.opening import file_backend, open_backend
-from crmsh.ground.failure import Failure
-from crmsh.ground.packing import packed, read_file
 from crmsh.tools.simulation_arguments import LIVE, STANDARD_INPUT
 from ipc import exit_codes
 from ipc.modes import private
+from manage.backend import FileBackend
+from manage.ground.failure import Failure
+from manage.ground.packing import packed, read_file
 
 Store = Callable[[Element], None]
 """Puts a document into the place of another."""

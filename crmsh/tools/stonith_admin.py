@@ -7,21 +7,21 @@ import time
 from typing import Literal
 
 from cib.configuration import fencing_devices
-from crmsh.actions.editing import read_copy
-from crmsh.agents.agent_process import ask_agent
-from crmsh.agents.metadata import METADATA_TIMEOUT_MS, agent_types, ask_fence_agent
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import open_backend
-from crmsh.ground.durations import seconds
-from crmsh.ground.errors import did_you_mean
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import OPTIONAL, REQUIRED, Option, UsageError, named_values
-from crmsh.status.blocks import when
-from crmsh.status.event_text import fencing_line
-from crmsh.status.live_parts import fencing_views
-from crmsh.status.model import FencingView
 from ipc import exit_codes
 from lrmd.messages import AgentName, Operation
+from manage.actions.editing import read_copy
+from manage.agents.agent_process import ask_agent
+from manage.agents.metadata import METADATA_TIMEOUT_MS, agent_types, ask_fence_agent
+from manage.ground.durations import seconds
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from manage.ground.options import OPTIONAL, REQUIRED, Option, UsageError, named_values
+from manage.status.blocks import when
+from manage.status.event_text import fencing_line
+from manage.status.live_parts import fencing_views
+from manage.status.model import FencingView
 from stonith.device import Device
 from stonith.hosts import agent_parameters, in_static_list, parse_list_output, static_names
 from stonith.metadata import ASSUMED

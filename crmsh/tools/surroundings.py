@@ -7,8 +7,8 @@ import sys
 
 import msgspec
 
-from crmsh.actions.surroundings import look_around
-from crmsh.backend import LiveBackend, own_name
+from host.health.surroundings import look_around
+from manage.backend import LiveBackend, own_name
 
 SECONDS_MAX = 20
 """A disk that hangs must not keep the others' answers from being told."""

@@ -3,7 +3,7 @@
 import os
 import sys
 
-from crmsh.placing import unit_ends
+from host.placing import unit_ends
 
 
 def main(unit: str) -> None:

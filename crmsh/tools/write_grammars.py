@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from crmsh.placing import grammars
+from host.placing import grammars
 
 if __name__ == "__main__":
     grammars.write(Path(sys.argv[1]))

@@ -8,7 +8,7 @@ from importlib import import_module
 from typing import NoReturn
 
 from crmsh.caller.frame import leave
-from crmsh.commands import COMMANDS, ON_THIS_MACHINE, TOOLS
+from host.commands import COMMANDS, ON_THIS_MACHINE, TOOLS
 from ipc import exit_codes
 
 GARBAGE = 50_000

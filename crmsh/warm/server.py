@@ -12,18 +12,18 @@ import socket
 from collections.abc import Callable
 
 from crmsh.caller import frame
-from crmsh.commands import CARRIED_OUT
 from crmsh.warm import pool
 from crmsh.warm.call import Main, carry_out
 from crmsh.warm.likeness import Likeness
+from host.commands import CARRIED_OUT
 from ipc.directories import NodeDirectories
 from ipc.on_demand import load_what_was_put_off
 from ipc.ordinary import become_ordinary
 from ipc.output import follow_rotation
 
 MODULES = (
-    "cib.patches.diff", "crmd.client", "crmsh.status.locating", "crmsh.status.text",
-    "crmsh.status.xml_output", "crmsh.tools.attribute_tool",
+    "cib.patches.diff", "crmd.client", "manage.status.locating", "manage.status.text",
+    "manage.status.xml_output", "crmsh.tools.attribute_tool",
 )  # fmt: skip
 """What the tools load when they need it."""
 READY = 4

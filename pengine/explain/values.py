@@ -1,7 +1,7 @@
 """What there is to say about a decision, as values: who reads it, and in which words, is decided elsewhere.
 
-`pengine.explain.resource` makes an `Explanation` of a resource, `crmsh.simulation.explanation` words of it. Every value
-is plain data.
+`pengine.explain.resource` makes an `Explanation` of a resource, `manage.simulation.explanation` words of it. Every
+value is plain data.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from pengine.run.ledger import Contribution
 class Reason(msgspec.Struct):
     """One reason, told by its kind.
 
-    Each kind has its words, and what would change it, in `crmsh.simulation.explanation_words`.
+    Each kind has its words, and what would change it, in `manage.simulation.explanation_words`.
 
     `subject` is the other resource, ticket or node that it is about, `constraint` the id of the constraint or of the
     recorded operation, `detail` what else belongs to it (places, numbers), `node` the node that it concerns.

@@ -16,7 +16,7 @@ from heartbeat.command import NOT_CONFIGURED
 from ipc import exit_codes
 from tests.bad_input.conftest import Installation
 from tests.unit.crmsh.samples import TWO_NODES
-from tests.unit.crmsh.test_refused_lines import REFUSED
+from tests.unit.manage.test_refused_lines import REFUSED
 
 Captured = pytest.CaptureFixture[str]
 

@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from crmsh.commands import COMMANDS
+from host.commands import COMMANDS
 
 _CLIENT = """#!{python} -IS
 import _socket, os, sys
@@ -31,9 +31,9 @@ os._exit((link.recv(1) or b"\\xff")[0])
 """
 _LENGTH_BYTES = 4
 _PRELOADED = (
-    "cib.operations", "cib.patches.diff", "crmsh.configuration.commit", "crmsh.configuration.verify",
-    "crmsh.tools.crm_simulate", "crmsh.language.parse", "crmsh.levels.configure", "crmsh.simulation.document",
-    "crmsh.status.reader", "crmsh.status.text",
+    "cib.operations", "cib.patches.diff", "manage.configuration.commit", "manage.configuration.verify",
+    "crmsh.tools.crm_simulate", "manage.language.parse", "crmsh.levels.configure", "manage.simulation.document",
+    "manage.status.reader", "manage.status.text",
 )  # fmt: skip
 """What nearly every call needs."""
 Main = Callable[[list[str]], int]

@@ -10,7 +10,7 @@ from tests.manual import block
 
 NEEDED = ("sbin/corosync", "sbin/pacemakerd", "sbin/nginx", "bin/redis-server")
 MISSING = [name for name in NEEDED if not Path("/usr", name).exists()]
-WATCHES = ("crmsh/adopting/", "crmsh/levels/adoption.py", "docs/user/from-pacemaker.md")
+WATCHES = ("host/adopting/", "crmsh/levels/adoption.py", "docs/user/from-pacemaker.md")
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.timeout(1200),

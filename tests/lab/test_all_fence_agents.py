@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from crmsh.agents.metadata import agent_types, ask_fence_agent
+from manage.agents.metadata import agent_types, ask_fence_agent
 from stonith.device import Device, FenceAction, TopologyLevel
 from stonith.device_registry import DeviceRegistry
 from stonith.events import DevicesChanged

@@ -6,7 +6,7 @@ from tests.lab.debian_site import Site, cluster
 from tests.lab.manual_service import give_service, serves, starts, survives_a_power_cut_and_a_reboot
 from tests.manual import block
 
-WATCHED = ("docs/user/upgrade.md", "crmsh/backups/", "crmsh/levels/cluster_backup.py", "crmsh/joining/")
+WATCHED = ("docs/user/upgrade.md", "host/backups/", "crmsh/levels/cluster_backup.py", "host/joining/")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 FILE = "/root/cluster.tar.gz"

@@ -73,7 +73,7 @@ def test_a_node_is_patched_fenced_and_said_to_be_off(make_cluster: ClusterMaker,
     asyncio.run(night())
 
 
-@pytest.mark.long(seconds=25, watches=("console/actions/", "crmsh/actions/outcome.py"))
+@pytest.mark.long(seconds=25, watches=("console/actions/", "manage/actions/outcome.py"))
 def test_what_fails_for_an_order_is_what_its_page_says(make_cluster: ClusterMaker, tmp_path: Path) -> None:
     cluster = make_cluster(2)
     lab = cluster.lab

@@ -20,7 +20,7 @@ from tests.unit.console.served import log_in
 
 pytestmark = [*MARKS, pytest.mark.timeout(900)]
 
-WATCHED = ("console/answers/", "crmsh/status/finding")
+WATCHED = ("console/answers/", "manage/status/finding")
 MEMBERS = {"service": ("one", "two"), "three": ("three",), "four": ("four",)}
 WORDS = {
     "runs": "runs", "troubled": "runs, with a fault", "changing": "changing", "waits": "waits", "down": "down",

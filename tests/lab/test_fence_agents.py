@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.agents.agent_process import ask_agent
 from ipc.units import Milliseconds, WallSeconds
 from lrmd.messages import AgentName, Operation
+from manage.agents.agent_process import ask_agent
 from stonith.device import Device, TopologyLevel
 from stonith.events import (
     AgentRan,

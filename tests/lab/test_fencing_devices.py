@@ -15,9 +15,9 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.agents import agent_process
-from crmsh.certificates import issue, make_ca
 from ipc.complaint import complaint
+from manage.agents import agent_process
+from manage.certificates import issue, make_ca
 from stonith.device import Device
 from tests.lab.test_fence_agents import fence
 

@@ -11,7 +11,7 @@ from tests.lab.manual_service import give_service, serves, survives_a_power_cut_
 from tests.lab.test_night_on_debian import tells
 from tests.manual import Block, block, inline
 
-WATCHED = ("docs/user/fencing.md", "crmsh/levels/fenc", "crmsh/actions/fencing")
+WATCHED = ("docs/user/fencing.md", "crmsh/levels/fenc", "manage/actions/fencing")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 NODES, RACK = power_devices.NODES, "node3"

@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 
-from crmsh.joining.token import FINGERPRINT_BYTES, JoinToken
+from host.joining.token import FINGERPRINT_BYTES, JoinToken
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import INTERFACE, Node
 
@@ -46,7 +46,7 @@ def is_online(node: Node, names: str) -> bool:
     return f"Online: [ {names} ]" in node.run(["crm_mon", "-1"], check=False).stdout
 
 
-@pytest.mark.long(seconds=65, watches=("crmsh/joining/", "debian/"))
+@pytest.mark.long(seconds=65, watches=("host/joining/", "debian/"))
 def test_machines_with_nothing_become_a_cluster_by_one_line_each() -> None:
     with Lab.create(["node1", "node2", "node3"]) as lab:
         lab.boot()

@@ -193,7 +193,7 @@ def night() -> Iterator[Night]:
                 stream.write("\n".join([*found.printed, ""]))
 
 
-@pytest.mark.long(seconds=80, watches=("crmsh/status/health.py", "crmsh/status/finding", "tests/lab/night.txt"))
+@pytest.mark.long(seconds=80, watches=("manage/status/health.py", "manage/status/finding", "tests/lab/night.txt"))
 def test_each_fault_is_found_with_health_and_what_it_points_to(night: Night) -> None:
     lab, look, fault = night.lab, night.look, night.fault
     first, second = lab["node1"], lab["node2"]

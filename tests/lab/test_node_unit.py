@@ -13,7 +13,7 @@ from tests.lab.debian_site import Site, machines
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]
 
 WATCHED = (
-    "crmsh/placing/",
+    "host/placing/",
     "debian/",
     "heartbeat/heartbeat.service",
     "heartbeat/by_systemd.py",

@@ -6,7 +6,7 @@ from tests.lab.debian_site import Site, cluster, join_line
 from tests.lab.manual_service import give_service, serves, starts, survives_a_power_cut_and_a_reboot
 from tests.manual import block
 
-WATCHED = ("docs/user/operation.md", "crmsh/joining/", "crmsh/levels/cluster_", "crmsh/levels/node_removal.py")
+WATCHED = ("docs/user/operation.md", "host/joining/", "crmsh/levels/cluster_", "crmsh/levels/node_removal.py")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 

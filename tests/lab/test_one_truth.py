@@ -132,7 +132,7 @@ def doors() -> Iterator[Doors]:
         yield Doors(lab)
 
 
-@pytest.mark.long(seconds=60, watches=("pengine/explain/service", "crmd/incidents/", "crmsh/status/service"))
+@pytest.mark.long(seconds=60, watches=("pengine/explain/service", "crmd/incidents/", "manage/status/service"))
 def test_no_door_contradicts_another_or_a_client(doors: Doors) -> None:
     lab, fault, agree = doors.lab, doors.fault, doors.agree
     (lab.directory / "told").touch()
@@ -194,7 +194,7 @@ def transitions(lab: Lab) -> str:
     return "".join(node.run(["crm", "history", "transitions"]).stdout for node in lab.nodes.values())
 
 
-@pytest.mark.long(seconds=20, watches=("crmsh/actions/surroundings.py", "heartbeat/view_change.py"))
+@pytest.mark.long(seconds=20, watches=("host/health/surroundings.py", "heartbeat/view_change.py"))
 def test_what_no_monitor_sees_is_named(doors: Doors) -> None:
     lab = doors.lab
 
@@ -272,7 +272,7 @@ def test_root_reaches_other_nodes_without_ssh(doors: Doors) -> None:
     assert lab["node1"].run(["crm", "cluster", "run", "true", "node2"], check=False).returncode == 1
 
 
-@pytest.mark.long(seconds=25, watches=("console/answers/metrics.py", "crmsh/status/links.py"))
+@pytest.mark.long(seconds=25, watches=("console/answers/metrics.py", "host/health/links.py"))
 @pytest.mark.skipif(not shutil.which("ha_cluster_exporter"), reason="Debian: prometheus-hacluster-exporter")
 def test_metrics_have_each_line_of_the_exporter(doors: Doors) -> None:
     lab, node = doors.lab, doors.node

@@ -15,7 +15,7 @@ from tests.lab.test_remote_clients import said
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.long(seconds=30, watches=("crmsh/actions/restarting.py", "crmsh/levels/dry_run.py", "crmsh/caller/")),
+    pytest.mark.long(seconds=30, watches=("manage/actions/restarting.py", "crmsh/levels/dry_run.py", "crmsh/caller/")),
 ]
 
 CONFIGURATION = """

@@ -13,10 +13,10 @@ from lxml import etree
 from msgspec import Struct
 
 from crmd.client import Client
-from crmsh.backend import FileBackend
 from crmsh.tools import crm_mon
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import Node
+from manage.backend import FileBackend
 from tests.lab.conftest import KEYS, ha_cf
 from tests.lab.forked_client import ForkedClient, forked_client
 

@@ -14,7 +14,7 @@ from tests.manual import Block, block, inline
 from tests.run import ROOT
 from tests.seeds import FULL
 
-WATCHED = ("README.md", "docs/user/installation.md", "debian/", "crmsh/placing/", "setup.py", "pyproject.toml")
+WATCHED = ("README.md", "docs/user/installation.md", "debian/", "host/placing/", "setup.py", "pyproject.toml")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 SOURCES = next(line[9:-1] for line in (ROOT / "run").read_text().splitlines() if line.startswith('sources="'))

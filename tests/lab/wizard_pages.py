@@ -5,8 +5,8 @@ import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from crmsh.wizards.definition import load, slots
-from crmsh.wizards.describing import page_text
+from manage.wizards.definition import load, slots
+from manage.wizards.describing import page_text
 
 
 @dataclass(frozen=True)

@@ -14,12 +14,12 @@ from pathlib import Path
 import pytest
 
 from crmd.serving.local_askers import program_at
-from crmsh.commands import CARRIED_OUT, COMMANDS
+from host.commands import CARRIED_OUT, COMMANDS
 
 ROOT = Path(__file__).parents[2]
 INSTALLED = Path(sysconfig.get_path("scripts"))
 WAIT_S = 120.0
-SOURCES = ("pyproject.toml", "setup.py", "README.md", "LICENSE", "crmsh", "ipc")
+SOURCES = ("pyproject.toml", "setup.py", "README.md", "LICENSE", "crmsh", "host", "ipc")
 
 
 installed = pytest.mark.skipif(
@@ -30,7 +30,7 @@ installed = pytest.mark.skipif(
 @installed
 @pytest.mark.parametrize("command", ["crm", "crm_node", "crm_verify"])
 def test_a_command_is_led_astray_by_nothing_that_lies_around(tmp_path: Path, command: str) -> None:
-    for name in ("crmsh", "ipc", "re"):
+    for name in ("crmsh", "host", "ipc", "re"):
         (tmp_path / f"{name}.py").write_text("raise SystemExit('this is another package')")
     (tmp_path / "link").symlink_to(INSTALLED / command)
     for program in (INSTALLED / command, tmp_path / "link"):

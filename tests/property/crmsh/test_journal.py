@@ -9,13 +9,13 @@ from bench.mixed import SITUATIONS, mixed
 from cib.document import Document
 from cib.patches.diff import compare, compare_by_journal
 from cib.tree.xml import ids_in
-from crmsh.configuration import working_copy
-from crmsh.configuration.sections import object_id
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.ground.errors import LanguageError
-from crmsh.status.activity import status_about
-from crmsh.status.locating import find_views
-from crmsh.status.reader import read_status
+from manage.configuration import working_copy
+from manage.configuration.sections import object_id
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import LanguageError
+from manage.status.activity import status_about
+from manage.status.locating import find_views
+from manage.status.reader import read_status
 from tests.seeds import FULL, first_seed
 from tests.unit.crmsh.samples import TWO_NODES
 

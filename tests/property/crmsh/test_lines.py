@@ -11,13 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.backend import FileBackend
-from crmsh.language.keywords import USAGES
 from crmsh.levels import unexpected
 from crmsh.levels.dispatch import leave_all, run_line
 from crmsh.levels.framework import Level, Quit, ShellSession
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.completion import complete_line
+from manage.backend import FileBackend
+from manage.language.keywords import USAGES
 from tests.property.crmsh.confined import confined
 from tests.seeds import FULL
 from tests.unit.crmsh.samples import TWO_NODES

@@ -9,12 +9,12 @@ from random import Random
 import pytest
 
 from cib.tree.xml import Element, children, clone, parent_of, remove_element, serialise, tag_of, to_canonical
-from crmsh.configuration.loading import parse_text
-from crmsh.configuration.many_objects import load_objects
-from crmsh.configuration.order import as_loaded
-from crmsh.configuration.sections import CONTAINERS
-from crmsh.configuration.show import select, text_of
-from crmsh.configuration.working_copy import WorkingCopy
+from manage.configuration.loading import parse_text
+from manage.configuration.many_objects import load_objects
+from manage.configuration.order import as_loaded
+from manage.configuration.sections import CONTAINERS
+from manage.configuration.show import select, text_of
+from manage.configuration.working_copy import WorkingCopy
 from tests.differential.generate import generate
 from tests.differential.schema_documents import valid_document
 from tests.seeds import FULL

@@ -9,7 +9,7 @@ from lxml import etree
 
 from cib.document import Document
 from cib.errors import CibError
-from crmsh.simulation.status_document import write_changes
+from manage.simulation.status_document import write_changes
 from pengine.graph import Graph, Synapse
 from pengine.scheduler import Outcome, schedule
 from pengine.simulation.carry_out import simulate

@@ -12,7 +12,7 @@ from lxml import etree
 from cib.document import Document
 from cib.errors import CibError
 from cib.patchset import Patch, diff
-from crmsh.simulation.status_document import write_changes
+from manage.simulation.status_document import write_changes
 from pengine.scheduler import Outcome, schedule
 from pengine.simulation.carry_out import simulate
 from pengine.successive import SuccessiveDecisions

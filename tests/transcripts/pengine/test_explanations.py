@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.simulation.explanation import text_lines
+from manage.simulation.explanation import text_lines
 from pengine.explain.resource import NothingToExplain, explain
 from pengine.run.working import Cluster
 from pengine.scheduler import decide

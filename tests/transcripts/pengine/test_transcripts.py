@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.simulation.summary import summarize, summary_lines
-from crmsh.simulation.text import event_lines
+from manage.simulation.summary import summarize, summary_lines
+from manage.simulation.text import event_lines
 from pengine.explain.unmet import unmet_reasons
 from pengine.graph import Graph
 from pengine.run.working import Cluster

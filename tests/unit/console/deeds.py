@@ -20,10 +20,10 @@ from crmd.messages import (
     FencingChecked,
     UpdateAttribute,
 )
-from crmsh.simulation.modifications import OFFLINE, Injections, NodeModified
-from crmsh.simulation.status_copy import StatusCopy
-from crmsh.status.model import NodeView
-from crmsh.status.reader import read_status
+from manage.simulation.modifications import OFFLINE, Injections, NodeModified
+from manage.simulation.status_copy import StatusCopy
+from manage.status.model import NodeView
+from manage.status.reader import read_status
 from stonith.messages import DeviceAnswer
 
 if TYPE_CHECKING:

@@ -56,10 +56,10 @@ from crmd.messages import (
 )
 from crmd.serving.outline import outline
 from crmd.wire import decode_request, encode
-from crmsh.ground.failure import Failure
 from ipc import exit_codes, unix
 from ipc.directories import NodeDirectories
 from ipc.note import Note
+from manage.ground.failure import Failure
 from pengine.wire import Seen
 from tests.unit.console import deeds
 

@@ -26,10 +26,10 @@ from console.web.application import application
 from console.web.guard import RequestGuard
 from console.web.request_context import RequestContext
 from console.web.server import configuration
-from crmsh.backend import Backend, FileBackend
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
+from manage.backend import Backend, FileBackend
+from manage.ground.failure import Failure
 from tests.unit.console.browsing import HOST
 from tests.unit.console.clusters import SECRET
 from tests.unit.crmsh.past import BEGAN, PastNode

@@ -11,7 +11,7 @@ import pytest
 from console.actions import apart
 from console.actions.apart import Apart
 from console.engine import Engine
-from crmsh.ground.failure import Failure
+from manage.ground.failure import Failure
 
 
 def ask(work):

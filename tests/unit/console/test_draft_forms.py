@@ -10,12 +10,12 @@ import pytest
 from cib.tree.xml import to_canonical
 from console.drafts.editing import VIEWS, OpenedObject, form, lines, save, xml
 from console.drafts.forms import thing_of
-from crmsh.agents.metadata import read_metadata
-from crmsh.configuration.many_objects import replace_objects
-from crmsh.configuration.show import select, text_of
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.objects import AgentSpec
-from crmsh.language.parse import parse_line
+from manage.agents.metadata import read_metadata
+from manage.configuration.many_objects import replace_objects
+from manage.configuration.show import select, text_of
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.objects import AgentSpec
+from manage.language.parse import parse_line
 from tests.unit.crmsh.samples import TWO_NODES
 
 CASES = sorted((Path(__file__).parents[2] / "differential" / "cases").glob("*.xml"))

@@ -14,8 +14,8 @@ from console.origin import FileOrigin
 from console.picture import Watcher
 from crmd.incidents.records import Incident, Outage, Step
 from crmd.messages import FenceRecord
-from crmsh.ground.remedy import Remedy, remedy
-from crmsh.status.served import read_served
+from manage.ground.remedy import Remedy, remedy
+from manage.status.served import read_served
 from pengine.wire import Seen
 from stonith.messages import FencingState
 from tests.unit.console.browsing import Browser

@@ -13,8 +13,8 @@ from console.answers.nodes import nodes
 from console.answers.resources import rows
 from console.origin import FileOrigin, Reading
 from console.picture import NEWEST, Picture, Watcher
-from crmsh.status.followed_document import FollowedDocument
-from crmsh.status.health import findings
+from manage.status.followed_document import FollowedDocument
+from manage.status.health import findings
 from pengine.local_zone import zone_here
 from tests.unit.console.clusters import AT, SICK, WELL, cluster, node, operation
 

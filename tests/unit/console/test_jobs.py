@@ -8,7 +8,7 @@ import pytest
 
 from console.actions.jobs import DONE, FAILED, JOBS_MAX, Change, Job, Jobs
 from console.actions.kinds import Order
-from crmsh.ground.failure import Failure
+from manage.ground.failure import Failure
 
 
 def job(name: str) -> Job:

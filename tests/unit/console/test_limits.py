@@ -20,7 +20,7 @@ from console.web.connection_limits import ConnectionLimits
 from console.web.listener import let_callers_in
 from console.web.quotas import LoginQuotas, TooMuch
 from console.web.server import HEAD_S, PatientProtocol, configuration
-from crmsh.certificates import issue_for_browsers, make_ca
+from manage.certificates import issue_for_browsers, make_ca
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, House, house, user_line
 

@@ -321,7 +321,7 @@ async def _always() -> bool:
 def test_a_cluster_for_which_there_is_no_memory_is_told_of_without_being_read(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("crmsh.status.sent_document.memory_left", lambda: 1000)
+    monkeypatch.setattr("manage.status.sent_document.memory_left", lambda: 1000)
 
     async def play() -> None:
         async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
@@ -336,7 +336,7 @@ def test_a_cluster_for_which_there_is_no_memory_is_told_of_without_being_read(
 def test_who_asks_for_a_large_cluster_is_told_at_once_that_it_is_being_read(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("crmsh.status.sent_document.LARGE_BYTES", 1000)
+    monkeypatch.setattr("manage.status.sent_document.LARGE_BYTES", 1000)
 
     async def play() -> None:
         async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:

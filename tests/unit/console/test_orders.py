@@ -10,12 +10,12 @@ from cib.document import Document
 from console.actions.dry_run import MemoryBackend
 from console.actions.kinds import Order, rehearse
 from console.actions.orders import KINDS, command_of, kind_of, order_of
-from crmsh.backend import FileBackend
-from crmsh.ground.remedy import Remedy
 from crmsh.levels.framework import Level
 from crmsh.levels.node import LEVEL as NODE
 from crmsh.levels.resource import LEVEL as RESOURCE
 from crmsh.levels.site import LEVEL as SITE
+from manage.backend import FileBackend
+from manage.ground.remedy import Remedy
 from tests.unit.console.browsing import HOST, Browser
 from tests.unit.console.clusters import LOST, WELL
 

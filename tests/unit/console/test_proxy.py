@@ -19,7 +19,7 @@ from console.web.below_path import BelowPath
 from console.web.pages import STATIC
 from console.web.peers import show_nodes
 from console.web.server import configuration
-from crmsh.certificates import issue_for_browsers, make_ca
+from manage.certificates import issue_for_browsers, make_ca
 from tests.unit.console.browsing import HOST, Browser
 from tests.unit.console.clusters import HOSTILE, WELL
 from tests.unit.console.living import house, user_line

@@ -13,9 +13,9 @@ import pytest
 from console.privileged import rights
 from console.privileged.messages import LoggedIn
 from console.privileged.root_files import NoSuchFile, RootFiles
-from crmsh.ground.failure import Failure
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
+from manage.ground.failure import Failure
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import House, house, user_line
 

@@ -16,8 +16,8 @@ from console.actions.of_access import KINDS
 from console.actions.orders import Order
 from console.answers.offered import OPERATING
 from console.answers.permitted import TrialAs, deeds
-from crmsh.actions.access_roles import role_of
-from crmsh.ground.failure import Failure
+from manage.actions.access_roles import role_of
+from manage.ground.failure import Failure
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, house, user_line
 from tests.unit.console.test_live import done

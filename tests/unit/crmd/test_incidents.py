@@ -12,8 +12,8 @@ from crmd.incidents.chronicle import Chronicle, UnfinishedIncidents
 from crmd.incidents.facts import Came, Fenced, NodeLost, Occasion, OperationEnded, of_result
 from crmd.incidents.files import IncidentFiles
 from crmd.incidents.records import SILENT, Incident, Outage, Step, merged
-from crmsh.history.incidents import Incidents, availability, bounds_in_words, story
 from lab.soak.bounds import compare
+from manage.history.incidents import Incidents, availability, bounds_in_words, story
 from pengine.explain.service_values import Service, ServicePart
 from pengine.wire import Result
 

@@ -9,10 +9,10 @@ from cib.requests import Request
 from cib.settings import set_property
 from cib.typed.status_view import resource_history
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
-from crmsh.actions.waiting import plans_of
-from crmsh.status.reader import read_status
 from lab.simulator.agents import AgentFault
 from lab.simulator.hypervisor import ARRIVES, ON_BOTH, STAYS
+from manage.actions.waiting import plans_of
+from manage.status.reader import read_status
 from pengine import worker
 from tests.unit.crmd.stack import cib, dummy, running_cluster
 

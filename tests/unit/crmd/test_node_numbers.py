@@ -9,9 +9,9 @@ from cib.requests import Request
 from cib.settings import add_node, remove_node
 from crmd import peer_messages
 from crmd.messages import ApplyCib, Done, UpdateAttribute
-from crmsh.actions.nodes import add_node as enter_node
-from crmsh.configuration.working_copy import WorkingCopy
 from lab.simulator.stage import Stage
+from manage.actions.nodes import add_node as enter_node
+from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmd.stack import STACK, attributes_of, cib, running_cluster
 
 

@@ -24,9 +24,9 @@ from crmd.remote_access.gate import RemoteListener
 from crmd.remote_access.port import RemotePort
 from crmd.remote_access.users import with_certificate, with_password, without_user
 from crmd.wire import decode_reply, encode
-from crmsh.certificates import fingerprint, issue, make_ca
 from ipc.directories import NodeDirectories
 from ipc.note import Note
+from manage.certificates import fingerprint, issue, make_ca
 from tests.unit.crmd.test_client_api import Node, node
 
 __all__ = ["node"]

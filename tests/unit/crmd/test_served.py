@@ -1,8 +1,8 @@
 """What is said of services while a cluster of real controllers recovers: at no moment is well what runs nowhere."""
 
 from crmd.messages import UpdateAttribute
-from crmsh.status.health import ALL_RUN, findings
-from crmsh.status.served import read_served
+from manage.status.health import ALL_RUN, findings
+from manage.status.served import read_served
 from tests.unit.crmd.stack import three
 
 

@@ -5,10 +5,10 @@ import pytest
 from cib.configuration import node_id
 from cib.typed.status_view import shutdown_locks
 from crmd.messages import CleanupResource, ConfirmFenced
-from crmsh.status.options import ShowOptions
-from crmsh.status.reader import status_of
-from crmsh.status.text import render_text
 from lab.simulator.stage import DEVICE, Stage
+from manage.status.options import ShowOptions
+from manage.status.reader import status_of
+from manage.status.text import render_text
 from tests.transcripts.pengine.test_transcripts import play
 from tests.unit.crmd.stack import cib, dummy, group, option, running_cluster
 

@@ -9,24 +9,24 @@ from cib.configuration import nodes
 from cib.document import Document
 from cib.operations import apply_requests
 from cib.values.other_manager_mark import OTHER_MANAGER, from_text
-from crmsh.adopting import changing, handed_tickets, stashed, unit_settings
-from crmsh.adopting.changing import their_configuration
-from crmsh.adopting.corosync_conf import read_corosync_conf
-from crmsh.adopting.objections import objections
-from crmsh.adopting.our_files import our_authkeys, our_cib, our_ha_cf
-from crmsh.backend import BackendError
-from crmsh.configuration.verify import verify_cib
-from crmsh.ground.failure import Failure
-from crmsh.joining.messages import File, Interface
-from crmsh.joining.node_files import FROM_PACEMAKER
 from crmsh.levels.person import refuse_file
 from crmsh.shell.dry_run_backend import DryRunBackend
-from crmsh.tickets import change, tickets
 from heartbeat.ha_cf import parse_ha_cf
 from heartbeat.links_config import Ucast
+from host.adopting import changing, handed_tickets, stashed, unit_settings
+from host.adopting.changing import their_configuration
+from host.adopting.corosync_conf import read_corosync_conf
+from host.adopting.objections import objections
+from host.adopting.our_files import our_authkeys, our_cib, our_ha_cf
+from host.joining.messages import File, Interface
+from host.joining.node_files import FROM_PACEMAKER
 from ipc.directories import NodeDirectories
 from ipc.secret_files import read_secret
 from lrmd.systemd import drop_in
+from manage.backend import BackendError
+from manage.configuration.verify import verify_cib
+from manage.ground.failure import Failure
+from manage.tickets import change, tickets
 
 CONF = """\
 # as pcs writes it

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.agents import agent_process
+from manage.agents import agent_process
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

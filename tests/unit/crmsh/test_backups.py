@@ -14,24 +14,24 @@ import pytest
 from msgspec.structs import replace
 
 from cib.document import Document
-from crmsh.backend import BackendError, FileBackend
-from crmsh.backups import archive, restoring, survivors, taking
-from crmsh.backups.archive import Backup, BackupOrigin, SavedFile, from_bytes, to_bytes
-from crmsh.backups.fitting import fitted
-from crmsh.configuration.plan import plan_of
-from crmsh.ground.failure import Failure
-from crmsh.joining import entering, service
-from crmsh.joining.messages import Interface, Machine
-from crmsh.joining.node_files import JoinFiles
 from crmsh.levels import cluster_backup
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
-from crmsh.placing import stand_ins
 from heartbeat.datagram_seal import DatagramSealer
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat
+from host.backups import archive, restoring, survivors, taking
+from host.backups.archive import Backup, BackupOrigin, SavedFile, from_bytes, to_bytes
+from host.backups.fitting import fitted
+from host.joining import entering, service
+from host.joining.messages import Interface, Machine
+from host.joining.node_files import JoinFiles
+from host.placing import stand_ins
 from ipc.directories import NodeDirectories
+from manage.backend import BackendError, FileBackend
+from manage.configuration.plan import plan_of
+from manage.ground.failure import Failure
 
 HERE = os.uname().nodename
 KEYS = b"auth 1\n1 sha256 a-secret-of-this-test\n"

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.backend import FileBackend
-from crmsh.certificates import issue_for_browsers, make_ca
 from crmsh.levels.console_nodes import enable_others
 from crmsh.levels.framework import CommandError, ShellSession
+from manage.backend import FileBackend
+from manage.certificates import issue_for_browsers, make_ca
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

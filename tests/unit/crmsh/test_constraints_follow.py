@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from console.drafts.texts import take_lines
-from crmsh.actions.examining import examine
-from crmsh.backend import FileBackend
-from crmsh.configuration.plan import plan_of
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.parse import parse_line
 from crmsh.tools import crm_resource, crm_verify
+from host.health.examining import examine
+from manage.backend import FileBackend
+from manage.configuration.plan import plan_of
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.parse import parse_line
 from tests.unit.crmsh.shell import Ran, run
 
 NODE = '<node_state id="{0}" uname="{0}" in_ccm="true" crmd="online" join="member" expected="member"/>'

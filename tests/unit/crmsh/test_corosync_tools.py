@@ -27,7 +27,7 @@ def told(monkeypatch: pytest.MonkeyPatch, status: Status | None) -> None:
     for tool in (corosync_cfgtool, corosync_cmapctl, corosync_quorumtool):
         monkeypatch.setattr(tool, "ask_heartbeat", lambda _refused: status)
         monkeypatch.setattr(tool, "node_ids", lambda: {"n2": "10", "n1": "2", "n3": "3"})
-    monkeypatch.setattr("crmsh.status.links.interfaces", lambda: INTERFACES)
+    monkeypatch.setattr("host.health.links.interfaces", lambda: INTERFACES)
 
 
 def test_quorum_and_members(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:

@@ -12,10 +12,10 @@ import pytest
 
 from crmd.client import Client
 from crmd.messages import ClusterState, FenceRecord
-from crmsh.backend import FileBackend
-from crmsh.status.current_work import sentences
-from crmsh.status.reader import read_status
 from crmsh.tools import crm_mon
+from manage.backend import FileBackend
+from manage.status.current_work import sentences
+from manage.status.reader import read_status
 from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
 

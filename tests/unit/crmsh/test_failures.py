@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.ground.durations import in_words
-from crmsh.status.failures import failure_lines
-from crmsh.status.reader import read_status
+from manage.ground.durations import in_words
+from manage.status.failures import failure_lines
+from manage.status.reader import read_status
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.actions.fencing_choice import choices
-from crmsh.agents import agent_process, metadata
-from crmsh.backend import FileBackend
-from crmsh.configuration.verify import verify_cib
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
+from manage.actions.fencing_choice import choices
+from manage.agents import agent_process, metadata
+from manage.backend import FileBackend
+from manage.configuration.verify import verify_cib
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

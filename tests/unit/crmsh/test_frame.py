@@ -13,8 +13,6 @@ import pytest
 import crmsh
 from crmd.client_errors import ClientError
 from crmsh.caller.frame import COMMON, Tool, ToolCall, run
-from crmsh.ground.failure import Failure
-from crmsh.ground.options import NONE, REQUIRED, VERSION_LINE, Option, UsageError
 from crmsh.tools import (
     attrd_updater,
     cibadmin,
@@ -31,6 +29,8 @@ from crmsh.tools import (
     iso8601,
     stonith_admin,
 )
+from manage.ground.failure import Failure
+from manage.ground.options import NONE, REQUIRED, VERSION_LINE, Option, UsageError
 from tests.unit.crmsh.samples import TWO_NODES
 
 Captured = pytest.CaptureFixture[str]
@@ -206,7 +206,7 @@ def devices(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     agent.chmod(0o755)
     monkeypatch.setenv("PACEKEEPER_FENCE_DIRS", str(agents))
     monkeypatch.setenv("CIB_file", str(cib))
-    from crmsh.agents.agent_process import finder
+    from manage.agents.agent_process import finder
 
     finder.cache_clear()
     return cib

@@ -9,9 +9,9 @@ import pytest
 from lxml import etree
 
 from cib.document import Document
-from crmsh.backend import FileBackend
-from crmsh.placing import grammars
 from crmsh.tools import crm_mon
+from host.placing import grammars
+from manage.backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
 
 VERSIONS = ("1.0", "2.10", "3.9", "3.10", "4.0")

@@ -8,14 +8,14 @@ import pytest
 
 from crmsh.help.options import option_names
 from crmsh.help.texts import TOPICS, line_page, messages, topic_page
-from crmsh.language.keywords import OBJECT_WORDS, is_object_word
-from crmsh.language.parse import parse_line
-from crmsh.language.words import split_words
 from crmsh.levels.finding import find
 from crmsh.levels.framework import Command, CommandError, Level
 from crmsh.levels.help import command_help, help_for
 from crmsh.levels.root import LEVEL
 from crmsh.shell.manual import levels_below
+from manage.language.keywords import OBJECT_WORDS, is_object_word
+from manage.language.parse import parse_line
+from manage.language.words import split_words
 from tests.unit.crmsh.samples import EMPTY
 from tests.unit.crmsh.shell import run
 
@@ -92,5 +92,9 @@ def test_a_message_leads_to_what_to_do_about_it() -> None:
 
 @pytest.mark.parametrize("part", messages())
 def test_each_message_that_is_explained_is_one_that_is_printed(part: str) -> None:
-    sources = (path for package in ("crmsh", "crmd", "cib", "heartbeat") for path in (ROOT / package).rglob("*.py"))
+    sources = (
+        path
+        for package in ("crmsh", "manage", "host", "crmd", "cib", "heartbeat")
+        for path in (ROOT / package).rglob("*.py")
+    )
     assert any(part in path.read_text() for path in sources)

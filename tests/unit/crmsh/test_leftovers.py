@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.actions.editing import ActionError
-from crmsh.actions.leftovers import check_resource
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.status.health import findings
-from crmsh.status.model import FencingView
-from crmsh.status.reader import read_status
 from crmsh.tools import crm_node, crm_resource
+from manage.actions.editing import ActionError
+from manage.actions.leftovers import check_resource
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.health import findings
+from manage.status.model import FencingView
+from manage.status.reader import read_status
 from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

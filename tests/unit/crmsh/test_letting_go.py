@@ -10,11 +10,11 @@ import pytest
 
 from cib.tree.xml import parse_xml
 from crmd.client import Client
-from crmsh.backend import FileBackend
-from crmsh.configuration.removed_while_running import let_go
 from crmsh.levels.dispatch import leave_all, run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
+from manage.backend import FileBackend
+from manage.configuration.removed_while_running import let_go
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import Ran, run
 

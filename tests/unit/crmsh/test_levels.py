@@ -13,10 +13,10 @@ from cib.replication.history import extend
 from cib.store import Store
 from crmd.client import Client
 from crmd.messages import Divergence
-from crmsh.backend import FileBackend, LiveBackend
 from crmsh.levels.framework import level_below
 from crmsh.levels.root import LEVEL
 from ipc.directories import STATE_VARIABLE
+from manage.backend import FileBackend, LiveBackend
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.configuration import working_copy
-from crmsh.configuration.many_objects import load_objects
-from crmsh.configuration.sections import objects_of
-from crmsh.configuration.working_copy import WorkingCopy
-from crmsh.language.parse import parse_line
+from manage.configuration import working_copy
+from manage.configuration.many_objects import load_objects
+from manage.configuration.sections import objects_of
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.parse import parse_line
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import Ran, run
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.commands import TOOLS
 from crmsh.shell.manual import write_pages
+from host.commands import TOOLS
 
 
 def test_every_command_of_the_package_has_a_page(tmp_path: Path) -> None:

@@ -7,16 +7,16 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from crmsh.configuration.plan import explanation_of, plan_of
-from crmsh.configuration.verify import verify_cib
-from crmsh.ground.envelope import XmlTag
-from crmsh.status.health import findings
-from crmsh.status.options import ShowOptions
-from crmsh.status.reader import read_status
-from crmsh.status.text import render_text
-from crmsh.status.xml_output import add_status
 from crmsh.tools.crm_resource import main as crm_resource
 from crmsh.tools.crm_simulate import main as crm_simulate
+from manage.configuration.plan import explanation_of, plan_of
+from manage.configuration.verify import verify_cib
+from manage.ground.envelope import XmlTag
+from manage.status.health import findings
+from manage.status.options import ShowOptions
+from manage.status.reader import read_status
+from manage.status.text import render_text
+from manage.status.xml_output import add_status
 from tests.unit.crmsh.shell import run
 
 OURS = '<nvpair id="o2" name="cluster-infrastructure" value="pacekeeper"/>'

@@ -12,9 +12,7 @@ from typing import cast
 import pytest
 
 from crmd.client import Client
-from crmsh.backend import FileBackend, LiveBackend
 from crmsh.caller.preferences import PREFERENCES, checked, load
-from crmsh.ground.options import UsageError, named_values
 from crmsh.levels.committing import report_problems
 from crmsh.levels.configure import enter_line
 from crmsh.levels.dispatch import run_line
@@ -22,6 +20,8 @@ from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell import crm
 from ipc import exit_codes
+from manage.backend import FileBackend, LiveBackend
+from manage.ground.options import UsageError, named_values
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

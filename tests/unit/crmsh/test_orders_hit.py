@@ -8,9 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.actions.editing import ActionError
-from crmsh.actions.restarting import restart, restart_on
-from crmsh.backend import FileBackend
 from crmsh.caller.frame import Tool
 from crmsh.caller.frame import run as run_tool
 from crmsh.levels.dry_run import _ON_MACHINES, _WRITING
@@ -18,6 +15,9 @@ from crmsh.levels.framework import level_below
 from crmsh.levels.root import LEVEL
 from crmsh.shell import crm
 from crmsh.tools import crm_attribute, crm_mon, crm_resource, crm_simulate
+from manage.actions.editing import ActionError
+from manage.actions.restarting import restart, restart_on
+from manage.backend import FileBackend
 from tests.unit.crmsh.shell import run
 from tests.unit.crmsh.test_constraints_follow import CLUSTER
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.ground.packing import packed, read_at_most
 from crmsh.shell.crm import main
 from crmsh.tools import crm_verify
+from manage.ground.packing import packed, read_at_most
 from tests.unit.crmsh.samples import TWO_NODES
 
 ENDS = (".bz2", ".gz", ".xz", "")

@@ -11,16 +11,16 @@ from typing import ClassVar
 import pytest
 
 from crmd.messages import Done
-from crmsh.actions.editing import ActionError, edit
-from crmsh.actions.moving import ban, lifetime_end
-from crmsh.actions.relocating import Constrained, check_move, keep_from, move, settle
-from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
+from manage.actions.editing import ActionError, edit
+from manage.actions.moving import ban, lifetime_end
+from manage.actions.relocating import Constrained, check_move, keep_from, move, settle
+from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.test_current_work import under_way
-from tests.unit.crmsh.test_restarting import Cluster
+from tests.unit.manage.test_restarting import Cluster
 
 
 @pytest.fixture

@@ -6,9 +6,9 @@ import re
 from pathlib import Path
 
 import crmsh
-from crmsh.commands import COMMANDS
 from crmsh.levels.framework import Level, level_below
 from crmsh.levels.root import LEVEL
+from host.commands import COMMANDS
 
 IN_CODE = re.compile(r'\b[Rr]emedy\(\s*"([^"]+)"')
 """Some have words alone."""

@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from crmd.remote_access.files import CA, SERVER, USERS, client_context, server_context, users_of
-from crmsh.backend import FileBackend
-from crmsh.certificates import fingerprint, issue, make_ca
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.remote import password
+from manage.backend import FileBackend
+from manage.certificates import fingerprint, issue, make_ca
 from tests.unit.crmsh.machines import other_machines
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run

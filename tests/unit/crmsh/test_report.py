@@ -12,15 +12,15 @@ from pathlib import Path
 import pytest
 
 from cib.values.parameter_digests import FEATURE_SET, operation_digest, secure_digest
-from crmsh.ground.failure import Failure
-from crmsh.history.decision import ReplayedDecision
-from crmsh.history.kept_inputs import kept_input
-from crmsh.history.log_entry import LogEntry
-from crmsh.history.source import unpack
-from crmsh.report.findings import Findings
-from crmsh.report.masking import Masking
 from crmsh.shell.report_arguments import read_request
 from ipc.note import Note
+from manage.ground.failure import Failure
+from manage.history.decision import ReplayedDecision
+from manage.history.kept_inputs import kept_input
+from manage.history.log_entry import LogEntry
+from manage.history.source import unpack
+from manage.report.findings import Findings
+from manage.report.masking import Masking
 from pengine.local_zone import local_zone
 from tests.unit.crmsh.past import BEGAN, BETA_IS_BACK, PastNode
 from tests.unit.crmsh.samples import TWO_NODES

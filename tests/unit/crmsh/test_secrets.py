@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.actions.secrets import Secret
 from crmsh.shell import crm
+from manage.actions.secrets import Secret
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.agents import agent_process
-from crmsh.language.agents import agent_text, find_agent
 from crmsh.tools import crm_resource
 from lrmd.classes.ocf import OWN_PROVIDER
+from manage.agents import agent_process
+from manage.language.agents import agent_text, find_agent
 from ocf import PROVIDERS
 
 

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from cib.document import Document
-from crmsh.ground.options import UsageError
-from crmsh.simulation.modifications import parse_operation
 from crmsh.tools import crm_simulate
+from manage.ground.options import UsageError
+from manage.simulation.modifications import parse_operation
 from pengine.graph import Graph
 from pengine.run.working import Cluster
 from pengine.simulation.carry_out import FAKE_UUID

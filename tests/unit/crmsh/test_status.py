@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 
 from cib.tree.xml import parse_xml
-from crmsh.backend import FileBackend
-from crmsh.status.event_text import failure_line, fencing_line
-from crmsh.status.model import FencingView
-from crmsh.status.reader import read_status
-from crmsh.status.resource_text import natural
 from crmsh.tools import crm_mon
 from crmsh.tools.crm_mon import coloured
+from manage.backend import FileBackend
+from manage.status.event_text import failure_line, fencing_line
+from manage.status.model import FencingView
+from manage.status.reader import read_status
+from manage.status.resource_text import natural
 from stonith.messages import FencingState
 from tests.unit.crmsh.samples import TWO_NODES
 

@@ -12,7 +12,6 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from crmsh.ground.options import NONE, REQUIRED, Option, UsageError, parse
 from crmsh.shell import crm
 from crmsh.tools import (
     attrd_updater,
@@ -26,6 +25,7 @@ from crmsh.tools import (
     crmadmin,
 )
 from crmsh.tools.live_elements import literal
+from manage.ground.options import NONE, REQUIRED, Option, UsageError, parse
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 
 

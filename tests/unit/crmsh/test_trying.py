@@ -12,12 +12,12 @@ from cib.document import Document
 from cib.replication.events import Persist
 from cib.replication.history import extend
 from cib.store import Store
-from crmsh.backend import FileBackend
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.crm import main
 from ipc.directories import STATE_VARIABLE
+from manage.backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.agents.metadata import AgentMetadata
-from crmsh.backend import FileBackend
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.shell.interactive import AgentsAsked, DiscreetHistory
 from crmsh.shell.typed_line import LINES_MAX, remark, spans
+from manage.agents.metadata import AgentMetadata
+from manage.backend import FileBackend
 from tests.unit.crmsh.samples import TWO_NODES
 
 

@@ -18,8 +18,8 @@ from pathlib import Path
 import pytest
 
 from crmsh import warm
-from crmsh.commands import CARRIED_OUT, DAEMONS
 from crmsh.tools import cibadmin
+from host.commands import CARRIED_OUT, DAEMONS
 from tests.unit.crmsh.samples import TWO_NODES
 
 ROOT = Path(warm.__file__).parent.parent.parent

@@ -12,20 +12,20 @@ import pytest
 from cib.tree.xml import to_line
 from crmd.classic.haresources import parse_haresources
 from crmd.classic.importing import LegacySettings, plan_import
-from crmsh.backend import FileBackend
-from crmsh.configuration.agents_check import check_installed_agents
-from crmsh.configuration.verify import verify_cib
-from crmsh.configuration.working_copy import WorkingCopy
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from crmsh.levels.wizards import run as run_wizard
 from crmsh.shell.completion import complete_line
-from crmsh.wizards import finding
-from crmsh.wizards.definition import load, names, slots
-from crmsh.wizards.describing import preparations
-from crmsh.wizards.filling import WizardError, fill
-from crmsh.wizards.placing import place
-from crmsh.wizards.values import KINDS, is_valid
+from manage.backend import FileBackend
+from manage.configuration.agents_check import check_installed_agents
+from manage.configuration.verify import verify_cib
+from manage.configuration.working_copy import WorkingCopy
+from manage.wizards import finding
+from manage.wizards.definition import load, names, slots
+from manage.wizards.describing import preparations
+from manage.wizards.filling import WizardError, fill
+from manage.wizards.placing import place
+from manage.wizards.values import KINDS, is_valid
 from tests.unit.crmsh.samples import EMPTY, TWO_NODES
 from tests.unit.crmsh.shell import run
 

@@ -415,5 +415,5 @@ def test_the_daemon_imports_nothing_heavy() -> None:
     )
     loaded = {name.partition(".")[0] for name in done.stdout.split()}
     heavy = {"lxml", "argparse", "xml", "rich", "lark", "jinja2", "pyroute2", "prompt_toolkit", "json", "http"}
-    ours = {"cib", "crmd", "lrmd", "pengine", "stonith", "crmsh", "ocf", "lab"}
+    ours = {"cib", "crmd", "lrmd", "pengine", "stonith", "crmsh", "manage", "host", "ocf", "lab"}
     assert loaded & (heavy | ours) == set()

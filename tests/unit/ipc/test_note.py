@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from crmsh.history.log_entry import read_entry
 from ipc.note import Note, render
+from manage.history.log_entry import read_entry
 
 
 @pytest.mark.parametrize(

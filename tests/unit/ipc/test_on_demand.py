@@ -49,8 +49,8 @@ def test_what_runs_is_what_was_checked(path):
 @pytest.mark.parametrize(
     ("line", "needless"),
     [
-        ("status", "crmsh.configuration.working_copy crmsh.language.parse pengine.scheduler"),
-        ("configure show", "crmsh.status.reader pengine.unpack cib.checks"),
+        ("status", "manage.configuration.working_copy manage.language.parse pengine.scheduler"),
+        ("configure show", "manage.status.reader pengine.unpack cib.checks"),
     ],
 )
 def test_looking_loads_nothing_that_changing_or_other_machines_need(tmp_path, line, needless):

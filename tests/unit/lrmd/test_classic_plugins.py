@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.agents.metadata import agent_types
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.classes.classic_plugins import DIRECTORY, ClassicPlugins
 from lrmd.messages import AgentName, OcfExit, Operation
+from manage.agents.metadata import agent_types
 from stonith.metadata import parse_metadata
 
 INSTALLED = pytest.mark.skipif(not shutil.which("stonith"), reason="cluster-glue is missing")

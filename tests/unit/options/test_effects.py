@@ -5,10 +5,10 @@ import pytest
 from cib.catalogue.cluster_options import CLUSTER_OPTIONS
 from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
 from cib.catalogue.resource_meta import CLONE_META, DEVICE_META, GROUP_META, RESOURCE_META
-from crmsh.configuration.cluster_options import options_text
 from crmsh.help.options import option_page
 from crmsh.tools import crm_resource
 from docs.make_options import PAGE
+from manage.configuration.cluster_options import options_text
 from tests.unit.options.carried_out import CARRIED_OUT
 from tests.unit.options.decided import DECIDED
 

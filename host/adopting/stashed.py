@@ -1,0 +1,91 @@
+"""Values that Pacemaker keeps in files of each node in the place of the CIB, on their way to ours and back.
+
+Source: cibsecret(8), tried with Pacemaker 2.1.5: its executor takes the first line of RESOURCE/NAME without blanks at
+its end, if NAME.sign has the MD5 sum of that.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from hashlib import md5
+from pathlib import Path
+
+from cib.document import Document
+from host.joining.messages import File, Finding
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
+from ipc.modes import make_directory
+from ipc.secret_files import MARK
+from manage.ground.failure import Failure
+from manage.ground.whole_files import write_whole
+
+OF_PACEMAKER = Path("/var/lib/pacemaker/lrm/secrets")
+_OURS = "secrets"
+_SIGN = ".sign"
+_BYTES_MAX = 1023
+Values = Mapping[str, bytes]
+"""By `RESOURCE/NAME`."""
+
+
+def of_pacemaker() -> Values:
+    """Those of this node, as its executor reads them. Raises Failure."""
+    return {name: _as_pacemaker_reads(content) for name, content in _read(OF_PACEMAKER, _SIGN).items()}
+
+
+def of_ours(directories: NodeDirectories) -> Values:
+    """Those of this node, as our executor reads them. Raises Failure."""
+    return {name: content.removesuffix(b"\n") for name, content in _read(directories.state / _OURS, ".new").items()}
+
+
+def our_files(values: Values) -> list[File]:
+    """The same as files of ours."""
+    return [File("state", f"{_OURS}/{name}", value + b"\n", 0o600) for name, value in values.items()]
+
+
+def missing(document: Document, values: Values) -> Iterator[str]:
+    """A sentence for each parameter whose value this node does not have."""
+    for primitive in document.root.iterfind("configuration/resources//primitive"):
+        for pair in primitive.iterfind(f"instance_attributes/nvpair[@value='{MARK}']"):
+            resource, name = primitive.get("id"), pair.get("name")
+            if f"{resource}/{name}" not in values:
+                yield (
+                    f"this node has no value for {name} of {resource} in {OF_PACEMAKER}, and can't run it: "
+                    f"'crm resource secret {resource} set {name}' when all nodes have come"
+                )
+
+
+def against_going_back(values: Values) -> Iterator[Finding]:
+    """The values that Pacemaker would read as other ones."""
+    for name, value in values.items():
+        if len(value) > _BYTES_MAX or _as_pacemaker_reads(value) != value:
+            yield Finding(
+                f"the secret {name} is not one line of at most {_BYTES_MAX} bytes without blanks at its end",
+                "Pacemaker takes no other: change it first",
+            )
+
+
+def give_back(values: Values) -> None:
+    """Let Pacemaker have these on this node. Raises Failure."""
+    try:
+        for name, value in values.items():
+            path = OF_PACEMAKER / name
+            for directory in (OF_PACEMAKER, path.parent):
+                make_directory(directory, 0o700)
+            write_whole(path, value + b"\n", 0o600)
+            sign = md5(value, usedforsecurity=False).hexdigest()
+            write_whole(path.with_name(path.name + _SIGN), f"{sign}\n".encode(), 0o600)
+    except OSError as error:
+        raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {error.filename}: {error.strerror}") from None
+
+
+def _as_pacemaker_reads(content: bytes) -> bytes:
+    return content.partition(b"\n")[0].rstrip()
+
+
+def _read(top: Path, but: str) -> dict[str, bytes]:
+    try:
+        resources = sorted(each for each in top.iterdir() if each.is_dir()) if top.exists() else []
+        paths = [path for resource in resources for path in sorted(resource.iterdir()) if path.suffix != but]
+        return {str(path.relative_to(top)): path.read_bytes() for path in paths if path.is_file()}
+    except OSError as error:
+        raise Failure(exit_codes.IO_ERROR, f"cannot read {error.filename}: {error.strerror}") from None

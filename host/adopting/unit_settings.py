@@ -1,0 +1,172 @@
+"""What systemd was told of the other manager's units and has to hold for ours, and of the units that it runs.
+
+People order what their services need before `pacemaker.service`, and give its agents variables and limits.
+
+Source: systemd.unit(5), systemd.exec(5).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from msgspec import Struct
+
+from cib.document import Document
+from ipc import exit_codes
+from ipc.modes import make_directory
+from lrmd.classes.agent_class import read_text
+from lrmd.classes.lsb import LsbClass
+from lrmd.classes.systemd import unit_name
+from lrmd.systemd import drop_in
+from manage.agents.metadata import units
+from manage.agents.starters import Starters, settings_in
+from manage.ground.failure import Failure
+from manage.ground.whole_files import write_whole
+
+CARRIED = Path("/etc/systemd/system/heartbeat.service.d/adopted.conf")
+ENVIRONMENTS = (Path("/etc/default/pacemaker"), Path("/etc/sysconfig/pacemaker"))
+_PACEMAKER = "pacemaker.service"
+_OF_PACEMAKER = ("corosync.service", _PACEMAKER)
+_HEAD = "# Written by 'crm cluster adopt' of what the former cluster manager's units had; '--back' removes it.\n"
+_OURS = "# Written by 'pacekeeper"
+_DEPENDENCIES = ("After", "Before", "Wants", "Requires", "Requisite", "BindsTo")
+_OF_UNIT = re.compile(r"RequiresMountsFor|(Condition|Assert)\w+")
+_OF_SERVICE = re.compile(r"Environment|EnvironmentFile|ExecStartPre|Limit[A-Z]+")
+_WITHOUT_EFFECT = ("Description", "Documentation")
+_OF_MANAGERS = re.compile(r"\b(corosync|pacemaker|heartbeat|sbd|pcsd)", re.IGNORECASE)
+_VARIABLE = re.compile(r"^\s*(?:export\s+)?(\w+)=", re.MULTILINE)
+_ASSIGNMENT = re.compile(r"""(?:^|\s)["']?(\w+)=""")
+_ITS_OWN = ("PCMK_", "VALGRIND")
+_KEEP = "PACEKEEPER_KEEP"
+"""Names the variables that reach agents; `heartbeat start` drops all others."""
+
+
+class UnitSettings(Struct, frozen=True):
+    """Lines for `heartbeat.service`, and a sentence for each that does not come along."""
+
+    unit: tuple[str, ...] = ()
+    service: tuple[str, ...] = ()
+    left: tuple[str, ...] = ()
+
+    def lines(self) -> list[str]:
+        """All that come along."""
+        return [*self.unit, *self.service]
+
+
+def of_pacemaker(cib: Document) -> UnitSettings:
+    """What drop-ins, other units and the file of variables say of Corosync and Pacemaker on this node."""
+    starters, resources = Starters(units()), _units_of(cib)
+    unit: list[str] = []
+    service: list[str] = []
+    left: list[str] = []
+    for name in _OF_PACEMAKER:
+        if (own := units().file(name)) is not None and own.is_relative_to("/etc"):
+            left.append(f"{own} is put aside: what is to hold of it belongs into 'systemctl edit heartbeat'")
+        for path, key, value in _in_drop_ins(starters, name):
+            if key in _DEPENDENCIES:
+                unit += _dependencies(key, value.split(), resources)
+            elif _OF_UNIT.fullmatch(key) and value:
+                unit.append(f"{key}={value}")
+            elif _OF_SERVICE.fullmatch(key) and name == _PACEMAKER and value and _holds_for_us(key, value):
+                service.append(f"{key}={value}")
+            elif key not in _WITHOUT_EFFECT and value:
+                left.append(f"{path}: {key}= does not come along; 'systemctl edit heartbeat' if it is to hold")
+        unit += _dependencies("After", starters.ordered_before(name), resources)
+        for place, linked in starters.linked_to(name):
+            unit += _dependencies(place.capitalize(), [linked], resources)
+    for path in ENVIRONMENTS:
+        variables = [name for name in _VARIABLE.findall(read_text(path)) if not name.startswith("VALGRIND")]
+        if its_own := [name for name in variables if name.startswith("PCMK_")]:
+            left.append(f"{path}: {', '.join(its_own)} are settings of Pacemaker's daemons, and not of ours")
+        if len(its_own) < len(variables):
+            service.append(f"EnvironmentFile=-{path}")
+    if names := sorted({name for line in service for name in _variables(line) if not name.startswith(_ITS_OWN)}):
+        service.append(f'Environment="{_KEEP}={" ".join(names)}"')
+    return UnitSettings(tuple(dict.fromkeys(unit)), tuple(service), tuple(left))
+
+
+def of_heartbeat(cib: Document) -> UnitSettings:
+    """What the classic unit waits for; its drop-ins go on holding, as the unit has the same name."""
+    own = units().file(drop_in.BEFORE)
+    names = [word for key, value in settings_in(own) if key == "After" for word in value.split()] if own else []
+    return UnitSettings(
+        tuple(_dependencies("After", [each for each in names if each.endswith(".service")], _units_of(cib)))
+    )
+
+
+def carry(settings: UnitSettings) -> None:
+    """Let them hold for our unit, once systemd has read its files. Raises Failure."""
+    if not settings.lines():
+        drop()
+        return
+    text = "\n".join([f"{_HEAD}[Unit]", *settings.unit, "", "[Service]", *settings.service, ""])
+    try:
+        make_directory(CARRIED.parent, 0o755)
+        write_whole(CARRIED, text.encode(), 0o644)
+    except OSError as error:
+        raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {CARRIED}: {error.strerror}") from None
+
+
+def drop() -> None:
+    """Undo `carry`."""
+    with suppress(OSError):  # not there, or others have files there
+        CARRIED.unlink()
+        CARRIED.parent.rmdir()
+
+
+def leave_units(to_pacemaker: Document | None = None) -> None:
+    """Take back the drop-ins of the units that our node ran; Pacemaker gets its own for those that it runs as units.
+
+    A unit that stays ordered before a manager which does not know it can't be stopped while that one stops.
+    Raises Failure.
+    """
+    theirs = set(_units_of(to_pacemaker, as_units=True)) if to_pacemaker is not None else set()
+    try:
+        for unit in drop_in.units():
+            drop_in.note(unit, ())
+            if unit in theirs and drop_in.is_there(unit):
+                drop_in.provide(unit, before=_PACEMAKER)
+            else:
+                drop_in.remove(unit)
+    except OSError as error:
+        raise Failure(exit_codes.IO_ERROR, f"cannot change {error.filename}: {error.strerror}") from None
+
+
+def _in_drop_ins(starters: Starters, unit: str) -> Iterator[tuple[Path, str, str]]:
+    for path in starters.drop_ins(unit):
+        if not read_text(path).startswith(_OURS):
+            yield from ((path, key, value) for key, value in settings_in(path))
+
+
+def _variables(line: str) -> list[str]:
+    """The names of those that a line of a unit sets."""
+    key, _, value = line.partition("=")
+    if key == "EnvironmentFile":
+        return _VARIABLE.findall(read_text(Path(value.removeprefix("-"))))
+    return _ASSIGNMENT.findall(value) if key == "Environment" else []
+
+
+def _holds_for_us(key: str, value: str) -> bool:
+    """A command that asks Corosync or Pacemaker would keep our node from starting."""
+    return key != "ExecStartPre" or not (_OF_MANAGERS.search(value) or re.search(r"\b(pcs|crm\w*)\b", value))
+
+
+def _dependencies(key: str, names: Iterable[str], resources: Sequence[str]) -> list[str]:
+    """Not on what the cluster runs: its stop would wait for the node's, which waits for it."""
+    wanted = [name for name in names if name not in resources and not _OF_MANAGERS.match(name)]
+    return [f"{key}={name}" for name in wanted if not drop_in.is_there(name)]
+
+
+def _units_of(cib: Document, *, as_units: bool = False) -> list[str]:
+    """The units that resources stand for, by their own names; `as_units`: not those that Pacemaker has scripts for."""
+    starters, scripts = Starters(units()), LsbClass({}, {})
+    found = []
+    for agent in cib.root.iter("primitive", "template"):
+        standard, kind = agent.get("class"), agent.get("type", "")
+        is_unit = standard == "systemd" or (standard == "service" and not scripts.has(kind))
+        if is_unit or (not as_units and standard in ("service", "lsb", "heartbeat")):
+            found += [unit_name(kind), starters.own_name(kind)]
+    return found

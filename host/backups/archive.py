@@ -1,0 +1,172 @@
+"""What a backup holds, and its bytes: a tar file packed with gzip, so that people can look into it. Pure.
+
+    backup.json         what it is of, and each other member with its mode, owner and digest
+    cib.xml             the configuration
+    config/ha.cf        below the directory of the configuration,
+    state/secrets/…     of the state,
+    machine/usr/…       and of the machine's root
+
+It is read in memory and never unpacked: no name or link in it leads anywhere by itself.
+"""
+
+from __future__ import annotations
+
+import gzip
+import io
+import tarfile
+import zlib
+from hashlib import sha256
+from pathlib import PurePosixPath
+from typing import Annotated, Literal
+
+import msgspec
+from msgspec import Meta, Struct
+
+from host.joining.messages import Interface
+from ipc import exit_codes
+from ipc.version import VERSION
+from manage.ground.failure import Failure
+
+FORMAT = 1
+"""Later versions only add fields with defaults; another number is for what can't be said in this way."""
+BYTES_MAX = 256 * 1024 * 1024
+"""Of all members together, unpacked."""
+FILES_MAX = 10_000
+_CONTENTS, _CIB = "backup.json", "cib.xml"
+_EXPECTED = "expected a file that 'crm cluster backup' wrote"
+Place = Literal["config", "state", "machine"]
+
+
+class SavedFile(Struct, frozen=True):
+    """A file of the node on which the backup was made."""
+
+    place: Place
+    name: str
+    """Relative to its place."""
+    content: bytes
+    mode: int
+    user: str = "root"
+    group: str = "root"
+
+
+class BackupOrigin(Struct, frozen=True):
+    """Where and when a backup was made, and what is known of that node besides its files."""
+
+    node: str
+    made_at: Annotated[int, Meta(ge=0, lt=2**36)]
+    """Seconds since the epoch."""
+    version: str
+    interfaces: tuple[Interface, ...] = ()
+    packaged: dict[str, str] = {}
+    """Files that the configuration relies on and that are not saved, with the package that brings each."""
+    tickets: tuple[str, ...] = ()
+    """Those that were granted."""
+    has_console: bool = False
+    has_sbd: bool = False
+
+
+class Backup(Struct, frozen=True):
+    """A whole cluster, but for its services' own software and data."""
+
+    origin: BackupOrigin
+    cib: bytes
+    files: tuple[SavedFile, ...]
+
+
+class _Entry(Struct, frozen=True):
+    place: Place
+    name: str
+    mode: Annotated[int, Meta(ge=0, le=0o777)]
+    user: str
+    group: str
+    sha256: str
+
+
+class _Format(Struct, frozen=True):
+    pacekeeper_backup: int
+
+
+class _Contents(_Format, frozen=True):
+    origin: BackupOrigin
+    cib_sha256: str
+    files: tuple[_Entry, ...]
+
+
+def to_bytes(backup: Backup) -> bytes:
+    """The file. Raises Failure where it would be more than can be read again."""
+    entries = tuple(_Entry(f.place, f.name, f.mode, f.user, f.group, _digest(f.content)) for f in backup.files)
+    contents = msgspec.json.format(msgspec.json.encode(_Contents(FORMAT, backup.origin, _digest(backup.cib), entries)))
+    members = {_CONTENTS: contents, _CIB: backup.cib} | {f"{f.place}/{f.name}": f.content for f in backup.files}
+    plain = io.BytesIO()
+    with tarfile.open(fileobj=plain, mode="w") as tar:
+        for name, content in members.items():
+            member = tarfile.TarInfo(name)
+            member.size, member.mode, member.mtime = len(content), 0o600, backup.origin.made_at
+            tar.addfile(member, io.BytesIO(content))
+    if plain.tell() > BYTES_MAX or len(members) > FILES_MAX:
+        largest = max(members, key=lambda name: len(members[name]))
+        text = f"{len(members)} files with {plain.tell() >> 20} MiB are too much for a backup, the largest is {largest}"
+        raise Failure(exit_codes.ERROR, f"{text}: expected at most {FILES_MAX} with {BYTES_MAX >> 20} MiB")
+    return gzip.compress(plain.getvalue(), compresslevel=6, mtime=0)
+
+
+def from_bytes(data: bytes, source: str) -> Backup:
+    """What a file holds, if it is a backup and whole. Raises Failure."""
+    members = _members(data, source)
+    if _CONTENTS not in members:
+        raise _refused(source, f"is no backup of a cluster: it has no {_CONTENTS}")
+    try:
+        found = msgspec.json.decode(members[_CONTENTS], type=_Format).pacekeeper_backup
+        if found != FORMAT:
+            text = f"{source} is a backup of format {found}, and version {VERSION} reads format {FORMAT}"
+            raise Failure(exit_codes.DATA_ERROR, f"{text}: install the version that made it")
+        contents = msgspec.json.decode(members.pop(_CONTENTS), type=_Contents)
+        for interface in contents.origin.interfaces:
+            _ = interface.network
+    except (msgspec.MsgspecError, ValueError) as error:
+        raise _refused(source, f"is no backup of a cluster: {_CONTENTS}: {error}") from None
+
+    def take(name: str, digest: str) -> bytes:
+        if name not in members:
+            raise _refused(source, f"is damaged: {name!r} is missing")
+        if _digest(members[name]) != digest:
+            raise _refused(source, f"is damaged: {name!r} is not what was saved")
+        return members.pop(name)
+
+    cib = take(_CIB, contents.cib_sha256)
+    files = tuple(
+        SavedFile(e.place, e.name, take(f"{e.place}/{e.name}", e.sha256), e.mode, e.user, e.group)
+        for e in contents.files
+    )
+    if members:
+        raise _refused(source, f"is damaged: {next(iter(members))!r} was not saved with it")
+    return Backup(contents.origin, cib, files)
+
+
+def _members(data: bytes, source: str) -> dict[str, bytes]:
+    found: dict[str, bytes] = {}
+    try:
+        plain = gzip.GzipFile(fileobj=io.BytesIO(data)).read(BYTES_MAX + 1)
+        if len(plain) > BYTES_MAX:
+            raise _refused(source, f"holds more than {BYTES_MAX >> 20} MiB")
+        with tarfile.open(fileobj=io.BytesIO(plain), mode="r:") as tar:
+            for member in tar:
+                path = PurePosixPath(member.name)
+                if member.isdir():
+                    continue
+                if not member.isreg() or member.issparse() or path.is_absolute() or ".." in path.parts:
+                    raise _refused(source, f"is no backup of a cluster: {member.name!r} is no plain file inside it")
+                if str(path) in found or "\0" in member.name or len(found) == FILES_MAX:
+                    raise _refused(source, f"is no backup of a cluster: {member.name!r} is a file too many")
+                found[str(path)] = plain[member.offset_data : member.offset_data + member.size]
+    except (OSError, EOFError, ValueError, zlib.error, tarfile.TarError) as error:
+        raise _refused(source, f"is no backup of a cluster, or is damaged ({error})") from None
+    return found
+
+
+def _refused(source: str, text: str) -> Failure:
+    return Failure(exit_codes.DATA_ERROR, f"{source} {text}: {_EXPECTED}")
+
+
+def _digest(content: bytes) -> str:
+    return sha256(content).hexdigest()

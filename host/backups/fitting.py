@@ -1,0 +1,163 @@
+"""The files with which one machine becomes a node of a saved cluster, and what speaks against that. Pure.
+
+A restore starts no service and fences no node: nobody here can know whether the old machines are off, nor whether the
+services' data are back. So the configuration is restored in maintenance.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from ipaddress import IPv4Address
+from pathlib import Path, PurePosixPath
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from cib.configuration import voters
+from cib.disk.start import file_errors
+from cib.document import Document
+from cib.errors import CibError
+from cib.operations import apply_requests
+from cib.requests import Request
+from cib.schema import validate
+from cib.settings import set_property
+from heartbeat.authkeys import AuthKeys, parse_authkeys
+from heartbeat.ha_cf import HaConfig, parse_ha_cf
+from heartbeat.ha_cf_nodes import CannotChange, with_moved_address, with_node
+from heartbeat.links_config import Ucast
+from host.backups import needs
+from host.backups.archive import Backup, BackupOrigin, SavedFile
+from host.joining.links import translated
+from host.joining.messages import Finding, Interface, Machine
+from host.joining.node_files import AUTHKEYS, HA_CF
+from ipc import exit_codes
+from ipc.problems import Problem, render
+from manage.ground.failure import Failure
+
+_MAINTENANCE = "/cib/configuration/crm_config/cluster_property_set/nvpair[@name='maintenance-mode']"
+_OF_ONE_NODE = ("console.pem",)
+"""Beside ha.cf, and of no use under another name."""
+
+
+class Fitted(Struct, frozen=True):
+    """A backup as one machine is to have it."""
+
+    files: tuple[SavedFile, ...]
+    config: HaConfig
+    keys: AuthKeys
+    nodes: tuple[str, ...]
+    findings: tuple[Finding, ...]
+
+
+def fitted(backup: Backup, here: Machine, moved: Mapping[str, str], source: str) -> Fitted:
+    """`moved`: the new addresses of nodes by their old ones. Raises Failure where no node can be made of it."""
+    document = _document(backup.cib, f"{source}: cib.xml")
+    _refuse_strays(backup, document, source)
+    texts = {file.name: file.content for file in backup.files if file.place == "config"}
+    saved = _config(texts.get(HA_CF, b""), backup.origin.node, source)
+    nodes = voters(document) or saved.nodes
+    if here.name not in nodes:
+        text = f"{source} is of a cluster with the nodes {', '.join(nodes)}, and this machine is called {here.name}"
+        raise Failure(exit_codes.CONFIG, f"{text}: give it one of these names (hostnamectl set-hostname NAME)")
+    keys = parse_authkeys(texts.get(AUTHKEYS, b""), Path(f"{source}: {AUTHKEYS}"))
+    if keys.keys is None:
+        raise _unusable(keys.problems, source)
+    ha_cf = _ha_cf(texts[HA_CF], saved, backup.origin, here, moved)
+    config = _config(ha_cf, here.name, source)
+    files = [
+        replace(file, content=ha_cf) if (file.place, file.name) == ("config", HA_CF) else file
+        for file in backup.files
+        if file.name not in _OF_ONE_NODE or here.name == backup.origin.node
+    ]
+    files.append(SavedFile("state", "cib/cib.xml", _at_rest(document), 0o600))
+    return Fitted(tuple(files), config, keys.keys, nodes, tuple(_about_addresses(config, here, len(nodes))))
+
+
+def _document(cib: bytes, source: str) -> Document:
+    try:
+        document = Document.from_bytes(cib, source)
+    except CibError as error:
+        raise Failure(error.rc, error.text, error.details) from None
+    if errors := file_errors(document, cib, validate, source):
+        text = f"{source} is no configuration that this version can use"
+        raise Failure(exit_codes.CONFIG, text, tuple(f"  {report.sentence()}" for report in errors))
+    return document
+
+
+def _at_rest(document: Document) -> bytes:
+    """In maintenance, whatever sets and rules there are. Its admin_epoch lets it win where nodes start together."""
+    requests = [Request("delete", xpath=_MAINTENANCE, multiple=True)] if document.root.xpath(_MAINTENANCE) else []
+    apply_requests(document, [*requests, set_property("maintenance-mode", "true")])
+    document.set_attribute(document.root, "admin_epoch", str(document.version.admin_epoch + 1))
+    return document.to_disk_bytes()
+
+
+def _refuse_strays(backup: Backup, document: Document, source: str) -> None:
+    files, directories = {*needs.programs(document), *needs.SETTINGS}, needs.directories(document)
+    for file in backup.files:
+        path = PurePosixPath("/", file.name)
+        is_needed = path in files or any(directory in path.parents for directory in directories)
+        if not {"config": True, "state": file.name.startswith("secrets/"), "machine": is_needed}[file.place]:
+            text = f"{source} has the file {file.place}/{file.name}, which is nothing that its configuration needs"
+            raise Failure(exit_codes.DATA_ERROR, f"{text}: expected a file that 'crm cluster backup' wrote")
+
+
+def _config(ha_cf: bytes, node: str, source: str) -> HaConfig:
+    result = parse_ha_cf(ha_cf, Path(f"{source}: {HA_CF}"), node)
+    if result.config is None:
+        raise _unusable(result.problems, source)
+    return result.config
+
+
+def _unusable(problems: Sequence[Problem], source: str) -> Failure:
+    lines = tuple(f"  {render(problem)}" for problem in problems if problem.severity == "error")
+    return Failure(exit_codes.CONFIG, f"no node can start with the files of {source}", lines)
+
+
+def _ha_cf(data: bytes, saved: HaConfig, origin: BackupOrigin, here: Machine, moved: Mapping[str, str]) -> bytes:
+    """With the nodes' addresses of today, and this machine's names of interfaces."""
+    text = data.decode(errors="surrogateescape")
+    used = [each for each in origin.interfaces if any(link.device == each.device for link in saved.links)]
+    single = {link.device for link in saved.links if isinstance(link, Ucast)}
+    try:
+        # A file that was written by hand may name the other nodes alone.
+        text = with_node(text, origin.node, [(each.device, each.address) for each in used if each.device in single])
+        for number, old in enumerate(moved):  # in two steps: two nodes may have changed places
+            text = with_moved_address(text, old, f"moved-{number}")
+        for number, new in enumerate(moved.values()):
+            text = with_moved_address(text, f"moved-{number}", new)
+    except CannotChange as error:
+        raise Failure(exit_codes.USAGE, f"the saved {HA_CF}: {error}") from None
+    devices = {each.device: _device(each, moved.get(each.address, each.address), here) for each in used}
+    return translated(text, devices).encode(errors="surrogateescape")
+
+
+def _device(saved: Interface, address: str, here: Machine) -> str:
+    """The interface that is in the network of a saved one; its old name where none is."""
+    near = [each.device for each in here.interfaces if IPv4Address(address) in each.network]
+    return near[0] if near and saved.device not in near else saved.device
+
+
+def _about_addresses(config: HaConfig, here: Machine, nodes: int) -> Iterator[Finding]:
+    """The others send to the addresses in ha.cf, so one of each link has to be this machine's."""
+    named: dict[str, list[str]] = {link.device: [] for link in config.links}
+    for link in config.links:
+        if isinstance(link, Ucast):
+            named[link.device].append(link.address)
+    own = {each.device: each.address for each in here.interfaces}
+    for device, addresses in named.items():
+        if device not in own:
+            text = f"the cluster has a link on {device}, and this machine has no such interface with an IPv4 address"
+            yield Finding(text, "give it an address in the old network, or name the new addresses: OLD=NEW")
+        elif len(set(addresses)) >= nodes and own[device] not in addresses and all(map(is_address, addresses)):
+            text = f"{here.name} has the address {own[device]} on {device}, the nodes had {', '.join(addresses)}"
+            yield Finding(text, f"give it its old one, or enter the same on all machines with OLD={own[device]}")
+
+
+def is_address(word: str) -> bool:
+    """Whether it is an IPv4 address, and no name."""
+    try:
+        IPv4Address(word)
+    except ValueError:
+        return False
+    return True

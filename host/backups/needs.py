@@ -1,0 +1,68 @@
+"""Which files of a machine a configuration relies on, outside of the cluster's own directories. Pure.
+
+A backup looks in these places, and a restore writes to no others.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import PurePosixPath
+
+from cib.configuration import ConfiguredResource, resources
+from cib.document import Document
+from host.placing.system_files import CONSOLE_OPTIONS
+from lrmd.agent_environment import DEFAULT_OCF_ROOT
+from stonith import sbd
+
+SETTINGS = (PurePosixPath("/etc/default/heartbeat"), PurePosixPath(CONSOLE_OPTIONS), PurePosixPath(sbd.SETTINGS))
+"""People write these, also where a package has brought them."""
+_UNITS = PurePosixPath("/etc/systemd/system")
+_DROP_INS = (_UNITS / "heartbeat.service.d", _UNITS / "resource-agents-deps.target.d", _UNITS / "sbd.service.d")
+PLACED = _UNITS / "heartbeat.service.d/pacemaker.conf"
+"""Comes when a machine has become a node. Before that it would have the real Pacemaker started."""
+_FILES_OF_DEVICES = ("identity_file", "password_script", "passwd_script")
+"""Parameters of fence agents. Source: the fence-agents' common options."""
+
+
+def programs(document: Document) -> list[PurePosixPath]:
+    """Where agents, units, alerts and the keys of fence devices may be; not all of these exist."""
+    found = [path for resource in resources(document) for path in _of_resource(resource)]
+    found += [PurePosixPath(alert.get("path", "")) for alert in document.root.iterfind("configuration/alerts/alert")]
+    return _plain(found)
+
+
+def directories(document: Document) -> list[PurePosixPath]:
+    """Where files belong to those: what the agents of one provider share, and drop-ins."""
+    found = [*_DROP_INS]
+    for resource in resources(document):
+        if resource.standard == "ocf":
+            found.append(PurePosixPath(f"{DEFAULT_OCF_ROOT}/resource.d/{resource.provider}"))
+        elif resource.standard != "stonith":
+            found += [_UNITS / f"{unit}.d" for unit in _units(resource.type)]
+    return _plain(found)
+
+
+def _of_resource(resource: ConfiguredResource) -> Iterator[PurePosixPath]:
+    if resource.standard == "ocf":
+        yield PurePosixPath(f"{DEFAULT_OCF_ROOT}/resource.d/{resource.provider}/{resource.type}")
+    elif resource.standard == "stonith":
+        yield PurePosixPath(f"/usr/sbin/{resource.type}")
+        yield from (PurePosixPath(resource.parameters.get(name, "")) for name in _FILES_OF_DEVICES)
+    else:
+        if resource.standard != "systemd":
+            yield PurePosixPath(f"/etc/init.d/{resource.type}")
+        for unit in _units(resource.type):
+            yield from (PurePosixPath(f"{_UNITS}/{unit}"), PurePosixPath(f"/lib/systemd/system/{unit}"))
+
+
+def _units(name: str) -> list[str]:
+    """The file of a unit, and of the template that it is an instance of. Source: systemd.unit(5)."""
+    stem, _, kind = name.rpartition(".")
+    if kind not in ("service", "socket", "mount", "timer", "path", "target"):
+        stem, kind = name, "service"
+    template, is_instance, _ = stem.partition("@")
+    return [f"{stem}.{kind}", *([f"{template}@.{kind}"] if is_instance else [])]
+
+
+def _plain(paths: list[PurePosixPath]) -> list[PurePosixPath]:
+    return [path for path in dict.fromkeys(paths) if path.root == "/" and ".." not in path.parts]

@@ -1,0 +1,83 @@
+"""Putting a backup's files in place on this machine, and starting its node."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+from heartbeat.by_systemd import SYSTEMD
+from host.backups.archive import BackupOrigin, SavedFile
+from host.joining import service
+from host.joining.entering import leave_no_trace
+from host.joining.messages import File, Finding
+from host.joining.node_files import JoinFiles, belongs_to_one_cluster
+from ipc.directories import NodeDirectories
+from ipc.modes import make_directory
+from manage.ground.whole_files import write_whole
+
+
+def missing_packages(origin: BackupOrigin, root: Path = Path("/")) -> Iterator[Finding]:
+    """A service whose agent is missing would be stopped, or never be started."""
+    for name, package in origin.packaged.items():
+        if not (root / name.lstrip("/")).exists():
+            yield Finding(f"the configuration needs {name}, which is missing", f"install the package {package}")
+
+
+def restore(
+    files: Sequence[SavedFile],
+    origin: BackupOrigin,
+    directories: NodeDirectories,
+    tell: Callable[[str], None],
+    root: Path = Path("/"),
+) -> None:
+    """Let this machine be a node with these files. Where that fails, it is as before. Raises Failure, OSError.
+
+    What is done stays open at the node's `JoinFiles`, to be kept.
+    """
+    entrance = JoinFiles(directories)
+    tops = {"config": directories.config, "state": directories.state, "machine": root}
+    of_cluster = []
+    with ExitStack() as undo:
+        undo.callback(_tell_systemd)
+        for file in files:
+            if file.place != "machine" and belongs_to_one_cluster(file.place, file.name):
+                of_cluster.append(File(file.place, file.name, file.content, file.mode))
+            elif aside := _put(file, tops[file.place] / file.name, undo):
+                tell(f"{tops[file.place] / file.name} said something else, which is kept as {aside}")
+        undo.callback(leave_no_trace, entrance)
+        entrance.put(of_cluster)
+        if origin.has_sbd:
+            link = root / "etc/systemd/system/heartbeat.service.requires/sbd.service"
+            if not link.is_symlink():
+                undo.callback(link.unlink, missing_ok=True)
+            service.run_program(["systemctl", "add-requires", "heartbeat.service", "sbd.service"])
+        _tell_systemd()
+        service.start()
+        undo.pop_all()
+
+
+def _put(file: SavedFile, path: Path, undo: ExitStack) -> Path | None:
+    """Write a file that is no cluster's alone. Returns where another one of its name is kept."""
+    if path.is_file() and path.read_bytes() == file.content:
+        return None
+    aside = Path(f"{path}~") if os.path.lexists(path) else None
+    if aside is not None:
+        path.replace(aside)
+        undo.callback(aside.replace, path)
+    for directory in reversed(path.parents):
+        if not directory.exists():
+            make_directory(directory, 0o700 if directory.name == ".ssh" else 0o755)
+            undo.callback(directory.rmdir)
+    write_whole(path, file.content, file.mode)
+    undo.callback(path.unlink)
+    with suppress(LookupError):  # without that account it is root's
+        shutil.chown(path, file.user, file.group)
+    return aside
+
+
+def _tell_systemd() -> None:
+    if SYSTEMD.is_dir():
+        service.run_program(["systemctl", "daemon-reload"])

@@ -1,0 +1,58 @@
+"""Which nodes of a saved cluster still run, as far as a machine can tell that is no node yet.
+
+The others take a machine with a node's name and key for a new life of that node, in which nothing runs. If the old one
+still ran, its services would be started a second time.
+"""
+
+from __future__ import annotations
+
+import select
+import socket
+import time
+from collections.abc import Iterable
+from contextlib import ExitStack, suppress
+
+import msgspec
+
+from heartbeat.authkeys import AuthKeys
+from heartbeat.datagram_seal import DATAGRAM_BYTES_MAX, DatagramOpener, DatagramRefused
+from heartbeat.ha_cf import HaConfig
+from heartbeat.links import LinkError, open_links
+from heartbeat.packets import Heartbeat, Packet
+from ipc import exit_codes
+from manage.ground.failure import Failure
+
+_BEATS = 3
+_CONNECT_S = 3.0
+
+
+def heard(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbeat]:
+    """Listen on the cluster's links for some keepalives, sending nothing: each node's newest. Raises Failure."""
+    opener, found = DatagramOpener(keys), dict[str, Heartbeat]()
+    with ExitStack() as stack:
+        try:
+            links = {stack.enter_context(link.socket): link.name for link in open_links(config.links, None)}
+        except LinkError as error:
+            raise Failure(exit_codes.CONFIG, f"a link of the saved cluster can't be used here: {error}") from None
+        until = time.monotonic() + _BEATS * config.keepalive / 1000
+        while (left := until - time.monotonic()) > 0:
+            for ready in select.select(list(links), [], [], left)[0]:
+                with suppress(OSError, DatagramRefused, msgspec.MsgspecError):  # another cluster may have the same port
+                    opened = opener.open(ready.recv(DATAGRAM_BYTES_MAX), links[ready])
+                    if isinstance(packet := msgspec.msgpack.decode(opened.payload, type=Packet), Heartbeat):
+                        found[opened.sender.name] = packet
+    return found
+
+
+def answering(config: HaConfig, addresses: Iterable[str]) -> list[str]:
+    """Those at which something takes the nodes' streams. Nodes that know other addresses alone are not `heard`."""
+    ports = {config.streamport or link.port for link in config.links}
+    return [address for address in addresses if any(_connects(address, port) for port in ports)]
+
+
+def _connects(address: str, port: int) -> bool:
+    try:
+        socket.create_connection((address, port), _CONNECT_S).close()
+    except OSError:
+        return False
+    return True

@@ -1,0 +1,167 @@
+"""Making a backup on one node, of what that node has: no other one is asked."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import stat
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from cib.configuration import resources
+from cib.document import Document
+from cib.schema import validate
+from cib.store import Store
+from heartbeat.ha_cf import read_ha_cf
+from host.backups import needs
+from host.backups.archive import BYTES_MAX, Backup, BackupOrigin, Place, SavedFile, from_bytes, to_bytes
+from host.joining.machine import interfaces
+from host.joining.messages import Finding
+from host.joining.node_files import AUTHKEYS, HA_CF, PUT_AWAY, belongs_to_one_cluster
+from host.placing.system_files import CONSOLE
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
+from ipc.secret_files import MARK
+from ipc.version import VERSION
+from manage.ground.failure import Failure
+from manage.ground.whole_files import write_whole
+from manage.tickets import tickets
+
+_UNITS = "etc/systemd/system"
+_ASK_S = 60.0
+
+
+def stored_document(directories: NodeDirectories) -> Document:
+    """The configuration that this node would start with. Raises Failure, CibError, OSError."""
+    if not (directories.cib / "cib.xml").exists():
+        raise Failure(exit_codes.NO_SUCH, f"no cluster has run on this machine: {directories.cib}/cib.xml is missing")
+    # The newest change may be in the journal alone, and opening writes: so it is done to a copy.
+    with tempfile.TemporaryDirectory(dir=directories.state) as folder:
+        copy = shutil.copytree(directories.cib, Path(folder, "cib"))
+        return Store.open(copy, validate).document
+
+
+def take(document: Document, directories: NodeDirectories, root: Path = Path("/")) -> Backup:
+    """A backup of this configuration and this node's files. Raises Failure, OSError."""
+    here = os.uname().nodename
+    if read_ha_cf(directories.config / HA_CF, here).config is None or not (directories.config / AUTHKEYS).exists():
+        text = f"no node could start with the files in {directories.config}: 'heartbeat check' says why"
+        raise Failure(exit_codes.CONFIG, text)
+    has_sbd = any((root / _UNITS).glob("heartbeat.service.requires/sbd.service"))
+    config = [path for path in _below(directories.config) if not _is_left_over(path.relative_to(directories.config))]
+    programs = [path for name in needs.programs(document) if _is_file(path := root / name.relative_to("/"))]
+    beside = [path for name in needs.directories(document) for path in _below(root / name.relative_to("/"))]
+    beside = [path for path in beside if path != root / needs.PLACED.relative_to("/")]
+    # A package may list ha.cf, which is the cluster's all the same.
+    scripts = [
+        path for path in config if not belongs_to_one_cluster("config", str(path.relative_to(directories.config)))
+    ]
+    packages = _packages([*scripts, *programs, *beside])
+    settings = [path for name in needs.SETTINGS if (path := root / name.relative_to("/")).is_file()]
+    machine = [*settings, *(path for path in (*programs, *beside) if path not in packages)]
+    files = (
+        *_saved("config", directories.config, (path for path in config if path not in packages)),
+        *_saved("state", directories.state, _below(directories.state / "secrets")),
+        *_saved("machine", root, (path for path in machine if not path.is_relative_to(directories.config))),
+    )
+    origin = BackupOrigin(
+        here,
+        int(time.time()),
+        VERSION,
+        tuple(interfaces()),
+        {f"/{path.relative_to(root)}": packages[path] for path in programs if path in packages},
+        tuple(name for name, ticket in tickets(document.root).items() if ticket.granted),
+        has_console=any((root / _UNITS).glob(f"*.wants/{CONSOLE}")),
+        has_sbd=has_sbd,
+    )
+    return Backup(origin, document.to_disk_bytes(), files)
+
+
+def lacking(document: Document, backup: Backup) -> Iterator[Finding]:
+    """What the cluster would miss after a restore, as this node has not got it."""
+    saved = {file.name for file in backup.files if file.place == "state"}
+    for resource in resources(document):
+        for name, value in resource.parameters.items():
+            if value == MARK and f"secrets/{resource.id}/{name}" not in saved:
+                text = f"this node has no value of the secret {name} of {resource.id}"
+                yield Finding(text, f"'crm resource secret {resource.id} set {name}', or use another node")
+
+
+def write(backup: Backup, path: Path, *, replaces_any: bool = False) -> None:
+    """Let a file hold it that only its maker can read. Raises Failure, OSError.
+
+    An earlier backup is replaced; another file only with `replaces_any`.
+    """
+    data = to_bytes(backup)
+    if os.path.lexists(path):
+        if not stat.S_ISREG(path.lstat().st_mode):
+            raise Failure(exit_codes.CANNOT_CREATE, f"{path} is no plain file: expected the name of the backup's file")
+        if not replaces_any and path.stat().st_size:
+            try:
+                read(path)
+            except Failure:
+                raise Failure(exit_codes.EXISTS, f"{path} exists and is no backup: -F replaces it") from None
+        # The new file takes owner and mode from the old one.
+        os.chown(path, os.geteuid(), os.getegid(), follow_symlinks=False)
+        path.chmod(0o600)
+    write_whole(path, data, 0o600)
+
+
+def read(path: Path) -> Backup:
+    """What `write` wrote. Raises Failure."""
+    try:
+        with path.open("rb") as file:
+            return from_bytes(file.read(BYTES_MAX), str(path))
+    except OSError as error:
+        raise Failure(exit_codes.NO_INPUT, f"cannot read {path}: {error.strerror}") from None
+
+
+def _below(directory: Path) -> list[Path]:
+    return sorted(path for path in directory.rglob("*") if _is_file(path))
+
+
+def _is_file(path: Path) -> bool:
+    """A link among units is another name of one, or masks it: its content is nothing to be saved."""
+    return path.is_file() and not (path.is_symlink() and path.parent.match("systemd/system"))
+
+
+def _is_left_over(name: Path) -> bool:
+    return name.parts[0].startswith(PUT_AWAY) or name.name.endswith("~")
+
+
+def _saved(place: Place, top: Path, paths: Iterable[Path]) -> Iterator[SavedFile]:
+    for path in dict.fromkeys(paths):
+        about = path.stat()
+        if about.st_size > BYTES_MAX:
+            raise Failure(exit_codes.ERROR, f"{path} is too large for a backup: expected {BYTES_MAX >> 20} MiB at most")
+        owner: tuple[str, ...] = ()
+        with suppress(KeyError):  # a number without a name means nothing on another machine
+            owner = path.owner(), path.group()
+        yield SavedFile(place, str(path.relative_to(top)), path.read_bytes(), about.st_mode & 0o777, *owner)
+
+
+def _packages(paths: list[Path]) -> dict[Path, str]:
+    """Those that a package has brought, with its name. Source: dpkg-query(1), rpm(8)."""
+    # Where /lib is a link to /usr/lib, a package knows its file by one of the two names.
+    names = {str(path.parent.resolve() / path.name): path for path in paths} | {str(path): path for path in paths}
+    if names and shutil.which("dpkg-query"):
+        lines = (line.partition(": ") for line in _answer(["dpkg-query", "--search", "--", *names]))
+        return {names[name]: owner for owner, _, name in lines if name in names and not owner.startswith("diversion")}
+    if names and shutil.which("rpm"):
+        asked = ["rpm", "--query", "--queryformat", "[%{=NAME}: %{FILENAMES}\n]", "--file", *names]
+        lines = (line.partition(": ") for line in _answer(asked))
+        return {names[name]: owner for owner, _, name in lines if name in names}
+    return {}
+
+
+def _answer(command: list[str]) -> list[str]:
+    """Its exit code says only that some file is of no package."""
+    try:
+        done = subprocess.run(["env", "LC_ALL=C", *command], capture_output=True, timeout=_ASK_S, check=False)
+    except subprocess.TimeoutExpired:
+        raise Failure(exit_codes.TIMEOUT, f"{command[0]} does not say which files are of packages") from None
+    return os.fsdecode(done.stdout).splitlines()

@@ -1,0 +1,1 @@
+"""Whether a cluster is well, with what only its machines can tell: links, disks, units, clocks."""

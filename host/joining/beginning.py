@@ -1,0 +1,62 @@
+"""Beginning a cluster on this machine: its files, its start, and the wait until it works."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Sequence
+
+from host.joining import new_cluster, service
+from host.joining.entering import leave_no_trace
+from host.joining.messages import File, Interface
+from host.joining.node_files import AUTHKEYS, HA_CF, JoinFiles
+from ipc import exit_codes
+from manage.actions.editing import edit
+from manage.backend import Backend, BackendError
+from manage.configuration.many_objects import load_objects
+from manage.ground.failure import Failure
+from manage.language.parse import parse_line
+
+SECRET_BYTES = 32
+RUNS_S_MAX = 120.0
+_LOOK_S = 0.1
+
+
+def begin(backend: Backend, entrance: JoinFiles, links: Sequence[Interface], name: str) -> None:
+    """Let a cluster run here, with this node alone. Where that fails, this machine is as before. Raises Failure."""
+    ha_cf = new_cluster.ha_cf(os.uname().nodename, links)
+    try:
+        entrance.put(
+            [
+                File("config", AUTHKEYS, new_cluster.authkeys(os.urandom(SECRET_BYTES)).encode(), 0o600),
+                File("config", HA_CF, ha_cf.encode(), 0o644),
+            ]
+        )
+        service.start()
+        _wait_until_it_runs(backend)
+        edit(backend, lambda copy: load_objects(copy, [parse_line(line) for line in _settings(name)], "update"))
+    except BaseException:
+        leave_no_trace(entrance)
+        raise
+
+
+def _settings(name: str) -> tuple[str, ...]:
+    """What a new cluster has, as with crmsh and pcs: no service is moved, and so stopped, only to even out load."""
+    return f'property cluster-name="{name}"', "rsc_defaults resource-stickiness=1"
+
+
+def _wait_until_it_runs(backend: Backend) -> None:
+    """Until there is a DC that may decide."""
+    until = time.monotonic() + RUNS_S_MAX
+    while True:
+        why = "there is no DC with quorum"
+        try:
+            state = backend.client().state()
+            if state.dc and state.quorate:
+                return
+        except BackendError as error:
+            why = error.text  # the controller is starting
+        if time.monotonic() > until:
+            text = f"the cluster was started, and does not work after {RUNS_S_MAX:.0f} s: {why}"
+            raise Failure(exit_codes.TIMEOUT, text, ("its log says more: /var/log/pacekeeper/ha-log",))
+        time.sleep(_LOOK_S)

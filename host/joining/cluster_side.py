@@ -1,0 +1,149 @@
+"""The cluster that a new node is to join, as the inviting member sees and changes it."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterator, Sequence
+from functools import partial
+from ipaddress import IPv4Address
+
+import msgspec
+
+from cib.tree.xml import descendants
+from crmd.client import ClientError
+from heartbeat.file_changes import AddNode, FileChange, RemoveNode
+from heartbeat.ha_cf import HaConfig, read_ha_cf
+from heartbeat.messages import Status, StatusQuery
+from host.joining.comparison import about_resolving, same_but_for_case
+from host.joining.links import offers
+from host.joining.machine import addresses_of, this_machine
+from host.joining.messages import File, Finding, LinkOffer, Machine, Member, Welcome
+from host.joining.node_files import HA_CF, shared_files
+from ipc import exit_codes
+from ipc.blocking import BlockingConnection
+from ipc.directories import NodeDirectories
+from manage.actions.editing import edit, read_copy
+from manage.actions.nodes import add_node
+from manage.backend import LiveBackend
+from manage.ground.failure import Failure
+from manage.status.reader import read_status
+
+GONE_S_MAX = 30.0
+
+
+class ClusterSide:
+    """Asks this node's daemons, over a connection of its own. Methods raise Failure."""
+
+    def __init__(self, directories: NodeDirectories) -> None:
+        self._directories = directories
+        self._backend = LiveBackend()
+        self._enlisted: dict[str, tuple[str, ...]] = {}
+        """The addresses of the nodes that the members were told of."""
+
+    def welcome(self, new: Machine, marker: bytes) -> Welcome:
+        """What a new machine is told first, with what is wrong with it as seen from here."""
+        copy, members = read_copy(self._backend), self._backend.client().state().members
+        if new.name in members:
+            text = (
+                f"a node called {new.name} is in the cluster: give this machine another name (hostnamectl set-hostname)"
+            )
+            raise Failure(exit_codes.EXISTS, text)
+        names = [e.get("value", "") for e in descendants(copy.cib) if e.get("name") == "cluster-name"]
+        here, known = this_machine(), copy.node_names()
+        return Welcome(
+            here,
+            names[0] if names else "",
+            tuple(Member(name, _addresses(name, here)) for name in members),
+            tuple(self.links()),
+            marker,
+            tuple(self._about(new, known)),
+            new.name in known,
+        )
+
+    def _about(self, new: Machine, known: Sequence[str]) -> Iterator[Finding]:
+        other = same_but_for_case(known, new.name)
+        if other:
+            text = f"{new.name} differs from the node {other} in upper and lower case alone"
+            yield Finding(text, "hostnamectl set-hostname NAME, with another name")
+        own = [interface.address for interface in new.interfaces]
+        yield from about_resolving(os.uname().nodename, new.name, addresses_of(new.name), own)
+        heard = [link.name for link in ask_status(self._directories).links if new.name in link.peers_heard]
+        if heard:
+            text = f"another machine called {new.name} is heard ({', '.join(heard)})"
+            yield Finding(text, "switch it off, or stop the cluster on it: 'heartbeat stop'")
+
+    def links(self) -> list[LinkOffer]:
+        """The cluster's links, as this node has them."""
+        return offers(self._config(), this_machine().interfaces)
+
+    def _config(self) -> HaConfig:
+        result = read_ha_cf(self._directories.config / HA_CF, os.uname().nodename)
+        if result.config is None:
+            raise Failure(
+                exit_codes.CONFIG, f"{self._directories.config / HA_CF} has errors: 'heartbeat check' shows them"
+            )
+        return result.config
+
+    def files(self) -> tuple[File, ...]:
+        """What a new node starts with; its ha.cf still has this node's names of interfaces."""
+        ha_cf = File("config", HA_CF, (self._directories.config / HA_CF).read_bytes(), 0o644)
+        return (*shared_files(self._directories), ha_cf)
+
+    def bury(self, name: str) -> None:
+        """Somebody has said that the old machine of this name is off for good: nothing waits for its fencing then."""
+        if any(node.name == name and node.unclean for node in read_status(self._backend.parsed()).nodes):
+            try:
+                self._backend.client().confirm_fenced(name)
+            except ClientError as error:
+                raise Failure(error.rc, error.text, error.details) from None
+
+    def enlist(self, name: str, addresses: Sequence[tuple[LinkOffer, str]]) -> None:
+        """All members learn of the node, and where it is."""
+        single = tuple((link.device, address) for link, address in addresses if link.kind == "ucast")
+        self._enlisted[name] = tuple(address for _, address in single)
+        self._change(AddNode(name, single))
+
+    def strike(self, name: str) -> None:
+        """All members forget the node, as soon as it is gone: while it comes and goes they are not all to be asked."""
+        until = time.monotonic() + GONE_S_MAX
+        while True:
+            try:
+                self._change(RemoveNode(name, addresses=self._enlisted.get(name, ())))
+                return
+            except Failure:
+                if time.monotonic() > until:
+                    raise
+                time.sleep(1)
+
+    def _change(self, change: FileChange) -> None:
+        try:
+            self._backend.client().change_files(change)
+        except ClientError as error:
+            raise Failure(error.rc, error.text, error.details) from None
+
+    def is_member(self, name: str) -> bool:
+        """Whether the node is in the view."""
+        return name in self._backend.client().state().members
+
+    def give_vote(self, name: str) -> None:
+        """From now on the node counts, and may run something."""
+        if name not in read_copy(self._backend).node_names():
+            edit(self._backend, partial(add_node, name=name))
+
+
+def _addresses(name: str, here: Machine) -> tuple[str, ...]:
+    """Of a member. Many machines have their own name on the loopback, where it is of no use to others."""
+    if name == here.name:
+        return tuple(interface.address for interface in here.interfaces)
+    return tuple(address for address in addresses_of(name) if not IPv4Address(address).is_loopback)
+
+
+def ask_status(directories: NodeDirectories) -> Status:
+    """What `heartbeat status` tells. Raises Failure."""
+    try:
+        with BlockingConnection(directories.heartbeat_socket) as connection:
+            connection.send(msgspec.msgpack.encode(StatusQuery()))
+            return msgspec.msgpack.decode(connection.receive(), type=Status)
+    except (OSError, msgspec.MsgspecError) as error:
+        raise Failure(exit_codes.DISCONNECT, str(error)) from None

@@ -1,0 +1,273 @@
+"""Whether the nodes of a running cluster still suit each other, as each of them sees it. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Sequence
+
+from msgspec import Struct
+
+from crmd.messages import NodeFiles
+from heartbeat.alike import OF_STARTS, differences
+from heartbeat.file_changes import NodeNow
+from host.joining.comparison import CLOCKS_MS_MAX
+from host.joining.messages import Finding
+from manage.ground.durations import in_words
+from manage.status.finding import REMEMBERED_S
+
+_HA_CF = "/etc/ha.d/ha.cf"
+_AUTHKEYS = "/etc/ha.d/authkeys"
+_STATE = "/var/lib/pacekeeper"
+_COPY = f"'crm cluster copy {_HA_CF}' from a node where it is right, then 'heartbeat reload'"
+_INFO = re.compile(r": info: ")
+_ERROR = re.compile(r": error: ")
+
+
+class Aspect(Struct, frozen=True):
+    """What is looked at, as a sentence that holds where nothing was found."""
+
+    well: str
+    findings: tuple[Finding, ...]
+    urgent: bool = False
+    """Whether services or changes suffer by it now."""
+
+
+def compare(members: Sequence[NodeFiles], off: Sequence[str], took_ms: int) -> list[Aspect]:
+    """`members`: what each told on a trial; `off`: nodes that could not be asked; `took_ms`: how long all that took."""
+    now = {member.node: member.taken.now for member in members if member.taken.now is not None}
+    in_files = dict(
+        differences({each.node: {one.name: one.in_file for one in each.taken.settings} for each in members})
+    )
+    return [
+        Aspect("all nodes were looked at", tuple(_absent(members, off))),
+        Aspect("ha.cf and authkeys have no fault, and are in force", tuple(_files(members, in_files))),
+        Aspect(_alike(members), tuple(_unlike(members, in_files))),
+        Aspect(
+            "all nodes know the same nodes and keys",
+            (*_nodes(now), *_addresses(now), *_left_over(now), *_keys(members)),
+        ),
+        Aspect("on every link each node hears all others", tuple(_links(now))),
+        Aspect("all nodes can write to their disks", tuple(_disks(now)), urgent=True),
+        Aspect("the clocks agree", tuple(_clocks(now, took_ms))),
+        Aspect("the daemons have run since they were started", tuple(_deaths(now))),
+        Aspect("all nodes have the same version", tuple(_versions(now))),
+    ]
+
+
+def _absent(members: Sequence[NodeFiles], off: Sequence[str]) -> Iterator[Finding]:
+    for node in off:
+        yield Finding(f"{node} is not in the cluster now", "'crm cluster health' says more")
+    for member in members:
+        if member.taken.now is None:
+            why = " ".join(member.taken.problems) or "its version is older"
+            yield Finding(f"{member.node} told nothing of itself: {why}", "'heartbeat check' there says more")
+
+
+def _files(members: Sequence[NodeFiles], unlike: dict[str, str]) -> Iterator[Finding]:
+    """`unlike`: by directive what differs between the files. Nothing is advised that would put that in force."""
+    wait = "not to be put in force before ha.cf is alike on all nodes" if unlike else ""
+    for member in members:
+        for line in member.taken.problems:
+            if not _INFO.search(line):
+                yield Finding(f"{member.node}: {line}", refuses=bool(_ERROR.search(line)))
+        for text in member.taken.changes:
+            changed = f"{member.node}: its files were changed, and it goes on without that: {text}"
+            yield Finding(changed, wait or "'heartbeat reload' there", refuses=False)
+        for text in member.taken.later:
+            if text.partition(":")[0] not in unlike:
+                way = wait or "'heartbeat restart' there, when it suits"
+                yield Finding(f"{member.node}: {text}", way, refuses=False)
+
+
+def _alike(members: Sequence[NodeFiles]) -> str:
+    silent = ", ".join(member.node for member in members if not member.taken.settings)
+    return (
+        f"all nodes have the same times and rules in ha.cf{f', as far as known: {silent} told none' if silent else ''}"
+    )
+
+
+def _unlike(members: Sequence[NodeFiles], in_files: dict[str, str]) -> Iterator[Finding]:
+    """What has to be alike and is not: in the files, or in what the nodes were started with."""
+    in_force = dict(
+        differences({each.node: {one.name: one.in_force for one in each.taken.settings} for each in members})
+    )
+    for name, sentence in in_files.items():
+        is_in_force = name in in_force and name not in OF_STARTS
+        where = ", and works with it" if in_force.get(name) == sentence and is_in_force else ""
+        if name not in in_force:
+            force = next((one.in_force for each in members for one in each.taken.settings if one.name == name), "")
+            where = f"; {force} is in force on all" if force else ""
+        yield Finding(f"{sentence} in ha.cf{where}", f"first give all nodes the same {name} in {_HA_CF}", is_in_force)
+    for name, sentence in in_force.items():
+        if name not in in_files:
+            behind = [m.node for m in members for s in m.taken.settings if s.name == name and s.in_force != s.in_file]
+            way = f"their files are alike, and not in force on {', '.join(behind)} yet"
+            yield Finding(f"until the next start {sentence}", way)
+
+
+def _nodes(now: dict[str, NodeNow]) -> Iterator[Finding]:
+    known = dict.fromkeys(name for told in now.values() for name in told.nodes)
+    for node, told in now.items():
+        missing = [name for name in known if name not in told.nodes]
+        if missing:
+            yield Finding(
+                f"{node}: its {_HA_CF} does not name {', '.join(missing)}, as others do", _COPY, refuses=False
+            )
+
+
+def _addresses(now: dict[str, NodeNow]) -> Iterator[Finding]:
+    """A node that has moved is answered all the same, but one that starts with the old address does not find it."""
+    named = {node: {address for link in told.links for address in link.named} for node, told in now.items()}
+    for node, told in now.items():
+        for address in (link.address for link in told.links if link.named):
+            lacking = [other for other, known in named.items() if other != node and known and address not in known]
+            if lacking:
+                text = f"{node} has the address {address}, which ha.cf on {', '.join(lacking)} does not name"
+                yield Finding(text, f"'crm cluster address OLD {address}'", refuses=False)
+
+
+def unclaimed(now: dict[str, NodeNow], gone: str = "") -> dict[str, list[str]]:
+    """By node, the addresses in its ucast lines that no node has, but the one that is `gone`.
+
+    None where that can't be told: while a node is away, or has another address than the files say.
+    """
+    now = {node: told for node, told in now.items() if node != gone}
+    if any(name not in (*now, gone) for told in now.values() for name in told.nodes) or any(_addresses(now)):
+        return {}
+    own = {link.address for told in now.values() for link in told.links}
+    found = {node: [a for link in told.links for a in link.named if a not in own] for node, told in now.items()}
+    return {node: addresses for node, addresses in found.items() if addresses}
+
+
+def _left_over(now: dict[str, NodeNow]) -> Iterator[Finding]:
+    nodes: dict[str, list[str]] = {}
+    for node, addresses in unclaimed(now).items():
+        for address in dict.fromkeys(addresses):
+            nodes.setdefault(address, []).append(node)
+    for address, having in nodes.items():
+        text = f"ha.cf on {', '.join(having)} has a ucast line for {address}, which is no node's address"
+        yield Finding(text, "take that line out, then 'heartbeat reload' there", refuses=False)
+
+
+def _keys(members: Sequence[NodeFiles]) -> Iterator[Finding]:
+    held = {
+        member.node: frozenset((key.number, key.mark) for key in member.taken.keys.keys)
+        for member in members
+        if member.taken.keys is not None
+    }
+    if len(set(held.values())) > 1:
+        usual = max(held.values(), key=list(held.values()).count)
+        others = ", ".join(node for node, keys in held.items() if keys != usual)
+        text = f"authkeys has other keys on {others} than on the other nodes"
+        yield Finding(text, "give all the same file before a key is changed: 'crm cluster copy /etc/ha.d/authkeys'")
+
+
+def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
+    silent: dict[str, set[tuple[str, str]]] = {}
+    """By link: who does not hear whom."""
+    for node, told in now.items():
+        for link in told.links:
+            silent.setdefault(link.name, set()).update((node, name) for name in now if name not in (node, *link.heard))
+    cut_off = {name: _cut_off(pairs) for name, pairs in silent.items()}
+    for name, nodes in cut_off.items():
+        if nodes:
+            yield Finding(f"{nodes} do not hear each other on link {name}", "look at its cables, interfaces and switch")
+    for node, told in now.items():
+        others = [name for name in now if name != node]
+        for link in told.links:
+            if cut_off[link.name]:
+                continue
+            deaf = [name for name in others if name not in link.heard]
+            if deaf:
+                text = f"{node} does not hear {', '.join(deaf)} on its link {link.name} ({link.address})"
+                yield Finding(text, "look at cable and switch, and whether a firewall lets its UDP port pass")
+            alone = [name for name in others if name in link.heard and name not in link.connected and node < name]
+            if alone:
+                text = f"{node} and {', '.join(alone)} hear each other on {link.name}, but have no TCP connection"
+                yield Finding(text, "let the TCP port of the same number pass in the firewalls of both")
+
+
+def _cut_off(silent: set[tuple[str, str]]) -> str:
+    """Who has lost a link in both directions, where all that is silent comes of one node; else empty."""
+    if not silent or any((speaker, listener) not in silent for listener, speaker in silent):
+        return ""
+    common = [name for name in sorted({name for pair in silent for name in pair}) if all(name in p for p in silent)]
+    if len(common) == 2:
+        return " and ".join(common)
+    return f"{common[0]} and the other nodes" if common else ""
+
+
+def _disks(now: dict[str, NodeNow]) -> Iterator[Finding]:
+    for node, told in now.items():
+        if told.disk:
+            text = f"{node} can't keep changes of the configuration on its disk: {told.disk}"
+            yield Finding(text, f"make room there, or mount it writable: 'df {_STATE}'")
+
+
+def _clocks(now: dict[str, NodeNow], took_ms: int) -> Iterator[Finding]:
+    """Where most agree it is the others that are wrong; of two nobody can say which one is."""
+    if not now:
+        return
+    clocks = sorted((told.clock_ms, node) for node, told in now.items())
+    margin = CLOCKS_MS_MAX + took_ms
+    if clocks[-1][0] - clocks[0][0] <= margin:
+        return
+    way = "have it set by the network there: apt-get install chrony"
+    middle = clocks[len(clocks) // 2][0]
+    wrong = [(clock, node) for clock, node in clocks if abs(clock - middle) > margin]
+    if len(clocks) > 2 and len(wrong) * 2 < len(clocks):
+        for clock, node in wrong:
+            apart = in_words(round(abs(clock - middle) / 1000))
+            yield Finding(f"the clock of {node} is {apart} {'ahead' if clock > middle else 'behind'}", way)
+        return
+    (first, behind), (last, ahead) = clocks[0], clocks[-1]
+    text = f"the clocks of {behind} and {ahead} differ by {in_words(round((last - first) / 1000))}"
+    yield Finding(text, "have both set by the network: apt-get install chrony")
+
+
+def _deaths(now: dict[str, NodeNow]) -> Iterator[Finding]:
+    for node, told in now.items():
+        for death in told.deaths:
+            ago = max(0, told.clock_ms // 1000 - death.at)
+            if ago < REMEMBERED_S:
+                text = f"{death.process} on {node} ended {in_words(ago)} ago ({death.how}), and was started again"
+                way = "its log there has the last words; 'dmesg' says whether memory ran out"
+                yield Finding(text, way, refuses=False)
+
+
+def refused_nodes(
+    members: Sequence[NodeFiles], missing: Sequence[str], addresses_of: Callable[[str], Sequence[str]]
+) -> dict[str, Finding]:
+    """Of the missing nodes those that run, but are not let in.
+
+    Names are looked up only where somebody is refused: that may take long while a network is down.
+    """
+    found: dict[str, Finding] = {}
+    if not any(member.taken.now is not None and member.taken.now.refused for member in members):
+        return found
+    for node in missing:
+        known = addresses_of(node)
+        why = {
+            member.node: sender.reason
+            for member in members
+            if member.taken.now is not None
+            for sender in member.taken.now.refused
+            if sender.address in known
+        }
+        if why:
+            text = f"{node} runs, but {', '.join(why)} refuse{'s' * (len(why) == 1)} what it sends"
+            # Where most are together, the one that is left out is the odd one; else nobody can say who is right.
+            way = (
+                f"it has another authkeys: 'crm cluster copy {_AUTHKEYS} {node}', then 'heartbeat restart' there"
+                if len(members) > len(missing)
+                else f"their {_AUTHKEYS} differ: copy it from where it is right, then 'heartbeat restart' there"
+            )
+            found[node] = Finding(f"{text}: {', '.join(dict.fromkeys(why.values()))}", way)
+    return found
+
+
+def _versions(now: dict[str, NodeNow]) -> Iterator[Finding]:
+    versions = {node: told.version for node, told in now.items()}
+    if len(set(versions.values())) > 1:
+        told = ", ".join(f"{node} has {version}" for node, version in versions.items())
+        yield Finding(told, "finish the upgrade: docs/user/upgrade.md", refuses=False)

@@ -1,0 +1,120 @@
+"""The connection between a new machine and the inviting node: TLS with a certificate that was made for one invitation.
+
+No CA vouches for it: the token has its fingerprint, and the new machine compares that before it says anything.
+"""
+
+from __future__ import annotations
+
+import os
+import select
+import socket
+import ssl
+from typing import TypeVar
+
+import msgspec
+
+from host.joining.messages import FILES_BYTES_MAX, KNOCK_BYTES_MAX, FromInviting, FromNew, Refused
+from host.joining.token import JoinToken, fingerprint_of
+from ipc.blocking import FramedSocket, Unreachable
+from manage.certificates import issue, make_ca
+
+PORT_DEFAULT = 9899
+CONNECT_S, ANSWER_S = 10.0, 60.0
+Answer = TypeVar("Answer")
+_encode = msgspec.msgpack.Encoder().encode
+_from_new: msgspec.msgpack.Decoder[FromNew] = msgspec.msgpack.Decoder(FromNew)
+_from_inviting: msgspec.msgpack.Decoder[FromInviting] = msgspec.msgpack.Decoder(FromInviting)
+
+
+class NotTrusted(Exception):
+    """Who answers is not who printed the token."""
+
+
+class RefusedThere(Exception):
+    """The inviting node ended it; the text says why."""
+
+
+class JoinConnection:
+    """The inviting node's end of the connection."""
+
+    def __init__(self, connected: ssl.SSLSocket) -> None:
+        self._socket = connected
+        self._frames = FramedSocket(connected, KNOCK_BYTES_MAX)
+        self.address = str(connected.getpeername()[0])
+
+    def hear(self, timeout_s: float) -> FromNew:
+        """What the new machine says next. Raises OSError, and ValueError for what is no such message."""
+        self._frames.set_timeout(timeout_s)
+        return _from_new.decode(self._frames.receive())
+
+    def answer(self, message: FromInviting) -> None:
+        """Raises OSError."""
+        self._frames.send(_encode(message))
+
+    def has_left(self, wait_s: float) -> bool:
+        """Whether it closed the connection, or broke in, while it has to wait for an answer."""
+        return bool(select.select([self._socket], [], [], wait_s)[0])
+
+
+class Host:
+    """The new machine's end of the connection; a context manager."""
+
+    def __init__(self, connected: ssl.SSLSocket) -> None:
+        self._frames = FramedSocket(connected, FILES_BYTES_MAX)
+
+    def ask(self, message: FromNew, kind: type[Answer], timeout_s: float = ANSWER_S) -> Answer:
+        """Say something, and return what is answered. Raises as `receive`."""
+        self.send(message)
+        return self.receive(kind, timeout_s)
+
+    def send(self, message: FromNew) -> None:
+        """Raises OSError."""
+        self._frames.send(_encode(message))
+
+    def receive(self, kind: type[Answer], timeout_s: float = ANSWER_S) -> Answer:
+        """What the inviting node says. Raises RefusedThere, OSError, and ValueError for what is no such answer."""
+        self._frames.set_timeout(timeout_s)
+        answer = _from_inviting.decode(self._frames.receive())
+        if isinstance(answer, Refused):
+            raise RefusedThere(answer.text)
+        if not isinstance(answer, kind):
+            raise Unreachable(f"it answered with {type(answer).__name__}, expected {kind.__name__}")
+        return answer
+
+    def __enter__(self) -> Host:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._frames.close()
+
+
+def server_side(name: str) -> tuple[ssl.SSLContext, bytes]:
+    """What one invitation is answered with, and the fingerprint for its token. The key is in no file."""
+    pem = issue(*make_ca("Pacekeeper invitation"), name, server=True)
+    held = os.memfd_create("certificate")
+    try:
+        os.write(held, pem)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.minimum_version = ssl.TLSVersion.TLSv1_3
+        context.num_tickets = 0
+        context.load_cert_chain(f"/proc/self/fd/{held}")
+    finally:
+        os.close(held)
+    return context, fingerprint_of(ssl.PEM_cert_to_DER_cert(pem[pem.index(b"-----BEGIN CERT") :].decode("ascii")))
+
+
+def connect(address: str, port: int, token: JoinToken) -> Host:
+    """Reach the node that printed the token. Raises OSError, and NotTrusted before anything is sent to another one."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # the fingerprint says more than any CA
+    plain = socket.create_connection((address, port), CONNECT_S)
+    try:
+        secured = context.wrap_socket(plain)
+    except BaseException:
+        plain.close()
+        raise
+    if fingerprint_of(secured.getpeercert(binary_form=True) or b"") != token.fingerprint:
+        secured.close()
+        raise NotTrusted(f"what answers at {address}, port {port}, is not the node that printed this token")
+    return Host(secured)

@@ -1,0 +1,134 @@
+"""The new machine's side: what is right between it and the cluster, and then becoming a member."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator
+
+from msgspec import Struct
+
+from host.joining import service
+from host.joining.comparison import about_clocks, about_paths, about_resolving, about_versions
+from host.joining.connection import Host
+from host.joining.links import translated
+from host.joining.machine import addresses_of, own_address_to, this_machine
+from host.joining.messages import (
+    PROTOCOL,
+    Admitted,
+    File,
+    Finding,
+    Interface,
+    Joined,
+    Knock,
+    LetIn,
+    Machine,
+    PathsTried,
+    Running,
+    TryPaths,
+    Welcome,
+)
+from host.joining.node_files import HA_CF, JoinFiles
+from host.joining.paths import PathTest
+from host.joining.probes import Probes
+from host.joining.token import JoinToken
+from host.joining.visit import MEMBER_S, ends_of
+from host.placing.machine import release_unit
+from ipc import exit_codes
+from manage.actions.editing import read_copy
+from manage.backend import Backend, BackendError
+from manage.ground.failure import Failure
+
+_GRACE_S = 30.0
+
+
+class JoinFindings(Struct, frozen=True):
+    """What is known before anything is changed."""
+
+    welcome: Welcome
+    findings: tuple[Finding, ...]
+    interfaces: tuple[Interface, ...]
+    """This machine's, for each link of the cluster."""
+
+
+def examine(host: Host, token: JoinToken) -> JoinFindings:
+    """Show the secret, and compare the two machines. Raises RefusedThere, Failure, OSError, ValueError."""
+    here, begun = this_machine(), time.monotonic()
+    welcome = host.ask(Knock(PROTOCOL, token.secret, here), Welcome)
+    travelled_ms = round((time.monotonic() - begun) * 1000)
+    interfaces = _interfaces(here, welcome)
+    findings = (*welcome.findings, *_about(here, welcome, travelled_ms), *_try_paths(host, here, welcome, interfaces))
+    return JoinFindings(welcome, findings, interfaces)
+
+
+def _interfaces(here: Machine, welcome: Welcome) -> tuple[Interface, ...]:
+    """Those by which this machine reaches the links. Raises Failure where it does not reach one: nothing helps then."""
+    if not welcome.links:
+        raise Failure(exit_codes.CONFIG, f"{welcome.machine.name} has no link that is up: 'heartbeat status' there")
+    own = {interface.address: interface for interface in here.interfaces}
+    addresses = [own_address_to(link.address) for link in welcome.links]
+    missing = [link for link, address in zip(welcome.links, addresses, strict=True) if address not in own]
+    if missing:
+        links = ", ".join(f"{link.kind} {link.device} ({link.address}/{link.prefix})" for link in missing)
+        text = f"{here.name} has no address from which it reaches {links} of {welcome.machine.name}: give it one there"
+        raise Failure(exit_codes.CONFIG, text)
+    return tuple(own[address] for address in addresses)
+
+
+def _about(here: Machine, welcome: Welcome, travelled_ms: int) -> Iterator[Finding]:
+    yield from about_versions(here, welcome.machine)
+    yield from about_clocks(here, welcome.machine, travelled_ms)
+    for member in welcome.members:
+        yield from about_resolving(here.name, member.name, addresses_of(member.name), member.addresses)
+
+
+def _try_paths(host: Host, here: Machine, welcome: Welcome, interfaces: tuple[Interface, ...]) -> Iterator[Finding]:
+    pairs = list(zip(welcome.links, interfaces, strict=True))
+    mtus = [interface.mtu for interface in interfaces]
+    with Probes([ends_of(link, own.device, own.address, link.address) for link, own in pairs], listens=True) as probes:
+        host.send(TryPaths(tuple(own.address for own in interfaces)))
+        at_new = probes.run(PathTest(welcome.marker, 1, mtus))
+        at_old = host.receive(PathsTried).heard
+    yield from about_paths(here.name, welcome.machine.name, welcome.links, at_new, at_old, mtus)
+
+
+def join_as_member(
+    host: Host, examined: JoinFindings, entrance: JoinFiles, tell: Callable[[str], None], *, replaces: bool
+) -> None:
+    """Become a member. Where that fails, this machine is as before. Raises as `examine`."""
+    interfaces = examined.interfaces
+    devices = {link.device: own.device for link, own in zip(examined.welcome.links, interfaces, strict=True)}
+    admitted = host.ask(LetIn(tuple(own.address for own in interfaces), replaces), Admitted)
+    try:
+        entrance.put([_own(file, devices) for file in admitted.files])
+        tell("starting this node")
+        service.start()
+        host.ask(Running(), Joined, MEMBER_S + _GRACE_S)
+    except BaseException:
+        leave_no_trace(entrance)
+        raise
+
+
+def has_joined(backend: Backend, name: str) -> bool:
+    """Whether this machine is a member with a vote."""
+    try:
+        return name in backend.client().state().members and name in read_copy(backend).node_names()
+    except BackendError:
+        return False
+
+
+def leave_no_trace(entrance: JoinFiles) -> None:
+    """Take back a join that failed, or that was killed earlier. Raises Failure."""
+    service.stop()
+    entrance.take_back()
+    release_unit()
+
+
+def _own(file: File, devices: dict[str, str]) -> File:
+    if (file.place, file.name) != ("config", HA_CF):
+        return file
+    return File(
+        "config",
+        HA_CF,
+        translated(file.content.decode(errors="surrogateescape"), devices).encode(errors="surrogateescape"),
+        file.mode,
+    )

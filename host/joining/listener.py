@@ -1,0 +1,162 @@
+"""Waiting for one new node, on a member: the port, and who comes to it."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import os
+import signal
+import socket
+import ssl
+import syslog
+import threading
+import time
+from collections.abc import Callable, Iterator
+
+from host.joining.cluster_side import ClusterSide
+from host.joining.connection import PORT_DEFAULT, JoinConnection, server_side
+from host.joining.invitation import Invitation
+from host.joining.messages import PROTOCOL, Knock, Refused
+from host.joining.token import SECRET_BYTES, JoinToken
+from host.joining.visit import Visit
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
+from ipc.modes import make_directory
+from manage.ground.failure import Failure
+
+PORTS = 16
+"""So many invitations can be open at a time, each on a port of its own."""
+KNOCK_S = 10.0
+"""Until the first message is there."""
+STRANGERS_MAX = 16
+NOTES = "invitations"
+
+
+class JoinListener:
+    """One invitation, and who comes with it."""
+
+    def __init__(self, directories: NodeDirectories, invitation: Invitation, context: ssl.SSLContext) -> None:
+        self._directories = directories
+        self._invitation = invitation
+        self._context = context
+        self._one = threading.Lock()
+        self._strangers = threading.Semaphore(STRANGERS_MAX)
+
+    def run(self, listener: socket.socket) -> str:
+        """Let nodes in until nobody can come any more; returns why."""
+        listener.settimeout(1.0)
+        while not (reason := self._ended()):
+            try:
+                accepted, _ = listener.accept()
+            except OSError:
+                continue  # nobody came, or he is gone already
+            if self._strangers.acquire(blocking=False):
+                threading.Thread(target=self._receive, args=(accepted,), daemon=True).start()
+            else:
+                accepted.close()
+        return reason
+
+    def _ended(self) -> str:
+        with self._one:
+            return self._invitation.ended(time.monotonic())
+
+    def _receive(self, accepted: socket.socket) -> None:
+        try:
+            accepted.settimeout(KNOCK_S)
+            with contextlib.suppress(OSError, ValueError), self._context.wrap_socket(accepted, server_side=True) as tls:
+                visitor = JoinConnection(tls)
+                knock = visitor.hear(KNOCK_S)
+                if isinstance(knock, Knock):
+                    self._let_in(visitor, knock)
+        finally:
+            accepted.close()
+            self._strangers.release()
+
+    def _let_in(self, visitor: JoinConnection, knock: Knock) -> None:
+        name = knock.machine.name
+        with self._one:
+            refusal = self._invitation.knock(knock.secret, name, time.monotonic())
+        if refusal:
+            _log(f"{name!r} ({visitor.address}) was refused: {refusal}")
+            visitor.answer(Refused(refusal))
+            return
+        visit = Visit(ClusterSide(self._directories), visitor, knock.machine, self._admit)
+        try:
+            if knock.protocol != PROTOCOL:
+                visitor.answer(Refused("it can't join with its version: install that of the cluster's nodes"))
+            else:
+                visit.run()
+        except Failure as error:
+            _log(f"{name} ({visitor.address}): {error.text}")
+            visitor.answer(Refused(" ".join((error.text, *error.details))))
+        finally:
+            self._end(visit)
+            _log(f"{name} ({visitor.address}) {'has joined' if visit.is_member else 'has not joined'}")
+
+    def _end(self, visit: Visit) -> None:
+        try:
+            if not visit.is_member:
+                visit.take_back()
+        except Failure as error:
+            _log(error.text)
+        finally:
+            with self._one:
+                self._invitation.left(visit.is_member)
+
+    def _admit(self) -> None:
+        with self._one:
+            self._invitation.admit()
+
+
+def hold_open(directories: NodeDirectories, seconds: float, name: str, tell: Callable[[int, str], None]) -> None:
+    """Wait so long for a node, or for the one that is named. `tell` hears port and token. Raises Failure."""
+    syslog.openlog("pacekeeper-join", syslog.LOG_PID, syslog.LOG_DAEMON)
+    context, fingerprint = server_side(os.uname().nodename)
+    secret = os.urandom(SECRET_BYTES)
+    with _listen() as listener:
+        port = listener.getsockname()[1]
+        with _noted(directories, port):
+            invitation = Invitation(secret, time.monotonic() + seconds, name)
+            signal.signal(signal.SIGTERM, lambda *_: invitation.withdraw())
+            tell(port, JoinToken(fingerprint, secret).text)
+            _log(f"the invitation has ended: {JoinListener(directories, invitation, context).run(listener)}")
+
+
+def _listen() -> socket.socket:
+    """Raises Failure."""
+    for port in range(PORT_DEFAULT, PORT_DEFAULT + PORTS):
+        with contextlib.suppress(OSError):
+            return socket.create_server(("", port))
+    text = f"no TCP port from {PORT_DEFAULT} to {PORT_DEFAULT + PORTS - 1} is free"
+    raise Failure(exit_codes.UNAVAILABLE, f"{text}: 'crm cluster add --withdraw' ends invitations that were not used")
+
+
+@contextlib.contextmanager
+def _noted(directories: NodeDirectories, port: int) -> Iterator[None]:
+    """Let `open_gates` find this process; the lock on the file says that it still runs."""
+    path = directories.run / NOTES / str(port)
+    make_directory(path.parent, 0o700)
+    with path.open("w") as note:
+        fcntl.flock(note, fcntl.LOCK_EX)
+        note.write(str(os.getpid()))
+        note.flush()
+        try:
+            yield
+        finally:
+            path.unlink(missing_ok=True)
+
+
+def open_gates(directories: NodeDirectories) -> list[int]:
+    """The processes that wait for new nodes."""
+    found = []
+    for path in sorted((directories.run / NOTES).glob("*")):
+        with contextlib.suppress(OSError, ValueError), path.open() as note:
+            try:
+                fcntl.flock(note, fcntl.LOCK_SH | fcntl.LOCK_NB)
+            except BlockingIOError:
+                found.append(int(note.read()))
+    return found
+
+
+def _log(text: str) -> None:
+    syslog.syslog(syslog.LOG_NOTICE, text)

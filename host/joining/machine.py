@@ -1,0 +1,95 @@
+"""What this machine is: its name, its networks, and whatever on it would be in a cluster's way."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import socket
+import struct
+import time
+from collections.abc import Iterator
+from ipaddress import ip_interface
+from pathlib import Path
+
+from host.joining.messages import Finding, Interface, Machine
+from host.placing.other_stack import is_call_of_ours
+from ipc.version import VERSION
+
+_ADDRESS, _MASK, _MTU, _FLAGS = 0x8915, 0x891B, 0x8921, 0x8913
+"""SIOCGIFADDR, SIOCGIFNETMASK, SIOCGIFMTU, SIOCGIFFLAGS. Source: netdevice(7)."""
+_UP, _LOOPBACK = 0x1, 0x8
+_OTHERS = {"corosync": "corosync", "pacemakerd": "pacemaker", "heartbeat": "heartbeat"}
+"""Process -> the service that starts it. Of our own the process is called after Python."""
+
+
+def this_machine() -> Machine:
+    """What is told to the other side."""
+    return Machine(os.uname().nodename, VERSION, time.time_ns() // 1_000_000, tuple(interfaces()))
+
+
+def interfaces() -> Iterator[Interface]:
+    """Those that are up and have an IPv4 address, without the loopback."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as asked:
+        for _, device in socket.if_nameindex():
+            try:
+                (flags,) = struct.unpack_from("=H", _ask(asked, device, _FLAGS))
+                address, mask = (socket.inet_ntoa(_ask(asked, device, code)[4:8]) for code in (_ADDRESS, _MASK))
+                (mtu,) = struct.unpack_from("=i", _ask(asked, device, _MTU))
+            except OSError:
+                continue  # it has no address, or is gone
+            if flags & _UP and not flags & _LOOPBACK:
+                yield Interface(device, address, ip_interface(f"{address}/{mask}").network.prefixlen, mtu)
+
+
+def _ask(asked: socket.socket, device: str, code: int) -> bytes:
+    """The value behind the name in the kernel's answer. Raises OSError."""
+    return fcntl.ioctl(asked, code, struct.pack("40s", device.encode()[:15]))[16:]
+
+
+def own_address_to(address: str) -> str:
+    """From which address this machine would send there; empty where it can't. Nothing is sent."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as trying:
+        try:
+            trying.connect((address, 9))
+        except OSError:
+            return ""
+        return str(trying.getsockname()[0])
+
+
+def addresses_of(name: str) -> tuple[str, ...]:
+    """The IPv4 addresses that a name has here; none where it has none."""
+    try:
+        found = socket.getaddrinfo(name, None, socket.AF_INET, socket.SOCK_DGRAM)
+    except (OSError, UnicodeError):
+        return ()
+    return tuple(dict.fromkeys(str(each[4][0]) for each in found))
+
+
+def other_software(root: Path = Path("/")) -> Iterator[Finding]:
+    """Other cluster software on this machine, which would fight for the same resources."""
+    running = sorted({_OTHERS[name] for name in _processes(root) if name in _OTHERS})
+    for service in running:
+        yield Finding(f"{service} runs on this machine: two clusters would start the same things", _stop(service))
+    for service in ("corosync", "pacemaker"):
+        if service not in running and _is_enabled(service, root):
+            yield Finding(f"{service} will start with this machine", _stop(service))
+
+
+def _stop(service: str) -> str:
+    return f"systemctl disable --now {service}"
+
+
+def _processes(root: Path) -> Iterator[str]:
+    for entry in (root / "proc").iterdir():
+        if entry.name.isdigit() and not is_call_of_ours(entry):
+            try:
+                yield (entry / "comm").read_text(errors="replace").strip()
+            except OSError:
+                continue  # it has ended
+
+
+def _is_enabled(service: str, root: Path) -> bool:
+    """Whether what boots this machine starts it. Source: sd_booted(3)."""
+    if (root / "run/systemd/system").is_dir():
+        return any((root / "etc/systemd/system").glob(f"*.wants/{service}.service"))
+    return (root / "run/initctl").exists() and any((root / "etc").glob(f"rc[2345].d/S[0-9][0-9]{service}"))

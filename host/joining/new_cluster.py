@@ -1,0 +1,49 @@
+"""ha.cf and authkeys of a cluster that begins. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from heartbeat.links_config import UDP_PORT_DEFAULT
+from host.joining.messages import Interface
+
+DEADTIME_S = 3
+_TIMES = """\
+# A node that says nothing for deadtime is lost. On a network that pauses for longer, raise it (keepalive: a sixth).
+keepalive {keepalive}ms
+warntime {warntime}ms
+deadtime {deadtime}
+# How long a node that boots alone waits for the others,
+initdead {initdead}
+# and of two nodes one that starts serves only once it has met the other.
+wait_for_all two
+"""
+
+
+def ha_cf(
+    node: str,
+    links: Sequence[Interface],
+    port: int = UDP_PORT_DEFAULT,
+    *,
+    deadtime_s: int = DEADTIME_S,
+    writer: str = "crm cluster init",
+) -> str:
+    """The file of the first node; others are added to it as they join."""
+    lines = [f"# Written by '{writer}'. 'heartbeat check' says what is wrong in it."]
+    times = _TIMES.format(
+        keepalive=deadtime_s * 1000 // 6,
+        warntime=deadtime_s * 500,
+        deadtime=deadtime_s,
+        initdead=max(30, 2 * deadtime_s),
+    )
+    lines += times.splitlines()
+    if port != UDP_PORT_DEFAULT:
+        lines.append(f"udpport {port}")
+    lines += [f"ucast {link.device} {link.address}" for link in links]
+    return "\n".join([*lines, "auto_failback on", f"node {node}", ""])
+
+
+def authkeys(secret: bytes) -> str:
+    """The file with the cluster's key, made of random bytes."""
+    assert len(secret) >= 32, "nobody can guess it"
+    return f"auth 1\n1 aes256-gcm {secret.hex()}\n"

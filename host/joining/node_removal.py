@@ -1,0 +1,20 @@
+"""What a machine has to lose when it is no node any more."""
+
+from __future__ import annotations
+
+from host.joining import service
+from host.joining.node_files import HA_CF
+from host.placing.machine import release
+from ipc.directories import NodeDirectories
+
+REMOVED = ".removed"
+"""Without ha.cf a node can't start. It is kept, for who wants to know what stood in it."""
+
+
+def put_away(directories: NodeDirectories) -> None:
+    """Keep this machine, whose node is stopped, from coming back by itself. Raises Failure, OSError."""
+    ha_cf = directories.config / HA_CF
+    if ha_cf.exists():
+        ha_cf.rename(ha_cf.with_name(HA_CF + REMOVED))
+    service.enable(wanted=False)
+    release()

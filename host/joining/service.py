@@ -1,0 +1,74 @@
+"""Starting and stopping this node, by systemd where that has its unit, else by the command `heartbeat`."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from pathlib import Path
+
+from heartbeat.by_systemd import SYSTEMD
+from host.placing import stand_ins
+from host.placing.machine import claim_unit
+from ipc import exit_codes
+from ipc.module_command import module_command
+from manage.ground.failure import Failure
+
+UNIT = "heartbeat"
+_SCRIPT = Path("/etc/init.d/heartbeat")
+TIMEOUT_S = 300.0
+STOP_S_MAX = 46 * 60.0
+"""A node stops its services first, and has bounds of its own for that."""
+
+
+def own_command(module: str) -> list[str]:
+    """How to run one of our modules as a program."""
+    command, environment = module_command(module)
+    return ["env", *(f"{name}={value}" for name, value in environment.items()), *command] if environment else command
+
+
+def start() -> None:
+    """Start this node. Raises Failure, with what it said."""
+    claim_unit()
+    run_program(_heartbeat("check"))  # systemd would only say that it failed
+    run_program(["systemctl", "start", UNIT] if _has_unit() else _heartbeat("start"))
+
+
+def stop() -> None:
+    """Stop this node. Raises Failure."""
+    run_program(["systemctl", "stop", UNIT] if _has_unit() else _heartbeat("stop"), seconds=STOP_S_MAX)
+
+
+def enable(wanted: bool = True) -> bool:
+    """Let the node start with the machine, or not; False where nothing here can do that. Raises Failure."""
+    if _has_unit():
+        others = stand_ins.NAMES if stand_ins.are_placed() and not wanted else ()
+        run_program(["systemctl", "enable" if wanted else "disable", UNIT, *others])
+    elif _SCRIPT.exists() and shutil.which("update-rc.d"):
+        run_program(["update-rc.d", UNIT, "defaults" if wanted else "remove"])
+    else:
+        return False
+    return True
+
+
+def _heartbeat(action: str) -> list[str]:
+    return [*own_command("heartbeat.command"), action]
+
+
+def _has_unit() -> bool:
+    """Whether systemd runs this machine, and knows how to start the node."""
+    return SYSTEMD.is_dir() and _done(["systemctl", "cat", UNIT]).returncode == 0
+
+
+def run_program(command: list[str], given: str = "", seconds: float = TIMEOUT_S) -> str:
+    """Returns what it printed; `given` is its input. Raises Failure, with what it said."""
+    done = _done(command, given, seconds)
+    if done.returncode:
+        raise Failure(exit_codes.ERROR, f"'{' '.join(command)}' failed", tuple(done.stderr.splitlines()))
+    return done.stdout
+
+
+def _done(command: list[str], given: str = "", seconds: float = TIMEOUT_S) -> subprocess.CompletedProcess[str]:
+    try:
+        return subprocess.run(command, input=given, capture_output=True, text=True, timeout=seconds, check=False)
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise Failure(exit_codes.ERROR, f"'{' '.join(command)}' could not be run: {error}") from None

@@ -1,0 +1,97 @@
+"""One new machine at the gate, from its first message until it is a member or has left."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable
+
+from host.joining.cluster_side import ClusterSide
+from host.joining.connection import JoinConnection
+from host.joining.messages import Admitted, Joined, LetIn, LinkOffer, Machine, PathsTried, Running, TryPaths
+from host.joining.paths import MARKER_BYTES, PathTest
+from host.joining.probes import PathEnds, Probes
+from ipc import exit_codes
+from manage.ground.failure import Failure
+
+NEXT_S = 600.0
+"""Between two messages somebody may be asked something."""
+MEMBER_S = 90.0
+"""A node that is started is a member after some seconds, if it is heard."""
+_LOOK_S = 0.2
+
+
+class Visit:
+    """What the cluster does for a machine that has shown the secret."""
+
+    def __init__(
+        self, cluster: ClusterSide, visitor: JoinConnection, machine: Machine, admit: Callable[[], None]
+    ) -> None:
+        """`admit` is told when the members are about to learn of the node."""
+        self._cluster = cluster
+        self._visitor = visitor
+        self._machine = machine
+        self._admit = admit
+        self._admitted = False
+        self._enlisted = False
+        """Whether the members knew nothing of a node of this name before."""
+        self.is_member = False
+
+    def run(self) -> None:
+        """Answer what it asks. Raises Failure, OSError, ValueError."""
+        marker = os.urandom(MARKER_BYTES)
+        welcome = self._cluster.welcome(self._machine, marker)
+        self._visitor.answer(welcome)
+        while not self.is_member:
+            match self._visitor.hear(NEXT_S):
+                case TryPaths(addresses):
+                    self._visitor.answer(self._try_paths(welcome.links, addresses, marker))
+                case LetIn(addresses, replaces):
+                    if welcome.replaceable and not replaces:
+                        raise Failure(
+                            exit_codes.EXISTS, f"there is a node {self._machine.name}, which was not to be replaced"
+                        )
+                    if replaces:
+                        self._cluster.bury(self._machine.name)
+                    self._let_in(welcome.links, addresses, is_new=not welcome.replaceable)
+                case Running():
+                    self._wait_for_member()
+                case _:
+                    raise ValueError("a second first message")
+
+    def _try_paths(self, links: tuple[LinkOffer, ...], addresses: tuple[str, ...], marker: bytes) -> PathsTried:
+        ends = [
+            ends_of(link, link.device, link.address, address) for link, address in zip(links, addresses, strict=True)
+        ]
+        with Probes(ends, listens=False) as probes:
+            return PathsTried(probes.run(PathTest(marker, 0, [link.mtu for link in links])))
+
+    def _let_in(self, links: tuple[LinkOffer, ...], addresses: tuple[str, ...], *, is_new: bool) -> None:
+        self._admit()
+        self._admitted, self._enlisted = True, is_new
+        self._cluster.enlist(self._machine.name, list(zip(links, addresses, strict=True)))
+        self._visitor.answer(Admitted(self._cluster.files()))
+
+    def _wait_for_member(self) -> None:
+        name = self._machine.name
+        if not self._admitted:
+            raise Failure(exit_codes.PROTOCOL, "it did not ask to be let in")
+        until = time.monotonic() + MEMBER_S
+        while not self._cluster.is_member(name):
+            if time.monotonic() > until:
+                raise Failure(exit_codes.TIMEOUT, f"{name} has not become a member within {MEMBER_S:.0f} s")
+            if self._visitor.has_left(_LOOK_S):
+                raise ConnectionError("it left")
+        self._cluster.give_vote(name)
+        self.is_member = True
+        self._visitor.answer(Joined())
+
+    def take_back(self) -> None:
+        """The node did not join: the members forget it."""
+        if self._enlisted:
+            self._cluster.strike(self._machine.name)
+
+
+def ends_of(link: LinkOffer, device: str, own: str, other: str) -> PathEnds:
+    """A link as one side sees it, whose device and address these are."""
+    return PathEnds(link.kind, device, own, other, link.port, link.stream_port, link.group, link.ttl)

@@ -1,0 +1,142 @@
+"""The files that belong into a machine's own directories: the systemd unit, log rotation."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import heartbeat
+from host.placing.names import MARK
+from host.placing.stand_ins import NAMES, UNITS
+from ipc.modes import make_directory
+
+_ANY = "/usr/bin/env heartbeat"
+"""How units that are copied by hand find the command."""
+_PACEMAKER = f"""\
+# Two cluster managers would start everything twice. `pacekeeper take-back` gives this machine back to Pacemaker.
+# Until then the unit is our node's by another name.
+[Unit]
+AssertPathExists=|!{MARK}
+AssertPathExists=|{UNITS / NAMES[0]}
+"""
+_ROTATION = """\
+/var/log/ha-log /var/log/ha-debug /var/log/pacekeeper/*log {{
+    weekly
+    rotate 8
+    compress
+    delaycompress
+    missingok
+    notifempty
+    sharedscripts
+    # an older Heartbeat may have left a file here that names some of them as well
+    ignoreduplicates
+    postrotate
+        {programs}/heartbeat reload >/dev/null 2>&1 || true
+    endscript
+}}
+"""
+CONSOLE = "pacekeeper-console.service"
+CONSOLE_OPTIONS = Path("/etc/default/pacekeeper-console")
+_CONSOLE = """\
+[Unit]
+Description=Web console of the cluster
+Documentation=man:crm(8)
+After=network-online.target
+Wants=network-online.target
+
+[Service]
+EnvironmentFile=-/etc/default/heartbeat
+# OPTIONS=--port 7630 --address 10.0.0.1
+EnvironmentFile=-{options}
+ExecStart={programs}/pacekeeper console $OPTIONS
+Restart=always
+RestartSec=5
+RuntimeDirectory=pacekeeper
+RuntimeDirectoryPreserve=yes
+StateDirectory=pacekeeper
+StateDirectoryMode=0750
+# It goes on when the cluster on this node does not, and gives way before the cluster has to wait.
+CPUWeight=20
+Nice=10
+MemoryMax=25%
+OOMScoreAdjust=500
+LimitNOFILE=4096
+# Its port is open to everybody. What answers there has given up all rights; this is for the rest.
+NoNewPrivileges=yes
+CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_KILL CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_NET_BIND_SERVICE
+ProtectSystem=strict
+ReadWritePaths=-/etc/ha.d
+ProtectHome=yes
+PrivateTmp=yes
+PrivateDevices=yes
+ProtectKernelTunables=yes
+ProtectKernelModules=yes
+ProtectKernelLogs=yes
+ProtectControlGroups=yes
+ProtectClock=yes
+RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
+RestrictNamespaces=yes
+RestrictRealtime=yes
+RestrictSUIDSGID=yes
+LockPersonality=yes
+SystemCallArchitectures=native
+
+[Install]
+WantedBy=multi-user.target
+"""
+_DEPENDENCIES = """\
+#!/bin/sh
+# Written by Pacekeeper. What agents need is said in drop-ins for this target, which count only where it has a file.
+# One that a package or an administrator has goes before this one. Source: systemd.generator(7).
+printf '[Unit]\\nDescription=What resource agents need\\n' >"$3/resource-agents-deps.target"
+"""
+_RESTARTS = """\
+# Restarting the cluster moves all services of this node away: that is for people to decide.
+$nrconf{override_rc}{qr(^heartbeat)} = 0;
+# So does a restart of these. Services that were taken over from Pacemaker still run in its unit.
+$nrconf{override_rc}{qr(^(pacemaker|corosync|sbd)\\.service)} = 0;
+"""
+
+
+def settings(programs: Path) -> dict[Path, str]:
+    """What an administrator may change, below /etc; `programs`: where our commands lie."""
+    return {
+        # read before a `heartbeat` in the same directory
+        Path("/etc/logrotate.d/ha-pacekeeper"): _ROTATION.format(programs=programs),
+        Path("/etc/needrestart/conf.d/pacekeeper.conf"): _RESTARTS,
+    }
+
+
+def units(directory: Path, programs: Path) -> dict[Path, str]:
+    """Those of an arbiter, of the web console and for what agents need, and what keeps Pacemaker from starting.
+
+    `node_unit` has a node's own.
+    """
+    return {
+        directory / "pacemaker.service.d/pacekeeper.conf": _PACEMAKER,
+        directory / "heartbeat-arbiter.service": unit("heartbeat-arbiter.service", programs),
+        directory / CONSOLE: _CONSOLE.format(programs=programs, options=CONSOLE_OPTIONS),
+        directory.with_name("system-generators") / "pacekeeper": _DEPENDENCIES,
+    }
+
+
+def unit(name: str, programs: Path) -> str:
+    """A unit that runs our `heartbeat`."""
+    text = (Path(heartbeat.__file__).parent / name).read_text(encoding="utf-8")
+    return text.replace(_ANY, f"{programs}/heartbeat")
+
+
+def write(path: Path, text: str) -> bool:
+    """Returns whether it was not there like this; another text is kept beside it."""
+    if path.exists():
+        if path.read_text(encoding="utf-8", errors="replace") == text:
+            return False
+        path.replace(f"{path}~")
+    make_directory(path.parent, 0o755)
+    path.write_text(text, encoding="utf-8")
+    path.chmod(mode_of(text))
+    return True
+
+
+def mode_of(text: str) -> int:
+    """That of a file with this text."""
+    return 0o755 if text.startswith("#!") else 0o644

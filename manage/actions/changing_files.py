@@ -1,0 +1,30 @@
+"""Changing a text file on several nodes: what each has of its own in it stays."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from manage.actions.other_nodes import put_file, run_on, why
+
+_TIMEOUT_S = 60.0
+_READ = 'stat -c %a "$1" && cat "$1"'
+
+
+def change_file(nodes: Sequence[str], path: str, change: Callable[[str], str]) -> dict[str, str]:
+    """Let `change` make the new text of the one that is there. Returns what went wrong, by node."""
+    problems = {}
+    for ran in run_on(nodes, ["sh", "-c", _READ, "sh", path], _TIMEOUT_S):
+        if ran.code:
+            problems[ran.node] = why(ran)
+            continue
+        mode, _, text = ran.out.partition("\n")
+        changed = change(text)
+        if changed == text:
+            continue
+        if "\ufffd" in text:
+            problems[ran.node] = f"{path} has characters that are not UTF-8"
+            continue
+        written = put_file([ran.node], path, changed.encode(), int(mode, 8), _TIMEOUT_S)[0]
+        if written.code:
+            problems[ran.node] = why(written)
+    return problems

@@ -1,0 +1,76 @@
+"""Fail counts of resources, as node attributes `fail-count-RSC#OPERATION_INTERVAL`."""
+
+from __future__ import annotations
+
+from cib.document import Document
+from cib.tree.xml import children, descendants
+from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, failures_of
+from cib.values.scalars import ValueFormatError, parse_interval_ms
+from crmd.client import ClientError
+from ipc import exit_codes
+from manage.actions.editing import ActionError, read_copy
+from manage.actions.nodes import change_attribute, node_element
+from manage.backend import Backend, BackendError
+
+
+def failcounts_of(data: Document | bytes, resource: str = "", node: str = "") -> list[tuple[str, str, str]]:
+    """(node, attribute, value) for every count of the resource (on the node, where one is named)."""
+    found = []
+    for section in children(Document.of(data).root):
+        if section.tag != "status":
+            continue
+        for state in children(section):
+            if node and state.get("uname") != node:
+                continue
+            for pair in descendants(state):
+                name = pair.get("name", "")
+                if pair.tag == "nvpair" and name.startswith("fail-count-"):
+                    subject = name.removeprefix("fail-count-").partition("#")[0]
+                    if not resource or subject == resource or subject.partition(":")[0] == resource:
+                        found.append((state.get("uname", ""), name, pair.get("value", "")))
+    return found
+
+
+def set_failcount(backend: Backend, resource: str, node: str, value: str, operation: list[str]) -> None:
+    """Let the failures of a resource on a node count for so much: of the operation (and interval) named, else of all.
+
+    Raises ActionError.
+    """
+    if not (value.isdigit() or value == "INFINITY"):
+        raise ActionError(exit_codes.INVALID_PARAMETER, f"'{value}' is not a count: expected a number or INFINITY")
+    task = operation[0] if operation else ""
+    interval_ms = _interval_ms(operation[1]) if len(operation) > 1 else -1
+    node = node_element(read_copy(backend), node).get("uname", "")
+    counts = [name for _, name, _ in failcounts_of(backend.parsed(), "", node)]
+    counted = failures_of(counts, resource, task, interval_ms)
+    if value.strip("0"):
+        name = f"{FAIL_COUNT}{resource}#{task or 'start'}_{max(interval_ms, 0)}"
+        name, counted = (counted[0], counted[1:]) if counted else (name, ())
+        change_attribute(backend, node, name, value, "reboot")
+    for name in counted:
+        _forget(backend, node, name)
+
+
+def _interval_ms(text: str) -> int:
+    try:
+        return parse_interval_ms(text)
+    except ValueFormatError as error:
+        text = f"'{text}' is not the interval of an operation: expected {error.expected}"
+        raise ActionError(exit_codes.INVALID_PARAMETER, text) from None
+
+
+def _forget(backend: Backend, node: str, name: str) -> None:
+    change_attribute(backend, node, name, None, "reboot")
+    change_attribute(backend, node, name.replace(FAIL_COUNT, LAST_FAILURE, 1), None, "reboot")
+
+
+def delete_failcount(backend: Backend, resource: str, node: str, operation: str = "", interval_ms: int = -1) -> None:
+    """Forget failures: on the live cluster by a cleanup, in a file by removing the attributes."""
+    if backend.live:
+        try:
+            backend.client().cleanup(resource, node, operation, interval_ms)
+        except ClientError as error:
+            raise BackendError(error.rc, error.text, error.details) from error
+        return
+    for where, name, _ in failcounts_of(backend.parsed(), resource, node):
+        _forget(backend, where, name)

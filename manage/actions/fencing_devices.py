@@ -1,0 +1,144 @@
+"""Fencing devices made of an agent and a few answers, and asked by this node before they are configured."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping, Sequence
+
+from msgspec import Struct
+
+from ipc.units import Milliseconds, WallSeconds
+from manage.agents.metadata import AgentMetadata, AgentParameter, ask_fence_agent
+from manage.configuration.agents_check import GIVEN_BY_THE_CLUSTER, belongs_to_one_machine
+from manage.ground.errors import did_you_mean
+from manage.language.words import quote
+from stonith.checkup import Checkup
+from stonith.device import Device, is_same_node
+from stonith.events import AgentRan, DevicesChanged
+from stonith.messages import DeviceAnswer
+
+USUAL = ("ip", "username", "password")
+"""Asked for where an agent takes them, though hardly one says that it needs them."""
+PLUG = "plug"
+MONITOR = "op monitor interval=5min timeout=60s"
+
+
+class WrongValue(ValueError):
+    """A word that says nothing about a device."""
+
+
+class Given(Struct):
+    """What was said: for all nodes, and for one."""
+
+    common: dict[str, str]
+    own: dict[str, dict[str, str]]
+    """By node."""
+
+    def value(self, node: str, name: str) -> str:
+        """What holds for a node; empty: nothing was said."""
+        return self.own.get(node, {}).get(name) or self.common.get(name, "")
+
+
+def parse(words: Sequence[str], nodes: Sequence[str], metadata: AgentMetadata) -> Given:
+    """Read `NAME=VALUE` and `NODE:NAME=VALUE`. Raises WrongValue."""
+    known = [parameter.name for parameter in metadata.parameters]
+    given = Given({}, {})
+    for word in words:
+        name, equals, value = word.partition("=")
+        node, colon, own = name.rpartition(":")
+        if not equals:
+            raise WrongValue(f"'{word}': expected NAME=VALUE, or NODE:NAME=VALUE for one node")
+        if own not in known and not own.startswith("pcmk_"):
+            raise WrongValue(f"'{own}': {metadata.name} has no such parameter{did_you_mean(own, known)}")
+        if not colon:
+            given.common[own] = value
+            continue
+        found = next((each for each in nodes if is_same_node(each, node)), None)
+        if found is None:
+            raise WrongValue(f"'{word}': there is no node '{node}'{did_you_mean(node, list(nodes))}")
+        given.own.setdefault(found, {})[own] = value
+    return given
+
+
+class OpenParameter(Struct, frozen=True):
+    """Something that nobody has said yet. `node`: for which one; empty: for all."""
+
+    name: str
+    node: str
+    text: str
+    required: bool
+
+
+def questions(metadata: AgentMetadata, nodes: Sequence[str], given: Given) -> list[OpenParameter]:
+    """What is still to be said, in the order in which a person knows it."""
+    own_address = belongs_to_one_machine(metadata)
+    found: list[OpenParameter] = []
+    for parameter in sorted(metadata.parameters, key=_rank):
+        needed = parameter.required and parameter.name not in GIVEN_BY_THE_CLUSTER
+        if parameter.deprecated or not (needed or parameter.name in USUAL):
+            continue
+        about = parameter.short or parameter.name
+        if own_address and parameter.name == "ip":
+            found += [
+                OpenParameter("ip", node, f"{about}, of the board of {node}", required=True)
+                for node in nodes
+                if not given.value(node, "ip")
+            ]
+        elif not given.common.get(parameter.name) and not all(given.value(node, parameter.name) for node in nodes):
+            found.append(OpenParameter(parameter.name, "", about, needed))
+    if not own_address and not any(name in given.common for name in ("pcmk_host_map", "pcmk_host_list")):
+        found += [
+            OpenParameter(PLUG, node, f"What the device calls {node} (nothing: {node})", required=False)
+            for node in nodes
+            if any(parameter.name == PLUG for parameter in metadata.parameters) and not given.value(node, PLUG)
+        ]
+    return found
+
+
+def _rank(parameter: AgentParameter) -> int:
+    return USUAL.index(parameter.name) if parameter.name in USUAL else len(USUAL)
+
+
+def devices(agent: str, metadata: AgentMetadata, nodes: Sequence[str], given: Given) -> list[Device]:
+    """One device for each node where each has a board of its own, else one for all."""
+    if belongs_to_one_machine(metadata):
+        return [
+            Device(f"fence-{node}", agent, {**given.common, **given.own.get(node, {}), "pcmk_host_list": node})
+            for node in nodes
+        ]
+    common = {name: value for name, value in given.common.items() if name != PLUG}
+    plugs = {node: given.own.get(node, {}).get(PLUG, "") or node for node in nodes}
+    if not {"pcmk_host_map", "pcmk_host_list"} & set(common):
+        named = any(plug != node for node, plug in plugs.items())
+        common |= (
+            {"pcmk_host_map": ";".join(f"{node}:{plug}" for node, plug in plugs.items())}
+            if named
+            else {"pcmk_host_list": " ".join(nodes)}
+        )
+    return [Device("fencing", agent, common)]
+
+
+def try_out(made: Sequence[Device], nodes: Sequence[str]) -> list[DeviceAnswer]:
+    """Ask the devices from here, as the cluster will: whether they are there, and how each node is."""
+
+    def now() -> Milliseconds:
+        return Milliseconds(int(time.monotonic() * 1000))
+
+    checkup = Checkup(DevicesChanged(tuple(made)), "", nodes, ())
+    orders = checkup.begin(now())
+    while orders:
+        order = orders.pop(0)
+        said = ask_fence_agent(order.agent, order.action, order.parameters)
+        ended = AgentRan(order.run, said.code, said.out, said.err or said.reason, WallSeconds(0))
+        orders += checkup.ran(ended, now())
+    return list(checkup.answers.values())
+
+
+def lines(made: Sequence[Device]) -> list[str]:
+    """The configuration: the devices, and fencing switched on."""
+    return [*(_line(device.id, device.agent, device.parameters) for device in made), "property stonith-enabled=true"]
+
+
+def _line(name: str, agent: str, parameters: Mapping[str, str]) -> str:
+    given = " ".join(f"{each}={quote(value)}" for each, value in parameters.items() if value)
+    return f"primitive {name} stonith:{agent} params {given} {MONITOR}"

@@ -1,0 +1,123 @@
+"""Asking every fencing device from every member whether it would work, and what it means if one does not."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from cib.configuration import fencing_devices, nodes
+from crmd.client import ClientError
+from crmd.messages import FenceRecord
+from crmd.recorded.fencing_link import devices_of
+from ipc import exit_codes
+from manage.backend import Backend
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from stonith.coverage import of_no_use, out_of_reach, troubles
+from stonith.device import is_same_node
+from stonith.messages import DeviceAnswer
+
+
+class FencingTest(Struct, frozen=True):
+    """What came of it."""
+
+    answers: dict[str, tuple[DeviceAnswer, ...]]
+    """By the member that asked."""
+    unasked: dict[str, str]
+    """Members that could not ask, each with the reason."""
+    out_of_reach: list[str]
+    """Nodes that nothing can fence."""
+    of_no_use: list[str]
+    """Devices that answer, and reach no node."""
+    stopped: list[str]
+    """Devices that are not used, since their target-role is Stopped."""
+
+    @property
+    def failed(self) -> int:
+        """How many answers are bad."""
+        return sum(not answer.ok for told in self.answers.values() for answer in told)
+
+    @property
+    def bad_answers(self) -> list[str]:
+        """A sentence for each thing that is wrong with a device, wherever it was noticed."""
+        return [trouble.sentence for trouble in troubles(self.answers)]
+
+    @property
+    def consequences(self) -> list[str]:
+        """What the answers mean for the cluster, the worst first."""
+        told = [f"nothing can fence {node}: when it is lost, its services stay down" for node in self.out_of_reach]
+        return told + [
+            f"fencing device {device} answers, and reaches no node: pcmk_host_list or pcmk_host_map has to name one"
+            for device in self.of_no_use
+        ]
+
+    @property
+    def is_good(self) -> bool:
+        """Whether every node could be fenced by all that is configured for it."""
+        return not (self.failed or self.unasked or self.out_of_reach or self.of_no_use)
+
+
+def ask_all_devices(
+    backend: Backend, tell: Callable[[str], None] = lambda member: None, *, last: bool = False
+) -> FencingTest:
+    """Let one member after the other ask its devices, since most take one session at a time. `tell` hears who asks.
+
+    `last`: ask no device; what came of it the last time. Raises BackendError, and Failure where there is no device.
+    """
+    client = backend.client()
+    document = backend.parsed()
+    configured = devices_of(document, concurrent=True)
+    used = {device.id for device in configured.devices}
+    stopped = [device.id for device in fencing_devices(document) if device.id not in used]
+    if not used:
+        more = f": {', '.join(stopped)} is stopped" if stopped else ""
+        raise Failure(
+            exit_codes.CONFIG, f"no fencing device is in use{more}: when a node is lost, nothing is recovered"
+        )
+    answers: dict[str, tuple[DeviceAnswer, ...]] = {}
+    unasked: dict[str, str] = {}
+    fenced = [each for each in client.fence_history() if each.state.succeeded] if last else []
+    for member in client.state().members:
+        tell(member)
+        try:
+            checked = client.check_fencing(member, last=last)
+        except ClientError as error:
+            unasked[member] = error.text
+        else:
+            if checked.checked_at:
+                told = (answer for answer in checked.answers if answer.device in used)
+                answers[member] = tuple(_put_right(answer, checked.checked_at, fenced) for answer in told)
+    names = [node.uname for node in nodes(document) if node.kind == "member"]
+    unreached = out_of_reach(names, configured.levels, answers)
+    return FencingTest(answers, unasked, unreached, of_no_use(names, answers), stopped)
+
+
+def _put_right(answer: DeviceAnswer, asked_at: int, fenced: list[FenceRecord]) -> DeviceAnswer:
+    """A device that has fenced since it gave a bad answer works."""
+    works = any(
+        each.completed_at > asked_at
+        and answer.device in each.device.split(",")
+        and (not answer.target or is_same_node(each.target, answer.target))
+        for each in fenced
+    )
+    return replace(answer, ok=True) if works else answer
+
+
+def last_test(backend: Backend) -> FencingTest | None:
+    """What the last test found, be it the daily one; None where there was none that could be told of."""
+    try:
+        found = ask_all_devices(backend, last=True)
+    except Failure:
+        return None
+    return found if found.answers else None
+
+
+def known_node(backend: Backend, name: str) -> str:
+    """A node as the configuration spells it. Raises Failure where there is none of that name."""
+    known = [node.uname for node in nodes(backend.parsed()) if node.kind == "member"]
+    found = next((each for each in known if is_same_node(each, name)), None)
+    if found is None:
+        raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}'{did_you_mean(name, known)}")
+    return found

@@ -1,0 +1,73 @@
+"""Forgetting the failures of a resource, on the running cluster and in the status that a file has."""
+
+from __future__ import annotations
+
+from cib.patches.diff import compare
+from cib.patches.patch import Patch
+from cib.requests import Request
+from cib.tree.xml import Element, clone, descendants, parent_of
+from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, base_name
+from crmd.client import ClientError
+from manage.actions.editing import read_copy
+from manage.actions.leftovers import check_resource
+from manage.backend import Backend, BackendError
+from manage.status.reader import read_status
+
+_FAILURE = "_last_failure_0"
+"""How the id of the entry ends that keeps a failure."""
+
+
+def forget_failures(backend: Backend, resource: str, node: str = "") -> None:
+    """Let the failures of a resource (on one node, else on all) count no more. Raises ActionError, BackendError.
+
+    A running cluster then looks anew where it runs; it waits for what is under way there. In a file the status is as if
+    what failed had not been tried.
+    """
+    copy = read_copy(backend)
+    check_resource(copy, resource)
+    if not backend.live:
+        _forget_in_status(backend, copy.cib, resource, node)
+        return
+    under_way = read_status(backend.parsed()).under_way
+    try:
+        backend.client().cleanup(resource, node, limit_ms=max((each.limit_ms for each in under_way), default=0))
+    except ClientError as error:
+        raise BackendError(error.rc, error.text, error.details) from error
+
+
+def _forget_in_status(backend: Backend, cib: Element, resource: str, node: str) -> None:
+    after = clone(cib)
+    element = next((each for each in descendants(after) if each.get("id") == resource), None)
+    inside = {each.get("id", "") for each in descendants(element)} if element is not None else set()
+    names = {*inside, resource}
+    for state in [each for each in descendants(after) if each.tag == "node_state"]:
+        if node in ("", state.get("uname")):
+            for each in [*_counts(state, names), *_failed(state, names)]:
+                holder = parent_of(each)
+                assert holder is not None
+                holder.remove(each)
+    changes = compare(cib, after)
+    if changes:
+        backend.apply([Request(op="patch", xml=Patch(changes=changes).to_xml())])
+
+
+def _counts(state: Element, names: set[str]) -> list[Element]:
+    """The attributes that count the failures of these resources on a node."""
+    return [
+        each
+        for each in descendants(state)
+        if each.tag == "nvpair"
+        and each.get("name", "").startswith((FAIL_COUNT, LAST_FAILURE))
+        and base_name(each.get("name", "").partition("#")[0].split("-", 2)[2]) in names
+    ]
+
+
+def _failed(state: Element, names: set[str]) -> list[Element]:
+    """The failures that the histories of these resources have, each with the entry of the same operation."""
+    found = []
+    for history in descendants(state):
+        if history.tag == "lrm_resource" and base_name(history.get("id", "")) in names:
+            entries = [each for each in descendants(history) if each.tag == "lrm_rsc_op"]
+            calls = {each.get("call-id") for each in entries if each.get("id", "").endswith(_FAILURE)}
+            found += [each for each in entries if each.get("call-id") in calls]
+    return found

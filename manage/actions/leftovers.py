@@ -1,0 +1,63 @@
+"""What the status still keeps under the name of a resource or node that the configuration has no more."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from cib.tree.xml import Element, children, descendants
+from cib.values.attribute_names import PROMOTION_SCORE, FailureName, base_name
+from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.nodes import forget_node_status, node_element, remove_node
+from manage.actions.parameters import find_resource
+from manage.backend import Backend
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import did_you_mean
+
+
+def check_resource(copy: WorkingCopy, name: str) -> None:
+    """Accept a resource that is configured, or that the status still knows. Raises ActionError."""
+    try:
+        find_resource(copy, name)
+    except ActionError as error:
+        left = resources_left(copy)
+        if base_name(name) not in left:
+            hint = "" if "did you mean" in error.text else did_you_mean(name, sorted(left))
+            raise ActionError(error.rc, error.text + hint) from None
+
+
+def resources_left(copy: WorkingCopy) -> set[str]:
+    """The resources that the status knows, by their names without the numbers of instances."""
+    return {base_name(each) for state in _states(copy) for each in _resources_in(state)}
+
+
+def remove_node_everywhere(backend: Backend, name: str, force: bool = False) -> None:
+    """Take a node out of the configuration and the status, or only out of the one that has it. Raises ActionError."""
+    copy = read_copy(backend)
+    left = any(name in (state.get("uname"), state.get("id")) for state in _states(copy))
+    try:
+        identifier = node_element(copy, name).get("uname", "")
+        edit(backend, partial(remove_node, name=name), force)
+    except ActionError:
+        if not left:
+            raise
+        identifier = name
+    forget_node_status(backend, identifier, identifier)
+
+
+def _states(copy: WorkingCopy) -> list[Element]:
+    sections = [section for section in children(copy.cib) if section.tag == "status"]
+    return [state for section in sections for state in children(section) if state.tag == "node_state"]
+
+
+def _resources_in(state: Element) -> list[str]:
+    """The names that histories, fail counts and promotion scores are kept under."""
+    found: list[str] = []
+    for each in descendants(state):
+        name = each.get("name", "")
+        if each.tag == "lrm_resource":
+            found.append(each.get("id", ""))
+        elif each.tag == "nvpair" and (failure := FailureName.parse(name)) is not None:
+            found.append(failure.resource)
+        elif each.tag == "nvpair" and name.startswith(PROMOTION_SCORE):
+            found.append(name.removeprefix(PROMOTION_SCORE))
+    return found

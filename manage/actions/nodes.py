@@ -1,0 +1,190 @@
+"""Nodes: their attributes (kept or until the next boot), standby, maintenance, adding and removing."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+from cib.configuration import LAST_NODE_ID, node_number
+from cib.requests import Request
+from cib.status import delete_foreign_attribute, set_transient_attribute
+from cib.tree.xml import Element, children, descendants, new_element, to_line
+from crmd.client import ClientError
+from ipc import exit_codes
+from manage.actions.editing import ActionError, edit, read_copy
+from manage.backend import Backend, BackendError
+from manage.configuration.sections import section_for
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import did_you_mean
+
+Lifetime = Literal["forever", "reboot"]
+
+
+class AttributePlace(Struct, frozen=True):
+    """Where an attribute is: the ids of pair and set, and its value."""
+
+    value: str
+    pair_id: str
+    set_id: str
+
+
+def node_element(copy: WorkingCopy, name: str) -> Element:
+    """The node of that name or id. Raises ActionError."""
+    if (element := copy.find_node(name)) is not None:
+        return element
+    near = did_you_mean(name, copy.node_names()) or f"; nodes: {', '.join(copy.node_names()) or 'none'}"
+    raise ActionError(exit_codes.NO_SUCH, f"node '{name}' is not known{near}")
+
+
+def _status_element(cib: Element, node: Element) -> Element | None:
+    for section in children(cib):
+        if section.tag == "status":
+            for state in children(section):
+                if state.get("id") == node.get("id") or state.get("uname") == node.get("uname"):
+                    return state
+    return None
+
+
+def find_attribute(
+    copy: WorkingCopy, node: Element, name: str, lifetime: Lifetime, tag: str = "instance_attributes"
+) -> AttributePlace | None:
+    """An attribute of a node in its configuration or in its status; None where it has none."""
+    holders = [node]
+    if lifetime == "reboot":
+        state = _status_element(copy.cib, node)
+        holders = [] if state is None else [e for e in children(state) if e.tag == "transient_attributes"]
+    for content in (content for holder in holders for content in children(holder)):
+        if content.tag == tag:
+            for pair in children(content):
+                if pair.get("name") == name:
+                    return AttributePlace(pair.get("value", ""), pair.get("id", ""), content.get("id", ""))
+    return None
+
+
+def set_attribute(
+    copy: WorkingCopy, node: Element, name: str, value: str, tag: str = "instance_attributes", set_name: str = ""
+) -> AttributePlace:
+    """Set an attribute in the node's configuration, where it is or in the set `nodes-<id>`."""
+    for known in children(node):
+        if known.tag == tag:
+            for pair in children(known):
+                if pair.get("name") == name and (not set_name or known.get("id") == set_name):
+                    copy.document.set_attribute(pair, "value", value)
+                    return AttributePlace(value, pair.get("id", ""), known.get("id", ""))
+    set_id = set_name or (f"nodes-{node.get('id')}" + ("-utilization" if tag == "utilization" else ""))
+    content = next((e for e in children(node) if e.get("id") == set_id), None)
+    if content is None:
+        content = copy.document.add(node, tag, {"id": set_id})
+    pair_id = f"{set_id}-{name}".replace("#", ".")
+    copy.document.add(content, "nvpair", {"id": pair_id, "name": name, "value": value})
+    return AttributePlace(value, pair_id, set_id)
+
+
+def delete_attribute(
+    copy: WorkingCopy, node: Element, name: str, tag: str = "instance_attributes"
+) -> AttributePlace | None:
+    """Remove an attribute from the node's configuration; None when it is not there."""
+    for content in children(node):
+        if content.tag == tag:
+            for pair in children(content):
+                if pair.get("name") == name:
+                    copy.document.remove(pair)
+                    return AttributePlace(pair.get("value", ""), pair.get("id", ""), content.get("id", ""))
+    return None
+
+
+def change_attribute(
+    backend: Backend, node: str, name: str, value: str | None, lifetime: Lifetime, set_name: str = ""
+) -> None:
+    """Set an attribute of a node, or with None remove it. Raises ActionError, BackendError."""
+    if backend.live:
+        try:
+            backend.client().update_attribute(name, value, node=node, lifetime=lifetime, set_name=set_name)
+        except ClientError as error:
+            raise BackendError(error.rc, error.text, error.details) from error
+        return
+    if lifetime == "reboot":
+        _change_status_attribute(backend, node, name, value)
+        return
+
+    def change(copy: WorkingCopy) -> None:
+        element = node_element(copy, node)
+        if value is None:
+            delete_attribute(copy, element, name)
+        else:
+            set_attribute(copy, element, name, value, set_name=set_name)
+
+    edit(backend, change)
+
+
+def _change_status_attribute(backend: Backend, node: str, name: str, value: str | None) -> None:
+    """In a file: write the attribute into the node's status, as the attribute manager would."""
+    copy = read_copy(backend)
+    element = node_element(copy, node)
+    identifier, uname = element.get("id", ""), element.get("uname", "")
+    there = find_attribute(copy, element, name, "reboot")
+    if value is not None and there is not None and there.pair_id:
+        pair = to_line(new_element("nvpair", {"id": there.pair_id, "value": value})).encode()
+        backend.apply([Request(op="modify", xpath=f"/cib/status/node_state[@id='{identifier}']", xml=pair)])
+        return
+    requests = [delete_foreign_attribute(identifier, name)]
+    if value is not None:
+        state = to_line(new_element("node_state", {"id": identifier, "uname": uname})).encode()
+        requests.append(Request(op="modify", section="status", xml=state, allow_create=True))
+        requests.append(set_transient_attribute(identifier, name, value))
+    backend.apply(requests)
+
+
+def add_node(copy: WorkingCopy, name: str) -> None:
+    """Give a new node a vote: it may join once it is in the list. Raises ActionError."""
+    if name in copy.node_names():
+        raise ActionError(exit_codes.EXISTS, f"node '{name}' is in the configuration already")
+    copy.document.add(section_for(copy.document, "node"), "node", {"id": _new_id(copy, name), "uname": name})
+
+
+def _new_id(copy: WorkingCopy, name: str) -> str:
+    """What the status calls the node already; else the next number, in a cluster that gives numbers."""
+    states = [state for section in children(copy.cib) if section.tag == "status" for state in children(section)]
+    known = next((state.get("id", "") for state in states if state.get("uname") == name), "")
+    if known:
+        return known
+    listed = [element for element in copy.objects() if element.tag == "node"]
+    options = [element for element in descendants(copy.root) if element.get("name") == LAST_NODE_ID]
+    if not options:
+        return name
+    numbers = [element.get("id", "") for element in (*states, *listed)] + [pair.get("value", "") for pair in options]
+    return str(max(node_number(text) for text in numbers) + 1)
+
+
+def remove_node(copy: WorkingCopy, name: str) -> None:
+    """Take a node's vote away. Raises ActionError."""
+    copy.document.remove(node_element(copy, name))
+
+
+def forget_node_status(backend: Backend, identifier: str, name: str) -> None:
+    """Remove what the status keeps of a node."""
+    backend.apply([Request(op="delete", xpath=f"/cib/status/node_state[@uname='{name}']", multiple=True)])
+
+
+def standby_value(copy: WorkingCopy, node: Element) -> tuple[str, Lifetime] | None:
+    """The node's standby attribute and where it is; the one until the next boot goes first."""
+    lifetimes: tuple[Lifetime, ...] = ("reboot", "forever")
+    for lifetime in lifetimes:
+        place = find_attribute(copy, node, "standby", lifetime)
+        if place is not None:
+            return place.value, lifetime
+    return None
+
+
+def end_standby(backend: Backend, name: str) -> bool:
+    """Let a node run resources again, whatever kept it in standby. Returns whether anything did. Raises ActionError."""
+    copy = read_copy(backend)
+    node = node_element(copy, name)
+    was = standby_value(copy, node) is not None
+    lifetimes: tuple[Lifetime, ...] = ("reboot", "forever")
+    for lifetime in lifetimes:
+        place = find_attribute(copy, node, "standby", lifetime)
+        if place is not None and place.value != "off":
+            change_attribute(backend, name, "standby", None if lifetime == "reboot" else "off", lifetime)
+    return was

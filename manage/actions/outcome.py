@@ -1,0 +1,80 @@
+"""What has come of an order: what failed, what was fenced for it, and where each service that it touched is now."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection
+
+from msgspec import Struct
+
+from manage.backend import Backend
+from manage.status.live_parts import live_parts
+from manage.status.model import FailureView
+from manage.status.served import read_served
+from manage.status.service_words import headline
+from pengine.explain.service_values import Service, failure_words
+
+SERVICES_MAX = 20
+"""Of those that are as they should be; more are counted."""
+
+
+class Before(Struct, frozen=True):
+    """The cluster when the order was given. It is read only when there is something to compare it with."""
+
+    data: bytes
+    at: int
+
+    @classmethod
+    def now(cls, backend: Backend) -> Before:
+        """Raises BackendError."""
+        return cls(backend.read(), int(time.time()))
+
+
+class ChangeOutcome(Struct, frozen=True):
+    """Sentences."""
+
+    mishaps: list[str]
+    """Nothing foretells these: operations that failed, nodes that were fenced, and what was to run and does not."""
+    unserved: list[str]
+    """Services that were served, or off, and are neither now; that may have been foretold."""
+    others: list[str]
+
+
+def outcome(backend: Backend, before: Before, promised: Collection[str] = ()) -> ChangeOutcome:
+    """What is other than before. `promised`: primitives that were foretold to run. Raises BackendError, CibError."""
+    then, now = read_served(before.data, before.at), read_served(backend.parsed())
+    live = live_parts(backend)
+    known = {(each.node, each.key, each.call) for each in then.failures}
+    failed = [each for each in now.failures if (each.node, each.key, each.call) not in known]
+    fencings = [each for each in live.fencing if each.why and each.asked >= before.at] if live is not None else []
+    lost = {each.name for each in then.nodes if each.unclean}
+    fencings = [each for each in fencings if each.target not in lost]
+    mishaps = [_in_words(each) for each in failed if not each.interval_ms]
+    mishaps += (f"{each.target} {each.state.verb} fenced: {each.why}" for each in reversed(fencings))
+    earlier = {each.name: _gist(each) for each in then.services}
+    touched = {each.resource.partition(":")[0] for each in failed}
+    broken = [each for each in now.services if any(part.name in promised and not part.nodes for part in each.parts)]
+    broken = [each for each in broken if each.state in ("down", "waits")]
+    mishaps += [headline(each, now.summary.updated) for each in broken]
+    changed = [
+        each
+        for each in now.services
+        if each not in broken
+        and (earlier.get(each.name) != _gist(each) or not touched.isdisjoint(part.name for part in each.parts))
+    ]
+    unserved = [headline(each, now.summary.updated) for each in changed if each.state in ("down", "waits")]
+    others = [headline(each, now.summary.updated) for each in changed if each.state not in ("down", "waits")]
+    if len(others) > SERVICES_MAX:
+        others[SERVICES_MAX:] = [f"{len(others) - SERVICES_MAX} more services have changed: 'crm status services'"]
+    noticed = [_in_words(each) for each in failed if each.interval_ms]
+    return ChangeOutcome(list(dict.fromkeys(mishaps)), [*noticed, *unserved], others)
+
+
+def _in_words(failure: FailureView) -> str:
+    task = "probe" if (failure.task, failure.interval_ms) == ("monitor", 0) else failure.task
+    said = failure_words(failure.reason, failure.rc, failure.status_code)
+    return f"{task} of {failure.resource} failed on {failure.node}: {said}"
+
+
+def _gist(service: Service) -> tuple[str, str]:
+    return service.state, service.text

@@ -1,0 +1,153 @@
+"""Parameters, meta attributes and utilization of a resource: reading, setting, deleting one value."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from msgspec import Struct
+
+from cib.tree.xml import Element, children, descendants
+from ipc import exit_codes
+from manage.actions.editing import ActionError
+from manage.configuration.deciding import going_before, has_rule, in_order
+from manage.configuration.sections import RESOURCES
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import did_you_mean
+
+SET_TAGS = ("instance_attributes", "meta_attributes", "utilization")
+
+
+class Written(Struct, frozen=True):
+    """What was set or deleted: the pair's id, its set's id, and whether the set was made."""
+
+    resource: str
+    name: str
+    value: str
+    pair_id: str
+    set_id: str
+    made: bool
+
+
+def find_resource(copy: WorkingCopy, name: str) -> Element:
+    """The resource of that id; `rsc:0` means the instance's resource. Raises ActionError."""
+    element = copy.find(name)
+    if element is None:
+        element = copy.find(name.partition(":")[0])
+    if element is None or element.tag not in (*RESOURCES, "template"):
+        known = copy.names(*RESOURCES)
+        raise ActionError(exit_codes.NO_SUCH, f"resource '{name}' does not exist{did_you_mean(name, known)}")
+    return element
+
+
+def found_resource(copy: WorkingCopy, name: str) -> Element:
+    """As find_resource, with the words of the tools. Raises ActionError."""
+    try:
+        return find_resource(copy, name)
+    except ActionError as error:
+        raise ActionError(exit_codes.NO_SUCH, f"Resource '{name}' not found ({error.text})") from None
+
+
+def _pairs(element: Element, tag: str, name: str, set_id: str, pair_id: str) -> list[tuple[Element, Element]]:
+    """Set and pair of every value of that name in the resource's own sets; empty ids match all. What counts is first.
+
+    Sets with a rule come last, since they hold only sometimes: they are meant where there is nothing else, or by id.
+    """
+    found = [
+        (content, pair)
+        for content in in_order(element, tag)
+        if set_id in ("", content.get("id"))
+        for pair in children(content)
+        if pair.tag == "nvpair" and pair.get("name") == name and pair_id in ("", pair.get("id"))
+    ]
+    return sorted(found, key=lambda each: has_rule(each[0]))
+
+
+def _meant(element: Element, tag: str, name: str, set_id: str, pair_id: str) -> list[tuple[Element, Element]]:
+    """Those of `_pairs` that a change is about: all that hold always, else the first one."""
+    found = _pairs(element, tag, name, set_id, pair_id)
+    return [each for each in found if not has_rule(each[0])] or found[:1]
+
+
+def get_parameter(element: Element, tag: str, name: str, set_id: str = "", pair_id: str = "") -> str | None:
+    """The value of that name that counts in the resource's own sets; with ids only that set's, only that pair."""
+    found = _pairs(element, tag, name, set_id, pair_id)
+    return found[0][1].get("value", "") if found else None
+
+
+def set_parameter(
+    copy: WorkingCopy,
+    element: Element,
+    tag: str,
+    name: str,
+    value: str,
+    set_id: str = "",
+    pair_id: str = "",
+    *,
+    join: bool = False,
+) -> Written:
+    """Set a value wherever it is, else add it. `join` adds to an existing set, else the standard set is used.
+
+    The standard set is `<resource>-<kind>`, as the tools make it. `set_id` and `pair_id` say which set and which pair
+    is meant, and what they are called where they are made.
+    """
+    resource = element.get("id", "")
+    meant = _meant(element, tag, name, set_id, pair_id)
+    for _, pair in meant:
+        copy.document.set_attribute(pair, "value", value)
+    if meant:
+        content, pair = meant[0]
+        return Written(resource, name, value, pair.get("id", ""), content.get("id", ""), made=False)
+    standard = set_id or f"{resource}-{tag}"
+    sets = [child for child in children(element) if child.tag == tag]
+    wanted = next((content for content in sets if content.get("id") == standard or (join and _joinable(content))), None)
+    if wanted is None:
+        wanted = copy.document.add(element, tag, {"id": copy.free_id(standard)})
+    made_in = wanted.get("id", "")
+    identifier = copy.free_id(pair_id or f"{made_in}-{name}")
+    copy.document.add(wanted, "nvpair", {"id": identifier, "name": name, "value": value})
+    return Written(resource, name, value, identifier, made_in, made=True)
+
+
+def _joinable(content: Element) -> bool:
+    return "id-ref" not in content.attrib and not has_rule(content)
+
+
+def delete_parameter(
+    copy: WorkingCopy, element: Element, tag: str, name: str, set_id: str = "", pair_id: str = ""
+) -> Written | None:
+    """Remove a value wherever it is; None when it is not there."""
+    meant = _meant(element, tag, name, set_id, pair_id)
+    for _, pair in meant:
+        copy.document.remove(pair)
+    if not meant:
+        return None
+    content, pair = meant[0]
+    return Written(
+        element.get("id", ""), name, pair.get("value", ""), pair.get("id", ""), content.get("id", ""), made=False
+    )
+
+
+def set_meta_of(
+    copy: WorkingCopy, name: str, attribute: str, value: str, may_remove: Callable[[str], bool] = lambda what: True
+) -> list[str]:
+    """Let a resource have a meta attribute, in the set that it has; what contradicts below it is removed.
+
+    `may_remove` is asked about each, as `target-role=Started of 'vip'`. Returns a sentence for each child whose own
+    value was removed or was left, and for each other set that decides.
+    """
+    element = find_resource(copy, name)
+    said: list[str] = []
+    for child in descendants(element):
+        if child is not element and child.tag in RESOURCES:
+            own = get_parameter(child, "meta_attributes", attribute)
+            if own is None or own == value:
+                continue
+            what = f"{attribute}={own} of '{child.get('id')}'"
+            if may_remove(what):
+                delete_parameter(copy, child, "meta_attributes", attribute)
+                said.append(f"{what} was removed: it contradicts '{name}'")
+            else:
+                said.append(f"{what} was left: it goes before what '{name}' has")
+    written = set_parameter(copy, element, "meta_attributes", attribute, value, join=True)
+    assert written.value == value
+    return said + going_before(element, "meta_attributes", attribute, value)

@@ -1,0 +1,171 @@
+"""Stopping resources and starting them again as they were: everywhere, or on one node."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from msgspec import Struct
+
+from ipc import exit_codes
+from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.moving import ban_for_now, lift
+from manage.actions.parameters import delete_parameter, find_resource, get_parameter, set_meta_of, set_parameter
+from manage.actions.roles import left_alone
+from manage.actions.waiting import WAIT_LIMIT_MS, OperationFailed, StillToDo, wait_until_idle
+from manage.backend import Backend
+from manage.configuration.nesting import Nesting
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.activity import active_nodes
+from manage.status.reader import read_status
+
+_META, _ROLE = "meta_attributes", "target-role"
+
+
+class RestartStep(Struct, frozen=True):
+    """A restart has begun to do something with the resources."""
+
+    verb: str
+    """stopping or starting."""
+    resources: tuple[str, ...]
+
+    @property
+    def text(self) -> str:
+        """A line for people."""
+        return f"{self.verb} {', '.join(self.resources)}"
+
+
+class Adjusted(Struct, frozen=True):
+    """Something was changed, or left, besides the resources that were named."""
+
+    text: str
+
+
+Told = RestartStep | Adjusted | StillToDo | OperationFailed
+
+
+def restart(
+    backend: Backend,
+    names: list[str],
+    tell: Callable[[Told], None],
+    *,
+    force: bool = False,
+    may_remove: Callable[[str], bool] = lambda what: True,
+    limit_ms: int = WAIT_LIMIT_MS,
+) -> None:
+    """Stop resources, wait, start them again as they were, wait. `may_remove`: see `set_meta_of`.
+
+    Of an instance (`db:1`) it is that one alone. `limit_ms` is for each wait.
+    Raises ActionError and what `edit` raises. Once they were stopped they are started whatever happens.
+    """
+    backend.client()
+    copy = read_copy(backend)
+    instances = [name for name in names if find_resource(copy, name).get("id") != name]
+    places = {name: where_it_runs(copy, name)[0] for name in instances}
+    if whole := [name for name in names if name not in places]:
+        _restart_whole(backend, whole, tell, force, may_remove, limit_ms)
+    for name, node in places.items():
+        restart_on(backend, name, node, tell, force=force, limit_ms=limit_ms)
+
+
+def where_it_runs(copy: WorkingCopy, name: str, node: str = "") -> list[str]:
+    """The nodes of a resource that is to be restarted. Raises ActionError where there is none, or not that one."""
+    nodes = active_nodes(copy.cib, name)
+    if not nodes or (node and node not in nodes):
+        where = f"on {node}" if node else "anywhere"
+        raise ActionError(exit_codes.NO_SUCH, f"{name} is not running {where} and so cannot be restarted")
+    return nodes
+
+
+def restart_on(
+    backend: Backend,
+    name: str,
+    node: str,
+    tell: Callable[[Told], None],
+    *,
+    force: bool = False,
+    limit_ms: int = WAIT_LIMIT_MS,
+) -> None:
+    """As `restart`, for what runs of a resource on one node: the other instances of a clone go on.
+
+    A clone can only be kept from a node as a whole. Where that stops more than was named, it takes `force`.
+    """
+    backend.client()
+    copy = read_copy(backend)
+    nodes = where_it_runs(copy, name, node)
+    given, name = name, find_resource(copy, name).get("id", "")
+    if given != name and _instances_on(backend, name, node) > 1 and not force:
+        text = f"{given} can only be restarted with the other instances on {node}: name {name} and that node"
+        raise ActionError(exit_codes.UNSAFE, text)
+    if active_nodes(copy.cib, name) == [node]:
+        _restart_whole(backend, [name], tell, force, lambda what: True, limit_ms)
+        return
+    nesting = Nesting.of(copy.root)
+    whole = nesting.outermost(name)
+    if nesting[whole].tag in ("primitive", "group"):
+        raise ActionError(exit_codes.MULTIPLE, f"{name} runs on {', '.join(nodes)}, and is no clone: name no node")
+    if nesting.primitives(name)[0] != nesting.primitives(whole)[0] and not force:
+        text = f"on {node} alone {name} can only be restarted with all of {whole}: name that, or use --force"
+        raise ActionError(exit_codes.UNSAFE, text)
+    for found in left_alone(backend, [whole], node):
+        raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")
+    named = (f"{name} on {node}",)
+    tell(RestartStep("stopping", named))
+    ban = edit(backend, lambda copy: ban_for_now(copy, whole, node), force)
+    try:
+        wait_until_idle(backend, tell, limit_ms)
+        has_stopped = node not in active_nodes(read_copy(backend).cib, name)
+    finally:
+        tell(RestartStep("starting", named))
+        edit(backend, lambda copy: lift(copy, ban), force)
+    wait_until_idle(backend, tell, limit_ms)
+    if not has_stopped:
+        raise ActionError(1, f"'{name}' did not stop on {node}, and so was not restarted: 'crm explain {whole}'")
+
+
+def _instances_on(backend: Backend, name: str, node: str) -> int:
+    """How many instances of a resource in a clone run on a node."""
+    views = (
+        view
+        for top in read_status(backend.parsed()).resources
+        for each in top.children
+        for view in (each, *each.children)
+    )
+    return sum(
+        view.id.partition(":")[0] == name and any(each.name == node for each in view.running_on()) for view in views
+    )
+
+
+def _restart_whole(
+    backend: Backend,
+    names: list[str],
+    tell: Callable[[Told], None],
+    force: bool,
+    may_remove: Callable[[str], bool],
+    limit_ms: int,
+) -> None:
+    for found in left_alone(backend, names):
+        raise ActionError(1, f"'{found.resource}' was not restarted: {found.text}")
+    copy = read_copy(backend)
+    before = {name: get_parameter(find_resource(copy, name), _META, _ROLE) for name in names}
+
+    def stop(copy: WorkingCopy) -> list[str]:
+        return [sentence for name in names for sentence in set_meta_of(copy, name, _ROLE, "Stopped", may_remove)]
+
+    tell(RestartStep("stopping", tuple(names)))
+    for sentence in edit(backend, stop, force):
+        tell(Adjusted(sentence))
+    try:
+        wait_until_idle(backend, tell, limit_ms)
+    finally:
+        tell(RestartStep("starting", tuple(names)))
+        edit(backend, lambda copy: _give_back(copy, before), force)
+    wait_until_idle(backend, tell, limit_ms)
+
+
+def _give_back(copy: WorkingCopy, roles: dict[str, str | None]) -> None:
+    for name, value in roles.items():
+        element = find_resource(copy, name)
+        if value is None:
+            delete_parameter(copy, element, _META, _ROLE)
+        else:
+            set_parameter(copy, element, _META, _ROLE, value, join=True)

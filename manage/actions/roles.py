@@ -1,0 +1,60 @@
+"""What resources are to be, and which of them the cluster does not act on now."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from msgspec import Struct
+
+from manage.actions.editing import ActionError
+from manage.actions.parameters import find_resource, get_parameter, set_meta_of
+from manage.backend import Backend
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.remedy import Remedy, remedy
+from manage.status.activity import status_about
+
+
+def set_promotion(
+    copy: WorkingCopy, name: str, *, promoted: bool, may_remove: Callable[[str], bool] = lambda what: True
+) -> list[str]:
+    """Let a promotable clone have promoted instances, or none. For the rest see `set_meta_of`. Raises ActionError."""
+    element = find_resource(copy, name)
+    promotable = get_parameter(element, "meta_attributes", "promotable") or ""
+    if element.tag != "master" and promotable.lower() not in ("true", "yes", "on", "1", "y"):
+        raise ActionError(1, f"'{name}' is not a promotable clone: only those can be promoted and demoted")
+    return set_meta_of(copy, name, "target-role", "Promoted" if promoted else "Unpromoted", may_remove)
+
+
+class LeftAlone(Struct, frozen=True):
+    """A resource that the cluster does not act on now."""
+
+    resource: str
+    why: str
+    remedy: Remedy
+
+    @property
+    def text(self) -> str:
+        """The reason and how it is ended, as a clause."""
+        return f"{self.why} until {self.remedy}"
+
+
+def left_alone(backend: Backend, names: list[str], on: str = "") -> list[LeftAlone]:
+    """Those of the resources that the cluster does not act on now; with `on`, their parts on that node."""
+    status = status_about(backend.parsed(), names)
+    at_rest = {node.name for node in status.nodes if node.maintenance}
+    views, found = list(status.resources), {}
+    for view in views:  # grows meanwhile
+        views += view.children
+        parts = [part for part in view.primitives() if not on or on in (node.name for node in part.nodes)]
+        if view.id not in names or all(part.managed and not part.maintenance for part in parts):
+            continue
+        if status.summary.maintenance_mode:
+            why, way = "the cluster is in maintenance", remedy("crm maintenance off")
+        elif resting := next((node.name for part in parts for node in part.nodes if node.name in at_rest), ""):
+            why, way = f"its node {resting} is in maintenance", remedy("crm node ready", resting)
+        elif any(part.maintenance for part in parts):
+            why, way = "it is in maintenance", remedy("crm resource maintenance", view.id, "off")
+        else:
+            why, way = "it is unmanaged", remedy("crm resource manage", view.id)
+        found[view.id] = LeftAlone(view.id, why, way)
+    return list(found.values())

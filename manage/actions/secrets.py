@@ -1,0 +1,111 @@
+"""Values of parameters in files of each node, in the place of the CIB: written, removed and compared on all nodes.
+
+Source: Pacemaker's cibsecret, for what is done; where the files are is ours (`ipc.secret_files`).
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from hashlib import sha256
+from typing import TypeVar
+
+from msgspec import Struct
+
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
+from ipc.modes import confine, make_directory
+from ipc.secret_files import NoSecret, read_secret, secret_path
+from manage.actions.other_nodes import NodeResult, is_here, run_on, why
+from manage.ground.failure import Failure
+from manage.ground.whole_files import write_whole
+
+_T = TypeVar("_T")
+_TIMEOUT_S = 30.0
+_WRITE = (
+    'umask 077 && mkdir -p "${1%/*}" && chmod 700 "${1%/*}" "${1%/*/*}" && cat >"$1.new" && chmod 600 "$1.new" && '
+    'mv "$1.new" "$1"'
+)
+_ABSENT = "absent"
+
+
+class Secret(Struct, frozen=True):
+    """A parameter whose value is in files."""
+
+    resource: str
+    name: str
+
+    @property
+    def path(self) -> str:
+        """The file, which is the same on all nodes. Raises Failure."""
+        return str(_told(lambda: secret_path(NodeDirectories.from_environment(), self.resource, self.name)))
+
+    def read(self) -> str:
+        """The value that this node has. Raises Failure."""
+        return _told(lambda: read_secret(NodeDirectories.from_environment(), self.resource, self.name))
+
+    def write(self, value: str, nodes: Sequence[str]) -> list[str]:
+        """Put the value on this node, which must work, and on others; returns where that failed, and why."""
+        path = self.path
+        _make_directory(path)
+        write_whole(path, value.encode(), 0o600)
+        others = [node for node in nodes if not is_here(node)]
+        return _failures(run_on(others, ["sh", "-c", _WRITE, "sh", path], _TIMEOUT_S, value.encode()))
+
+    def remove(self, nodes: Sequence[str]) -> list[str]:
+        """Remove the file everywhere; returns where that failed, and why."""
+        return _failures(run_on(nodes, ["rm", "-f", "--", self.path], _TIMEOUT_S))
+
+    def compare(self, nodes: Sequence[str]) -> dict[str, str]:
+        """What is wrong with the file of each node, measured by this node's; empty where it is the same."""
+        self.read()
+        with open(self.path, "rb") as file:
+            ours = sha256(file.read()).hexdigest()
+        script = f'if [ -e "$1" ]; then sha256sum <"$1"; else echo {_ABSENT}; fi'
+        found = {}
+        others = [node for node in nodes if not is_here(node)]
+        for ran in run_on(others, ["sh", "-c", script, "sh", self.path], _TIMEOUT_S):
+            said = ran.out.split()[:1]
+            if ran.code:
+                found[ran.node] = f"could not be looked at: {why(ran)}"
+            elif said == [_ABSENT]:
+                found[ran.node] = "there is no value"
+            else:
+                found[ran.node] = "" if said == [ours] else "another value"
+        return found
+
+
+def kept_secrets() -> list[Secret]:
+    """Those of this node, sorted. Raises Failure."""
+    top = NodeDirectories.from_environment().state / "secrets"
+    try:
+        # Not by a pattern, which takes what may not be read for empty.
+        found = sorted(path for own in top.iterdir() if own.is_dir() for path in own.iterdir())
+        return [Secret(path.parent.name, path.name) for path in found if path.suffix != ".new"]
+    except FileNotFoundError:
+        return []
+    except OSError as error:
+        raise Failure(exit_codes.NO_PERMISSION, f"{top} can't be read: {error.strerror}") from None
+
+
+def _make_directory(path: str) -> None:
+    own = os.path.dirname(path)
+    secrets = os.path.dirname(own)
+    try:
+        make_directory(os.path.dirname(secrets), 0o750)
+        for directory in (secrets, own):
+            make_directory(directory, 0o700)
+            confine(directory, 0o700)
+    except OSError as error:
+        raise Failure(exit_codes.CANNOT_CREATE, f"cannot make {own}: {error.strerror}") from None
+
+
+def _failures(all_ran: list[NodeResult]) -> list[str]:
+    return [f"{ran.node}: {ran.err.strip() or f'exit code {ran.code}'}" for ran in all_ran if ran.code]
+
+
+def _told(read: Callable[[], _T]) -> _T:
+    try:
+        return read()
+    except NoSecret as error:
+        raise Failure(exit_codes.NO_SUCH, str(error)) from None

@@ -1,0 +1,93 @@
+"""Taking back one change of the configuration, on top of what others have changed since."""
+
+from __future__ import annotations
+
+from cib.tree.xml import Element, descendants, parent_of, parse_xml, to_canonical, to_line
+from ipc import exit_codes
+from manage.actions.editing import ActionError
+from manage.backend import Backend
+from manage.configuration.commit import Conflict, commit
+from manage.configuration.merge_documents import Clash, merged
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.secret_values import MASK, is_secret
+
+
+def take_back(backend: Backend, before: bytes, after: bytes) -> None:
+    """Let what a change made of `before` be again as it was there; `after` is what it left.
+
+    Raises ActionError where somebody has changed the same objects since, and what `commit` raises.
+    """
+    try:
+        commit(_reverse(before, after), backend)
+    except Conflict as error:
+        text = f"this can't be taken back: {', '.join(error.objects)} was changed again since"
+        raise ActionError(exit_codes.TRY_AGAIN, text) from None
+
+
+def in_the_way(current: bytes, before: bytes, after: bytes) -> list[Clash]:
+    """The objects that somebody has changed since in another way, so that the change can't be taken back."""
+    return merged(_reverse(before, after), parse_xml(current))[1]
+
+
+def contested(clash: Clash) -> list[str]:
+    """The names of what was changed twice: members of a group or options of a set, else the object itself."""
+    was, theirs, yours = (_parts(each) for each in (clash.was, clash.theirs, clash.yours))
+    found = [
+        name for name in {**theirs, **was, **yours}
+        if was.get(name) not in (theirs.get(name), yours.get(name))
+    ]  # fmt: skip
+    whole = next((each for each in (clash.theirs, clash.was, clash.yours) if each is not None), None)
+    return found or [clash.key[2] if whole is None else whole.get("uname") or clash.key[2] or clash.key[1]]
+
+
+def _parts(element: Element | None) -> dict[str, str]:
+    """What has a name of its own in an object, with what it says."""
+    if element is None:
+        return {}
+    is_set = element.tag == "cluster_property_set"
+    return {
+        part.get("name" if is_set else "id", ""): to_canonical(part)
+        for part in descendants(element) if part.tag == ("nvpair" if is_set else "primitive")
+    }  # fmt: skip
+
+
+def _reverse(before: bytes, after: bytes) -> WorkingCopy:
+    return WorkingCopy.between(parse_xml(after), parse_xml(before))
+
+
+def with_today_s_secrets(document: bytes, current: bytes) -> bytes:
+    """A document that came with masks, with the values in their place that are in force."""
+    root, known = parse_xml(document), _secrets(parse_xml(current))
+    for pair in descendants(root):
+        if pair.tag == "nvpair" and pair.get("value") == MASK:
+            pair.set("value", known.get(pair.get("id", ""), MASK))
+    return to_line(root).encode()
+
+
+def changed_secrets(before: bytes, after: bytes) -> list[str]:
+    """The objects of which a change has touched what is masked: only a document without masks can take that back."""
+    old, new = parse_xml(before), parse_xml(after)
+    ours, theirs = _secrets(old), _secrets(new)
+    changed = {key for key in {**ours, **theirs} if ours.get(key) != theirs.get(key)}
+    found = [
+        _name_around(pair)
+        for root in (old, new)
+        for pair in descendants(root) if pair.tag == "nvpair" and pair.get("id") in changed
+    ]  # fmt: skip
+    return list(dict.fromkeys(found))
+
+
+def _secrets(root: Element) -> dict[str, str]:
+    """The values that are masked, by the ids of their pairs."""
+    return {
+        pair.get("id", ""): pair.get("value", "")
+        for pair in descendants(root) if pair.tag == "nvpair" and is_secret(pair.get("name", ""))
+    }  # fmt: skip
+
+
+def _name_around(pair: Element) -> str:
+    """The id of the object that a pair is in: what stands around its set."""
+    around = parent_of(pair)
+    holder = parent_of(around) if around is not None else None
+    found = holder if holder is not None and holder.get("id") else around
+    return found.get("id", "") if found is not None else ""

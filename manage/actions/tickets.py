@@ -1,0 +1,61 @@
+"""Granting, revoking and forgetting tickets, with what must be known before."""
+
+from __future__ import annotations
+
+from cib.requests import Request
+from cib.tree.xml import Element
+from ipc import exit_codes
+from manage.actions.editing import ActionError
+from manage.backend import Backend, BackendError
+from manage.tickets import TicketAttributes, change, removal, states, tickets
+
+
+def change_ticket(
+    backend: Backend, root: Element, name: str, wanted: dict[str, str], removed: list[str], *, force: bool
+) -> None:
+    """Set and remove attributes of a ticket; `root` is the CIB as it is.
+
+    Raises ActionError where it is granted or revoked without `force`: nobody here knows about the other sites.
+    """
+    if not force:
+        if TicketAttributes(name, wanted).granted:
+            raise _forbidden(_granting(name))
+        if "granted" in wanted or "granted" in removed:
+            raise _forbidden(_revoking(name))
+    _apply(backend, [change(root, name, wanted, removed)])
+
+
+def forget_ticket(backend: Backend, root: Element, name: str, *, force: bool) -> None:
+    """Delete all that this site knows of a ticket. Raises ActionError; for one that is granted without `force`."""
+    if not states(root, name):
+        raise ActionError(exit_codes.NO_SUCH, f"No such ticket '{name}'")
+    if tickets(root)[name].granted and not force:
+        raise ActionError(exit_codes.INSUFFICIENT_PRIVILEGES, f"Ticket '{name}' is granted", _revoking(name))
+    _apply(backend, [removal(name)])
+
+
+def _apply(backend: Backend, requests: list[Request]) -> None:
+    try:
+        backend.apply(requests)
+    except BackendError as error:
+        raise ActionError(error.rc, f"Could not modify ticket: {error.text}", error.details) from None
+
+
+def _forbidden(reasons: tuple[str, ...]) -> ActionError:
+    return ActionError(exit_codes.INSUFFICIENT_PRIVILEGES, "Ticket modification not allowed", reasons)
+
+
+def _granting(name: str) -> tuple[str, ...]:
+    return (
+        f"Nobody here can tell whether another site has '{name}' already: then both would run what depends on it.",
+        "Make sure that none has, and say --force.",
+    )
+
+
+def _revoking(name: str) -> tuple[str, ...]:
+    return (
+        f"Without '{name}' the loss-policy of each constraint that needs it takes effect:",
+        f"  crm_ticket --ticket {name} --constraints",
+        f"To stop these resources in order first: crm_ticket --ticket {name} --standby",
+        "To revoke it nevertheless, say --force.",
+    )

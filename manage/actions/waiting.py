@@ -1,0 +1,86 @@
+"""Waiting until the cluster has nothing left to do, and hearing meanwhile what it does."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+
+from msgspec import Struct
+
+from cib.document import Document
+from crmd.client import ClientError
+from ipc import exit_codes
+from manage.actions.editing import ActionError
+from manage.backend import Backend
+from manage.configuration.plan import plan_of, without_will
+from manage.status.event_text import failure_line
+from manage.status.model import FailureView
+from manage.status.reader import read_status
+
+WAIT_LIMIT_MS = 3_600_000
+SLICE_MS = 1_000
+"""So often it is looked at what is still to be done."""
+RESTS = 3
+"""In a large cluster less often: so many times as long as the last look took, the processors are left to it."""
+
+
+class StillToDo(Struct, frozen=True):
+    """What the cluster is busy with, told whenever that changes."""
+
+    after_s: float
+    plans: tuple[str, ...]
+    """As `stop vip on n1`."""
+
+    @property
+    def text(self) -> str:
+        """A line for people."""
+        return f"after {self.after_s:.0f} s: {', '.join(self.plans)}"
+
+
+class OperationFailed(Struct, frozen=True):
+    """An operation has failed meanwhile, told when the cluster is idle."""
+
+    failure: FailureView
+
+    @property
+    def text(self) -> str:
+        """A line for people."""
+        return failure_line(self.failure)
+
+
+def wait_until_idle(
+    backend: Backend, tell: Callable[[StillToDo | OperationFailed], None], limit_ms: int = WAIT_LIMIT_MS
+) -> None:
+    """Return when the cluster is idle. Raises ActionError when that takes too long."""
+    begun = time.monotonic()
+    before: set[str] | None = None
+    told: tuple[str, ...] = ()
+    slice_ms = SLICE_MS
+    while True:
+        left = limit_ms - int((time.monotonic() - begun) * 1000)
+        try:
+            backend.client().wait_idle(max(1, min(left, slice_ms)))
+            break
+        except ClientError as error:
+            if error.rc != exit_codes.TIMEOUT or left <= SLICE_MS:
+                raise ActionError(error.rc, f"waiting for the cluster: {error.text}", error.details) from error
+        looked = time.monotonic()
+        if before is None:
+            before = {failure_line(failure) for failure in _failures(backend)}
+        doing = tuple(plans_of(backend.parsed()))
+        if doing and doing != told:
+            tell(StillToDo(time.monotonic() - begun, doing))
+            told = doing
+        slice_ms = max(SLICE_MS, int((time.monotonic() - looked) * 1000 * RESTS))
+    for failure in _failures(backend) if before is not None else ():
+        if before is not None and failure_line(failure) not in before:
+            tell(OperationFailed(failure))
+
+
+def plans_of(data: Document | bytes) -> list[str]:
+    """What the policy engine would still have done, as `stop vip on n1`."""
+    return [without_will(sentence) for sentence in plan_of(data, notes=False)]
+
+
+def _failures(backend: Backend) -> list[FailureView]:
+    return read_status(backend.parsed()).failures

@@ -1,0 +1,71 @@
+"""Running an agent's operation on this node past the cluster: to test it, or while nobody else may.
+
+The parameters are those that the cluster would give it. What it does there the cluster does not know: it finds out when
+it looks, and may undo it.
+"""
+
+from __future__ import annotations
+
+import time
+
+from cib.document import Document
+from ipc import exit_codes
+from lrmd.exit_words import CODE_WORDS
+from lrmd.messages import AgentName, Operation
+from manage.agents.agent_process import Answered
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from pengine.local_zone import zone_here
+from pengine.run.nodes import find_node
+from pengine.run.working import Cluster, Node, Resource
+from pengine.status.cluster import read_cluster
+from pengine.status.digest_check import current_parameters
+from pengine.unpack import unpack
+from pengine.vocabulary import PRIMITIVE
+
+UNNAMED = "test"
+"""What an agent that no resource has yet is told that its resource is called; it takes a name for granted."""
+TIMEOUT_MS = 20_000
+"""For an operation that has no time of its own."""
+
+
+def primitive_of(data: Document | bytes, name: str) -> tuple[Cluster, Resource]:
+    """A primitive as the cluster sees it. Raises Failure for what is none."""
+    state = unpack(Document.of(data, "the CIB"), zone_here())
+    cluster = read_cluster(state, int(time.time()))
+    resource = cluster.by_id.get(name) or cluster.by_id.get(f"{name}:0")
+    if resource is None:
+        near = did_you_mean(name, [each for each, found in cluster.by_id.items() if found.kind == PRIMITIVE])
+        raise Failure(exit_codes.NO_SUCH, f"there is no resource '{name}'{near}")
+    if resource.kind != PRIMITIVE:
+        kind = resource.definition.tag
+        raise Failure(exit_codes.UNIMPLEMENTED, f"'{name}' is a {kind}, which has no agent: name a primitive in it")
+    return cluster, resource
+
+
+def operation_of(data: Document | bytes, name: str, action: str, node: str, timeout_ms: int = 0) -> Operation:
+    """The operation as the cluster would order it on a node. Raises Failure for what is no primitive."""
+    cluster, resource = primitive_of(data, name)
+    where = find_node(cluster, node, node) or next(iter(cluster.nodes), None)
+    if where is None:
+        raise Failure(exit_codes.NO_SUCH, f"the configuration has no node, so that nothing says what {name} gets there")
+    return operation_on(cluster, resource, action, where, timeout_ms)
+
+
+def operation_on(cluster: Cluster, resource: Resource, action: str, where: Node, timeout_ms: int = 0) -> Operation:
+    """The same for a primitive of a cluster that was read."""
+    values, _ = current_parameters(cluster, resource, "monitor" if action == "validate-all" else action, 0, where)
+    meta = {each: value for each, value in values.items() if each.startswith("CRM_meta_")}
+    parameters = {each: value for each, value in values.items() if each not in meta}
+    agent = AgentName(resource.standard, resource.provider or "", resource.type)
+    limit = timeout_ms or int(meta.get("CRM_meta_timeout") or TIMEOUT_MS)
+    return Operation(resource.base_id, agent, action, 0, limit, parameters, meta)
+
+
+def tell_result(what: str, operation: Operation, ran: Answered) -> str:
+    """`Operation force-check for web (ocf:heartbeat:Dummy) returned 7 (not running)`, as crm_resource says it."""
+    who = f" for {operation.resource}" if operation.resource != UNNAMED else ""
+    reason = f": {ran.reason}" if ran.reason else ""
+    return (
+        f"Operation {what}{who} ({operation.agent}) returned {ran.code} ({CODE_WORDS.get(ran.code, 'unknown')}{reason})"
+    )

@@ -1,0 +1,175 @@
+"""A trial of an OCF agent: each action as often and in such an order as a cluster may ask for it.
+
+What has to hold: Open Cluster Framework resource agent API 1.1, and what Pacemaker makes of the exit codes. The agent's
+service is started for real on this node, and is stopped at the end.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec import Struct
+
+from cib.tree.xml import MalformedXml
+from cib.values.scalars import interval_ms_or
+from lrmd.exit_words import CODE_WORDS
+from lrmd.messages import AgentName, Operation
+from manage.agents.agent_process import Answered, ask_agent
+from manage.agents.by_hand import UNNAMED
+from manage.agents.metadata import AgentMetadata, parse_metadata
+
+LIMIT_MS = 60_000
+"""For an action without an advised timeout."""
+_INTERVAL_MS = 10_000
+_NEEDED = ("start", "stop", "monitor", "meta-data", "validate-all")
+_RIGHT, _NOT_RUNNING, _PROMOTED = 0, 7, 8
+_REFUSALS = (2, 5, 6)
+
+
+class TrialFinding(Struct, frozen=True):
+    """What was looked at, and what is wrong with it; nothing where it is right."""
+
+    what: str
+    said: str = ""
+    is_advice: bool = False
+
+    @property
+    def good(self) -> bool:
+        """Whether there is nothing to say."""
+        return not self.said
+
+
+class TrialStep(Struct, frozen=True):
+    """One action, in which situation, and the exit codes that are right then."""
+
+    action: str
+    when: str = ""
+    codes: tuple[int, ...] = (_RIGHT,)
+    interval_ms: int = 0
+    is_advice: bool = False
+
+
+_WATCH = TrialStep("monitor", "of what runs", interval_ms=_INTERVAL_MS)
+_GONE = TrialStep("monitor", "after the stop", (_NOT_RUNNING,))
+_LIFE = (
+    _WATCH,
+    TrialStep("monitor", "that asks what runs here (a probe)"),
+    TrialStep("start", "of what runs already"),
+    _WATCH,
+)
+_END = (TrialStep("stop"), _GONE, TrialStep("stop", "of what is stopped already"), _GONE)
+_PROMOTION = (
+    TrialStep("demote", "of what is not promoted"),
+    TrialStep("promote"),
+    TrialStep("monitor", "of what is promoted", (_PROMOTED,), _INTERVAL_MS),
+    TrialStep("promote", "of what is promoted already"),
+    TrialStep("demote"),
+    _WATCH,
+)
+
+
+def try_agent(agent: AgentName, file: str, parameters: dict[str, str]) -> Iterator[TrialFinding]:
+    """Yield what was found, step by step. `file`: where the agent lies, if it is not installed.
+
+    It ends early where to go on would say nothing new, or would end a service that somebody needs.
+    """
+    trial = _Trial(agent, file, parameters)
+    said = trial.ask(TrialStep("meta-data"))
+    try:
+        metadata = parse_metadata(said.output)
+    except MalformedXml as error:
+        yield TrialFinding("meta-data", said.reason or f"it is no XML: {error}")
+        return
+    yield trial.judge(TrialStep("meta-data"), said)
+    yield from check_metadata(metadata, agent.type)
+    trial.metadata = metadata
+    for step in (TrialStep("validate-all"), TrialStep("monitor", "before the first start", (_NOT_RUNNING,))):
+        finding = trial.run(step)
+        yield finding
+        if not finding.good:
+            return
+    yield trial.run(TrialStep("stop", "of what was never started"))
+    try:
+        yield from _live(trial)
+    finally:
+        trial.ask(TrialStep("stop"))
+    yield from _mistakes(trial)
+
+
+def _live(trial: _Trial) -> Iterator[TrialFinding]:
+    started = trial.run(TrialStep("start"))
+    yield started
+    if not started.good:
+        return
+    actions = {action.name for action in trial.metadata.actions}
+    steps = list(_LIFE)
+    steps += [TrialStep(each) for each in ("notify", "reload", "reload-agent") if each in actions]
+    steps += _PROMOTION if "promote" in actions else ()
+    for step in (*steps, *_END, TrialStep("start", "after a stop"), _WATCH, *_END[:2]):
+        yield trial.run(step)
+
+
+def _mistakes(trial: _Trial) -> Iterator[TrialFinding]:
+    """What typing errors in the configuration lead to."""
+    yield trial.run(TrialStep("no-such-action", codes=(3,), is_advice=True))
+    if any(parameter.required for parameter in trial.metadata.parameters):
+        trial.parameters = {}
+        yield trial.run(TrialStep("start", "without parameters", _REFUSALS))
+        # a stop that fails gets the node fenced, though nothing runs
+        yield trial.run(TrialStep("stop", "without parameters", is_advice=True))
+
+
+class _Trial:
+    """The agent, with what it is called with."""
+
+    def __init__(self, agent: AgentName, file: str, parameters: dict[str, str]) -> None:
+        self.agent = agent
+        self.file = file
+        self.parameters = parameters
+        self.metadata = AgentMetadata("", "", "", "", (), ())
+
+    def run(self, step: TrialStep) -> TrialFinding:
+        """Do it, and judge the answer."""
+        return self.judge(step, self.ask(step))
+
+    def ask(self, step: TrialStep) -> Answered:
+        """Have the agent do it, within the time that it advises itself."""
+        limit_ms = _advised_ms(self.metadata, step.action)
+        operation = Operation(UNNAMED, self.agent, step.action, step.interval_ms, limit_ms, self.parameters)
+        return ask_agent(operation, self.file)
+
+    def judge(self, step: TrialStep, ran: Answered) -> TrialFinding:
+        """Compare the exit code with what is right."""
+        what = f"{step.action} {step.when}".strip()
+        if ran.code in step.codes:
+            return TrialFinding(what)
+        expected = " or ".join(f"{code} ({CODE_WORDS[code]})" for code in step.codes)
+        text = f"exit code {ran.code} ({CODE_WORDS.get(ran.code, 'unknown')}), expected {expected}"
+        reason = ran.reason or ran.err.strip().rpartition("\n")[2]
+        return TrialFinding(what, f"{text}: {reason}" if reason else text, step.is_advice)
+
+
+def _advised_ms(metadata: AgentMetadata, action: str) -> int:
+    """The agent's own timeout for an action."""
+    advised = [dict(each.attributes).get("timeout") for each in metadata.actions if each.name == action]
+    return interval_ms_or(advised[0] if advised else None, LIMIT_MS) or LIMIT_MS
+
+
+def check_metadata(metadata: AgentMetadata, name: str) -> Iterator[TrialFinding]:
+    """What tools and people miss in an agent's description of itself."""
+    if metadata.name != name:
+        yield TrialFinding("name in the meta-data", f"it is '{metadata.name}', the file's is '{name}'")
+    actions = {action.name: dict(action.attributes) for action in metadata.actions}
+    missing = [each for each in _NEEDED if each not in actions]
+    yield TrialFinding("actions in the meta-data", f"{', '.join(missing)} missing" if missing else "")
+    untimed = [each for each, attributes in actions.items() if "timeout" not in attributes]
+    yield TrialFinding(
+        "timeouts in the meta-data", f"{', '.join(untimed)} without one" if untimed else "", is_advice=True
+    )
+    names = [parameter.name for parameter in metadata.parameters]
+    twice = sorted({each for each in names if names.count(each) > 1})
+    yield TrialFinding("parameters in the meta-data", f"{', '.join(twice)} described twice" if twice else "")
+    silent = [each.name for each in metadata.parameters if not (each.short and each.long and each.kind)]
+    silent += [] if metadata.short and metadata.long else ["the agent"]
+    text = f"{', '.join(silent)} without shortdesc, longdesc or type" if silent else ""
+    yield TrialFinding("descriptions in the meta-data", text, is_advice=True)

@@ -1,0 +1,234 @@
+"""Where a CIB is read from and written to: the live cluster, or a file."""
+
+from __future__ import annotations
+
+import os
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, TypeVar
+
+from cib.document import Document
+from cib.errors import CibError, ParseError
+from cib.requests import Request
+from cib.tree.xml import Element
+from crmd.client import DEFAULT_TIMEOUT_S, Client, ClientError, names_server
+from ipc import exit_codes
+from ipc.accounts import groups_of
+from ipc.on_demand import on_demand
+from manage.ground.failure import BackendError as BackendError  # a part of this module for who loads it
+from manage.ground.failure import Failure
+from manage.ground.packing import packed, unpacked
+from manage.ground.whole_files import rewrite
+
+if TYPE_CHECKING:
+    from cib import operations, schema
+    from cib.access import lists
+    from cib.editing import query as queries
+else:
+    lists = on_demand("cib.access.lists")
+    queries = on_demand("cib.editing.query")
+    operations = on_demand("cib.operations")
+    schema = on_demand("cib.schema")
+
+Result = TypeVar("Result")
+
+
+class Backend(ABC):
+    """A CIB that can be read and changed."""
+
+    name: str
+    """What the prompt shows: `live`, the shadow's name, or the file's."""
+    live: bool
+    _known: tuple[bytes, Document] | None = None
+    """What was parsed last."""
+
+    @abstractmethod
+    def read(self) -> bytes:
+        """The whole document. Raises BackendError."""
+
+    def parsed(self) -> Document:
+        """The same, parsed once for as long as it stays the same: nobody changes it. Raises BackendError, CibError."""
+        data = self.read()
+        if self._known is None or self._known[0] != data:
+            self._known = data, Document.from_bytes(data, "the CIB")
+        return self._known[1]
+
+    def has_configuration_of(self, cib: Element) -> bool:
+        """True where that is what was `parsed` last, and at most the status has changed since. Raises BackendError."""
+        known = self._known
+        return known is not None and known[1].root is cib and _configuration(known[0]) == _configuration(self.read())
+
+    @abstractmethod
+    def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
+        """Carry out all requests or none; returns what each found. Raises BackendError."""
+
+    @abstractmethod
+    def client(self) -> Client:
+        """The connection to the cluster. Raises BackendError where there is none (a file)."""
+
+
+class FileBackend(Backend):
+    """A document in a file, which others may hold open: it stays the same file. `user`: whose access lists hold."""
+
+    live = False
+
+    def __init__(self, path: str, name: str = "", user: str = "") -> None:
+        self._path = path
+        self.name = name or os.path.basename(path)
+        self._user = user
+
+    def read(self) -> bytes:
+        """The file's content, or what the user may read of it. Raises BackendError."""
+        data = self.content()
+        subject = _subject(self._user)
+        if subject is None:
+            return data
+        document = _document(data, self._path)
+        access = lists.access_for(document, subject)
+        return data if access is None else _told(lambda: access.readable(document)).to_bytes()
+
+    def content(self) -> bytes:
+        """All that the file has. Raises BackendError."""
+        try:
+            with open(self._path, "rb") as file:
+                return unpacked(file.read(), self._path)
+        except OSError as error:
+            rc = exit_codes.NO_SUCH if isinstance(error, FileNotFoundError) else exit_codes.IO_ERROR
+            raise BackendError(rc, f"cannot read {self._path}: {error.strerror}") from error
+
+    def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
+        """As the cluster would, without its status kept. Raises BackendError."""
+        if all(request.op == "query" for request in requests):
+            return self._query(requests)
+        data, known = self.content(), self._known
+        document = known[1].copy() if known is not None and known[0] == data else _document(data, self._path)
+        subject, version = _subject(self._user), document.version
+        # Without a record of who changed it when: that is for what the cluster itself wrote.
+        results = _told(lambda: operations.perform(document, requests, validator=schema.validate, subject=subject))
+        if operations.seal(document, 0, version, with_digest=False) is not None:
+            data = document.to_bytes()
+            self.write(data)
+            self._known = data, Document(document.root)
+        return results
+
+    def _query(self, requests: Sequence[Request]) -> tuple[bytes, ...]:
+        """Without what only changes need: agents and scripts ask often."""
+        document = _document(self.read(), self._path)
+        return _told(lambda: tuple(queries.query(document, request) for request in requests))
+
+    def write(self, data: bytes) -> None:
+        """Put a document in the file's place. Raises BackendError."""
+        try:
+            rewrite(self._path, packed(data, self._path), 0o600)
+        except Failure as error:
+            raise BackendError(error.rc, error.text) from None
+
+    def client(self) -> Client:
+        """There is no cluster behind a file."""
+        raise BackendError(
+            exit_codes.DISCONNECT, f"this needs the running cluster, but the commands work on the file {self._path}"
+        )
+
+
+class LiveBackend(Backend):
+    """The cluster of this node, through its controller."""
+
+    name = "live"
+    live = True
+
+    def __init__(
+        self,
+        timeout_s: float = 0,
+        user: str = "",
+        tell: Callable[[str], None] = lambda sentence: None,
+        client: Client | None = None,
+    ) -> None:
+        """`timeout_s` limits the wait for each answer (0: the client's own limit). `tell` gets what must be known
+        although all went well. `client`: a connection that there is already."""
+        self._user = user
+        self._tell = tell
+        self._client = client
+        self._timeout_s = timeout_s
+
+    def client(self) -> Client:
+        """The connection, made at the first use. Raises BackendError."""
+        if self._client is None:
+            try:
+                self._client = Client.connect(None, self._timeout_s or DEFAULT_TIMEOUT_S, self._user)
+            except ClientError as error:
+                raise BackendError(error.rc, error.text, error.details) from error
+        return self._client
+
+    def read(self) -> bytes:
+        """The document of this node's replica. Raises BackendError."""
+        try:
+            return self.client().query()
+        except ClientError as error:
+            raise BackendError(error.rc, error.text, error.details) from error
+
+    def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
+        """Let the cluster change its CIB; one query is answered by this node's replica. Raises BackendError."""
+        try:
+            if [request.op for request in requests] == ["query"]:
+                return (self._ask(requests[0]),)
+            applied = self.client().apply(requests, force=force)
+        except ClientError as error:
+            raise BackendError(error.rc, error.text, error.details) from error
+        if force and applied.kept_on:
+            # What is forced may be kept on fewer nodes than it takes to survive; who forces it must know.
+            self._tell(f"forced; on the disks of {applied.kept_on} node(s) now")
+        return applied.results
+
+    def _ask(self, asked: Request) -> bytes:
+        return self.client().query(
+            asked.xpath, no_children=asked.no_children, section=asked.section, node_path=asked.node_path
+        )
+
+
+def read_cib(backend: Backend) -> Element:
+    """The root of `Backend.parsed`. Raises BackendError."""
+    try:
+        return backend.parsed().root
+    except ParseError as error:
+        place = f"{error.line}:{error.column}: " if error.line else ""
+        text = f"the CIB of {backend.name} is not well-formed: {place}{error.problem}"
+        raise BackendError(exit_codes.CONFIG, text) from None
+
+
+def _configuration(data: bytes) -> bytes:
+    """The part of a text that has the configuration, with nothing of it left out."""
+    start, end = data.find(b"<configuration"), data.rfind(b"</configuration>")
+    return data[start:end] if 0 <= start < end else data
+
+
+def query_node(backend: Backend, node: str, request: Request) -> bytes:
+    """What a query finds in the replica of one node of the cluster. Raises BackendError."""
+    try:
+        return backend.client().query_node(node, request)
+    except ClientError as error:
+        raise BackendError(error.rc, error.text, error.details) from error
+
+
+def own_name(backend: Backend) -> str:
+    """The node where a command is given that names none. Raises BackendError where that is no node."""
+    if not backend.live:
+        return os.uname().nodename
+    if names_server():
+        raise BackendError(exit_codes.USAGE, "this machine is no node of the cluster: say which one is meant")
+    return backend.client().state().node
+
+
+def _document(data: bytes, source: str) -> Document:
+    return _told(lambda: Document.from_bytes(data, source))
+
+
+def _told(work: Callable[[], Result]) -> Result:
+    """Do what may raise CibError. Raises BackendError in its place."""
+    try:
+        return work()
+    except CibError as error:
+        raise BackendError(error.rc, error.text, error.details) from error
+
+
+def _subject(user: str) -> lists.Subject | None:
+    return lists.Subject(user, groups_of(user)) if user else None

@@ -1,0 +1,85 @@
+"""Timeouts that agents advise for their operations."""
+
+from __future__ import annotations
+
+from cib.tree.xml import Element, children
+from manage.agents.metadata import read_metadata
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import LanguageError, did_you_mean
+
+BUILT_IN_TIMEOUT = "20s"
+"""What an operation has for which nobody says anything. Source: Pacemaker Explained, "Operation properties"."""
+
+
+def _primitive(copy: WorkingCopy, name: str) -> Element:
+    element = copy.find(name)
+    if element is None or element.tag != "primitive":
+        raise LanguageError("", f"there is no primitive '{name}'{did_you_mean(name, copy.names('primitive'))}")
+    return element
+
+
+def _advised_timeouts(element: Element) -> dict[str, str] | None:
+    """By operation; None where the agent is not on this node."""
+    metadata = read_metadata(element.get("class", ""), element.get("provider", ""), element.get("type", ""))
+    if metadata is None:
+        return None
+    advised: dict[str, str] = {}
+    for action in metadata.actions:
+        if timeout := dict(action.attributes).get("timeout"):
+            advised.setdefault(action.name, timeout)
+    return advised
+
+
+def operation_lines(copy: WorkingCopy, name: str) -> list[str]:
+    """The timeouts and intervals in force for a primitive, with where each is from, and the agent's advice.
+
+    Raises LanguageError for what is no primitive.
+    """
+    element = _primitive(copy, name)
+    advised = _advised_timeouts(element) or {}
+    general = _op_default(copy)
+    own = [op for part in children(element) if part.tag == "operations" for op in children(part) if op.tag == "op"]
+    present = [(op.get("name", ""), op.get("interval", "0"), op.get("timeout", "")) for op in own]
+    present += [(task, "0", "") for task in ("start", "stop") if task not in {each[0] for each in present}]
+    lines = [f"{name}:"]
+    for task, interval, timeout in present:
+        value, origin = (timeout, "configured") if timeout else (general, "op_defaults")
+        if not value:
+            value, origin = BUILT_IN_TIMEOUT, "built in"
+        every = f" every {interval}" if interval.strip("0smhu") else ""
+        advice = f"; the agent advises {advised[task]}" if advised.get(task, value) != value else ""
+        lines.append(f"  {task}{every}: timeout {value} ({origin}){advice}")
+    return lines
+
+
+def general_timeout(copy: WorkingCopy) -> str:
+    """What an operation gets that has no timeout of its own."""
+    return _op_default(copy) or BUILT_IN_TIMEOUT
+
+
+def _op_default(copy: WorkingCopy) -> str:
+    return next((_default_timeout(section) for section in children(copy.root) if section.tag == "op_defaults"), "")
+
+
+def _default_timeout(section: Element) -> str:
+    pairs = [pair for content in children(section) for pair in children(content) if pair.get("name") == "timeout"]
+    return pairs[0].get("value", "") if pairs else ""
+
+
+def apply_advised_timeouts(copy: WorkingCopy, name: str) -> None:
+    """Give a primitive's operations the advised timeouts, and add start and stop. Raises LanguageError."""
+    element = _primitive(copy, name)
+    advised = _advised_timeouts(element)
+    if advised is None:
+        raise LanguageError("", f"the agent of '{name}' is not on this node, so that its advice is not known")
+    operations = next((child for child in children(element) if child.tag == "operations"), None)
+    if operations is None:
+        operations = copy.document.add(element, "operations")
+    for operation in children(operations):
+        if timeout := advised.get(operation.get("name", "")):
+            copy.document.set_attribute(operation, "timeout", timeout)
+    present = {operation.get("name") for operation in children(operations)}
+    for wanted in ("start", "stop"):
+        if wanted not in present and wanted in advised:
+            attributes = {"name": wanted, "timeout": advised[wanted], "interval": "0", "id": f"{name}-{wanted}-0"}
+            copy.document.add(operations, "op", attributes)

@@ -1,0 +1,251 @@
+"""Whether the agents of new and changed primitives exist, and take what they are given.
+
+The schema can't know it, and a cluster that starts an agent which is not there only says so as a failure, later.
+"""
+
+from __future__ import annotations
+
+from functools import cache
+from typing import Protocol
+
+from cib.tree.xml import Element, MalformedXml, children, descendants, find_by_id, to_line
+from cib.values.reports import Report
+from cib.values.scalars import ValueFormatError, interval_ms_or, parse_interval_ms
+from crmd.client import ClientError
+from ipc.agent_classes import WITH_PARAMETERS
+from manage.agents.metadata import (
+    AgentMetadata,
+    agent_types,
+    parse_metadata,
+    providers_of,
+    read_metadata,
+    standards,
+)
+from manage.configuration.advice import general_timeout
+from manage.configuration.sections import configuration_in
+from manage.configuration.unique_values import Known, check_unique
+from manage.configuration.units_check import UnitsCheck
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import did_you_mean
+from manage.language.agents import agent_text
+
+_FENCING_OF_THE_CLUSTER = ("provides", "stonith-timeout", "priority")
+"""Parameters of every stonith resource that no fence agent knows."""
+GIVEN_BY_THE_CLUSTER = frozenset({"action", "port", "plug", "nodename"})
+"""Parameters that fence agents require, and that the cluster gives."""
+_SAYS_WHOM = frozenset({"pcmk_host_list", "pcmk_host_map", "pcmk_host_check"})
+_UNDERSTOOD_EVERYWHERE = ("OCF_CHECK_LEVEL", "trace_ra", "trace_file")
+
+
+class AgentSource(Protocol):
+    """Who knows the agents that this process can't find, because its environment is another than the executor's."""
+
+    def metadata(self, agent: str) -> bytes:
+        """The agent's meta-data. Raises crmd.client.ClientError."""
+
+
+def check_agents(copy: WorkingCopy, executor: AgentSource | None) -> list[Report]:
+    """Report agents that are not on this node, and parameters that are missing or unknown to the agent.
+
+    Without an executor only those agents are known that this process finds.
+    """
+    before = {element.get("id"): to_line(element) for element in configuration_in(copy.base).iter("primitive")}
+    changed = [
+        element
+        for element in copy.objects()
+        if element.tag == "primitive" and before.get(element.get("id")) != to_line(element)
+    ]
+    units = UnitsCheck(copy.cib)
+    reports = [report for element in changed for report in _check_agent(copy, element, executor, units)]
+    return reports + (_new_clashes(copy, changed, _asking(executor)) if changed else [])
+
+
+def _new_clashes(copy: WorkingCopy, changed: list[Element], known: Known) -> list[Report]:
+    """Values that must be unique and no more are; those that were not before are no reason to refuse a change."""
+    names = [element.get("id", "") for element in changed]
+    found = check_unique(copy.cib, known, names)
+    old = [(each.id, each.text) for each in (check_unique(copy.base, known, names) if found else ())]
+    return [as_warnings([each])[0] if (each.id, each.text) in old else each for each in found]
+
+
+def _asking(executor: AgentSource | None) -> Known:
+    """The meta-data of agents on this node, each looked for once."""
+
+    @cache
+    def known(standard: str, provider: str, kind: str) -> AgentMetadata | None:
+        found = read_metadata(standard, provider, kind)
+        return _ask(executor, standard, provider, kind) if found is None and executor is not None else found
+
+    return known
+
+
+def check_agent(copy: WorkingCopy, element: Element, executor: AgentSource | None) -> list[Report]:
+    """As `check_agents`, about one primitive."""
+    return _check_agent(copy, element, executor, UnitsCheck(copy.cib))
+
+
+def _check_agent(copy: WorkingCopy, element: Element, executor: AgentSource | None, units: UnitsCheck) -> list[Report]:
+    template = copy.find(element.get("template", ""))
+    source = element if template is None else template
+    standard, provider, kind = (source.get(name, "") for name in ("class", "provider", "type"))
+    if not standard or not kind:
+        return []
+    metadata = _asking(executor)(standard, provider, kind)
+    if metadata is None:
+        return [_missing(element, standard, provider, kind)]
+    reports = units.about(element.get("id", ""), standard, kind)
+    if standard in WITH_PARAMETERS:
+        reports += _parameters(element, [element] if template is None else [element, template], standard, metadata)
+    return [*reports, *_hasty_stop(copy, source, element, metadata)]
+
+
+def check_installed_agents(cib: Element) -> list[Report]:
+    """Return warnings about all primitives of a document, as far as their agents are on this node.
+
+    That an agent is missing here says little: the document may be another cluster's.
+    """
+    known: dict[tuple[str, str, str], AgentMetadata | None] = {}
+    reports: list[Report] = []
+    for element in descendants(cib):
+        if element.tag != "primitive":
+            continue
+        template = find_by_id(cib, element.get("template", "")) if element.get("template") else None
+        source = element if template is None else template
+        agent = source.get("class", ""), source.get("provider", ""), source.get("type", "")
+        if agent not in known:
+            known[agent] = read_metadata(*agent) if agent[0] in WITH_PARAMETERS else None
+        metadata = known[agent]
+        if metadata is not None:
+            sources = [element] if template is None else [element, template]
+            reports += _parameters(element, sources, agent[0], metadata)
+            reports += _short_timeouts(element, metadata)
+    return as_warnings([*reports, *check_unique(cib, lambda *agent: known.get(agent))])
+
+
+def as_warnings(reports: list[Report]) -> list[Report]:
+    """The same reports, none of which keeps from anything."""
+    return [Report(each.code, "warning", each.text, each.element, each.id) for each in reports]
+
+
+def _short_timeouts(element: Element, metadata: AgentMetadata) -> list[Report]:
+    """Return operations that get less time than the agent advises."""
+    advised: dict[str, str] = {}
+    for action in metadata.actions:
+        if timeout := dict(action.attributes).get("timeout"):
+            advised.setdefault(action.name, timeout)
+    reports: list[Report] = []
+    for operation in descendants(element):
+        name, given = operation.get("name", ""), operation.get("timeout")
+        if operation.tag != "op" or given is None or name not in advised:
+            continue
+        try:
+            is_short = parse_interval_ms(given) < parse_interval_ms(advised[name])
+        except ValueFormatError:
+            continue
+        if is_short:
+            text = f"the timeout of {name} is {given}, the agent advises {advised[name]} or more"
+            reports.append(Report("agent.timeout", "warning", text, "primitive", element.get("id", "")))
+    return reports
+
+
+def _ask(executor: AgentSource, standard: str, provider: str, kind: str) -> AgentMetadata | None:
+    try:
+        return parse_metadata(executor.metadata(":".join(part for part in (standard, provider, kind) if part)))
+    except (ClientError, MalformedXml):
+        return None
+
+
+def _missing(element: Element, standard: str, provider: str, kind: str) -> Report:
+    if standard not in standards():
+        why = f"the class '{standard}' is not supported; supported are {', '.join(standards())}"
+    elif standard == "ocf" and not agent_types("ocf", provider):
+        why = f"there is no provider '{provider}' on this node{did_you_mean(provider, providers_of('ocf'))}"
+    else:
+        near = did_you_mean(kind, agent_types(standard, provider))
+        why = f"there is no agent '{agent_text(standard, provider, kind)}' on this node{near}"
+    return Report("agent.missing", "error", why, "primitive", element.get("id", ""))
+
+
+def _hasty_stop(copy: WorkingCopy, source: Element, element: Element, metadata: AgentMetadata) -> list[Report]:
+    """A warning of a stop that gets less time than it may need because nobody has said anything."""
+    advised = next((dict(each.attributes).get("timeout") for each in metadata.actions if each.name == "stop"), None)
+    operations = [each for part in (element, source) for each in descendants(part) if each.tag in ("op", "operations")]
+    is_told = any(each.get("id-ref") or (each.get("name") == "stop" and each.get("timeout")) for each in operations)
+    given = general_timeout(copy)
+    if advised is None or is_told or interval_ms_or(given, 0) >= interval_ms_or(advised, 0):
+        return []
+    identifier = element.get("id", "")
+    text = (
+        f"a stop that takes more than {given} has failed, for which the node is fenced; the agent advises "
+        f"{advised}{'s' if advised.isdigit() else ''}: `crm configure default-timeouts {identifier}`"
+    )
+    return [Report("agent.timeout", "warning", text, "primitive", identifier)]
+
+
+def _parameters(element: Element, sources: list[Element], standard: str, metadata: AgentMetadata) -> list[Report]:
+    sets = [child for source in sources for child in children(source) if child.tag == "instance_attributes"]
+    pairs = [pair for content in sets for pair in descendants(content) if pair.tag == "nvpair"]
+    given = {pair.get("name", "") for pair in pairs}
+    # What a reference points to may hold any name.
+    by_reference = any(e.get("id-ref") for e in [*sets, *pairs])
+    known = {parameter.name for parameter in metadata.parameters}
+    identifier = element.get("id", "")
+    reports = []
+    for parameter in metadata.parameters:
+        # Fence agents mark both names of a parameter as required, the older one too.
+        names = {parameter.name, *parameter.same_as}
+        names |= {each.name for each in metadata.parameters if parameter.name in each.same_as}
+        from_cluster = standard == "stonith" and not names.isdisjoint(GIVEN_BY_THE_CLUSTER)
+        needed = parameter.required and not parameter.deprecated
+        if needed and names.isdisjoint(given) and not by_reference and not from_cluster:
+            text = f"the agent needs the parameter '{parameter.name}' ({parameter.short or parameter.kind})"
+            reports.append(Report("agent.parameter.missing", "error", text, "primitive", identifier))
+    for name in sorted(given - known):
+        if name and not _is_general(name, standard):
+            text = f"the agent does not know the parameter '{name}'{did_you_mean(name, sorted(known))}"
+            reports.append(Report("agent.parameter.unknown", "warning", text, "primitive", identifier))
+    if standard == "stonith" and not by_reference and not given & _SAYS_WHOM and belongs_to_one_machine(metadata):
+        text = (
+            "nothing says which nodes it is for: where it is the board of one machine, it would reset that one for any "
+            "other, which then counts as down. Set pcmk_host_list"
+        )
+        reports.append(Report("fencing.anybody", "warning", text, "primitive", identifier))
+    if standard == "stonith" and _unfences(metadata) and not _provides_unfencing(sources):
+        text = (
+            "it takes disks or ports from a node, and nothing gives them back before resources start there: "
+            f"'crm resource meta {identifier} set provides unfencing'"
+        )
+        reports.append(Report("fencing.provides", "warning", text, "primitive", identifier))
+    return reports
+
+
+def _unfences(metadata: AgentMetadata) -> bool:
+    """Whether a fence agent wants its `on` to be run when a node joins."""
+    flags = [dict(action.attributes) for action in metadata.actions if action.name == "on"]
+    return any(flag.get(name, "0") not in ("0", "false") for flag in flags for name in ("automatic", "required"))
+
+
+def _provides_unfencing(sources: list[Element]) -> bool:
+    sets = [child for source in sources for child in children(source) if child.tag == "meta_attributes"]
+    pairs = [pair for content in sets for pair in descendants(content) if pair.tag == "nvpair"]
+    by_reference = any(e.get("id-ref") for e in [*sets, *pairs])
+    return by_reference or any(e.get("name") == "provides" and e.get("value") == "unfencing" for e in pairs)
+
+
+def belongs_to_one_machine(metadata: AgentMetadata) -> bool:
+    """Whether a fence agent is for the management board of one machine: it needs no name of a node, and lists none."""
+    actions = {action.name: dict(action.attributes) for action in metadata.actions}
+    places = [parameter for parameter in metadata.parameters if parameter.name in ("plug", "port")]
+    on_target = actions.get("on", {}).get("on_target", "0") != "0"
+    return (
+        "status" in actions
+        and "list" not in actions
+        and not on_target
+        and not any(parameter.required for parameter in places)
+    )
+
+
+def _is_general(name: str, standard: str) -> bool:
+    if standard == "stonith":
+        return name.startswith("pcmk_") or name in _FENCING_OF_THE_CLUSTER
+    return name in _UNDERSTOOD_EVERYWHERE or name.startswith("CRM_meta_")

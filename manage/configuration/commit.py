@@ -1,0 +1,69 @@
+"""Writing a working copy as one change on top of what is in force by then."""
+
+from __future__ import annotations
+
+from cib.document import Document
+from cib.patches.diff import compare_by_journal
+from cib.patches.patch import Patch
+from cib.requests import Request
+from cib.tree.xml import Element, children, clone, to_canonical, without_status
+from manage.backend import Backend, read_cib
+from manage.configuration.merge_documents import merged
+from manage.configuration.sections import CONTAINERS, RESOURCES, configuration_in, kind_of, object_id, objects_of
+from manage.configuration.working_copy import WorkingCopy
+
+
+class Conflict(Exception):
+    """Somebody else changed the same object since the working copy was read; `objects` names them."""
+
+    def __init__(self, objects: list[str]) -> None:
+        super().__init__(
+            "changed by somebody else meanwhile: "
+            + ", ".join(objects)
+            + " (refresh drops your changes and reads again)"
+        )
+        self.objects = objects
+
+
+def rebased(copy: WorkingCopy, current: Element) -> Document:
+    """The document in force with this working copy's changes in it, and in its journal. Raises Conflict."""
+    document, clashes = merged(copy, current)
+    if clashes:
+        raise Conflict([clash.name for clash in clashes])
+    return document
+
+
+def commit(copy: WorkingCopy, backend: Backend, force: bool = False) -> None:
+    """Write the changes as one patch. Raises Conflict, BackendError."""
+    # A change of the schema is one of the outermost element, which has the numbers of the status too.
+    is_known = copy.cib.items() == copy.base.items() and backend.has_configuration_of(copy.base)
+    current = without_status(copy.base if is_known else read_cib(backend))
+    changes = compare_by_journal(current, rebased(copy, current))
+    if changes:
+        # Without versions in it: it applies to this configuration whatever happened to the status meanwhile.
+        backend.apply([Request(op="patch", xml=Patch(changes=changes).to_xml())], force=force)
+
+
+def touched_names(copy: WorkingCopy) -> list[str]:
+    """Names of objects that are new, changed or removed."""
+    before, after = _all(configuration_in(copy.base)), _all(copy.root)
+    return [key[1] for key in {**before, **after} if before.get(key) != after.get(key)]
+
+
+def _all(root: Element) -> dict[tuple[str, str], str]:
+    return {(kind_of(e), object_id(e)): _own_text(e) for e in objects_of(root)}
+
+
+def _own_text(element: Element) -> str:
+    """An object's text with its members by name only: a change inside a member is not its container's."""
+    if element.tag not in CONTAINERS:
+        return to_canonical(element)
+    copy = clone(element)
+    for child in children(copy):
+        if child.tag in RESOURCES:
+            name = child.get("id", "")
+            for inner in list(child):
+                child.remove(inner)
+            child.attrib.clear()
+            child.set("id", name)
+    return to_canonical(copy)

@@ -1,0 +1,388 @@
+"""What refers to a resource follows it into and out of groups and clones.
+
+It is told from how resources stood in each other before a change and after it, so that a typed line, an edited text
+and a loaded file come to the same. Each constraint that changes, or that can't follow, has a sentence.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from cib.tree.elements import Tree
+from cib.tree.xml import REFERENCES, Element, children, clone, descendants, ids_in, parent_of, tag_of
+from cib.values.scalars import is_false, score_or
+from manage.configuration.name_index import NameIndex, in_order
+from manage.configuration.nesting import Nesting
+from manage.configuration.references import (
+    PERMISSIONS,
+    Reference,
+    constraints_of,
+    drop_references,
+    matches,
+    permissions_of,
+    references_of,
+    simplify,
+    stand_ins,
+    tags_of,
+)
+from manage.configuration.sections import RESOURCES, configuration_in, kind_of, objects_in, outermost
+
+
+class Everything:
+    """What has to be looked at for any change."""
+
+    def __init__(self, document: Tree) -> None:
+        self._document = document
+
+    def nesting(self) -> Nesting:
+        """The resources as they are now."""
+        return Nesting.of(configuration_in(self._document.root))
+
+    def referring(self) -> list[Element]:
+        """The constraints and tags."""
+        root = configuration_in(self._document.root)
+        return [*constraints_of(root), *tags_of(root)]
+
+
+class Around:
+    """What one new object can concern, so that each line of a long text costs the same."""
+
+    def __init__(self, index: NameIndex, name: str, members: tuple[str, ...]) -> None:
+        """`members`: the resources that it takes in."""
+        self._index, self._name, self._members = index, name, members
+
+    def nesting(self) -> Nesting:
+        """All that is in one container with the object, with its members, or with what it or its tags name."""
+        own = self._index.objects(self._name)
+        named = [reference.name for each in (*own, *self._tags_named_by(own)) for reference in references_of(each)]
+        found = (each for name in (self._name, *self._members, *named) for each in self._index.objects(name))
+        return Nesting(dict.fromkeys(outermost(each) for each in found if each.tag in RESOURCES))
+
+    def referring(self) -> list[Element]:
+        """The object and its tags; what may mean a resource that it takes in; the constraints of all these tags."""
+        index, own = self._index, self._index.objects(self._name)
+        found = [*(each for each in own if each.tag not in (*RESOURCES, "node")), *self._tags_named_by(own)]
+        if names := self._moved_names():
+            found += (*index.with_patterns(), *(each for name in (self._name, *names) for each in index.naming(name)))
+        tags = [each.get("id", "") for each in found if each.tag == "tag"]
+        found += (each for name in tags for each in index.naming(name))
+        return sorted(in_order(list(dict.fromkeys(found))), key=lambda each: each.tag == "tag")
+
+    def may_follow(self, names: Iterable[str]) -> bool:
+        """Before the object is there, which names these: whether there is anything to look at. Mostly there is not."""
+        index = self._index
+        if index.is_named(self._name):
+            return True
+        named = [each for name in names for each in index.objects(name)]
+        if any(each.tag == "tag" or outermost(each).tag in ("clone", "master", "bundle") for each in named):
+            return True
+        moved = self._moved_names()
+        return bool(moved) and (bool(index.with_patterns()) or any(index.is_named(name) for name in moved))
+
+    def _moved_names(self) -> list[str]:
+        """The ids and the templates of the resources that it takes in."""
+        wholes = (whole for name in self._members for whole in self._index.objects(name))
+        moved = (each for whole in wholes for each in (whole, *objects_in(whole)))
+        return [name for each in moved for name in (each.get("id"), each.get("template")) if name]
+
+    def _tags_named_by(self, elements: list[Element]) -> list[Element]:
+        names = (reference.name for each in elements for reference in references_of(each))
+        return [each for name in names for each in self._index.objects(name) if each.tag == "tag"]
+
+
+class Following:
+    """Made before a `configuration` is changed; `catch_up` is for afterwards."""
+
+    def __init__(self, document: Tree, scope: Around | None, *, may_add: bool = True, equips: bool = False) -> None:
+        """`may_add`: whether constraints may be made, which a text that is to be the whole configuration forbids.
+
+        `equips`: whether who leaves a container gets copies of its constraints. A text has said what he is to have.
+        """
+        self._document, self._may_add, self._equips = document, may_add, equips
+        self._scope = scope or Everything(document)
+        self._before = self._after = self._scope.nesting()
+        self._named = {
+            (each.get("id", ""), reference.name)
+            for each in self._scope.referring()
+            for reference in references_of(each)
+        }
+        self._used = {name for _, name in self._named}
+        self._said: list[str] = []
+
+    def catch_up(self) -> list[str]:
+        """Let constraints, tags and permissions mean what they meant; returns what was done and what could not be."""
+        before, after = self._before, self._scope.nesting()
+        self._after = after
+        for name in before:
+            if name not in after and before.members(name):
+                self._hand_down(name)
+        for name in before:
+            if name in after and before.containers(name) != after.containers(name):
+                self._join(name)
+        for name in before:
+            if name in after and before.members(name):
+                self._let_leave(name)
+        self._name_clones()
+        self._tell_of_templates_and_patterns()
+        return list(dict.fromkeys(self._said))
+
+    @property
+    def _root(self) -> Element:
+        return configuration_in(self._document.root)
+
+    def _constraints(self) -> list[Element]:
+        return [each for each in self._scope.referring() if each.tag != "tag"]
+
+    def _naming(self, name: str, among: list[Element]) -> list[Element]:
+        return [each for each in among if any(reference.name == name for reference in references_of(each))]
+
+    def _is_old(self, element: Element, name: str) -> bool:
+        return (element.get("id", ""), name) in self._named
+
+    def _successors(self, primitives: list[str]) -> list[str]:
+        """Primitives by the outermost resources that consist of them alone."""
+        after, all_of_them = self._after, set(primitives)
+        wholes = (
+            next(each for each in (*after.containers(name), name) if all_of_them.issuperset(after.primitives(each)))
+            for name in primitives
+        )
+        return list(dict.fromkeys(wholes))
+
+    # --- a container is gone
+
+    def _hand_down(self, container: str) -> None:
+        """What was about a group or clone is about what it held."""
+        heirs = self._successors([name for name in self._before.primitives(container) if name in self._after])
+        if not heirs:
+            self._said += drop_references(self._document, container)
+            return
+        for element in self._naming(container, [*self._scope.referring(), *permissions_of(self._root)]):
+            references = [each for each in references_of(element) if each.name == container]
+            named = _heirs_in(references[0], heirs)
+            if references[0].is_listed and not _keeps_apart(element):
+                for reference in references:
+                    reference.become(self._document, named)
+                self._said.append(f"{_title(element)} now is about {', '.join(named)}, not {container}")
+                continue
+            self._said.append(f"{_title(element)} now is about {named[0]}")
+            copies = {heir: _copy_for(element, container, heir) for heir in named[1:]}
+            for reference in references:
+                reference.become(self._document, named[:1])
+            for heir, made in copies.items():
+                self._add(made, element, heir)
+
+    def _add(self, made: Element, model: Element, name: str) -> None:
+        """Let a copy of a constraint or permission stand beside it, unless the same is there already."""
+        section = parent_of(model)
+        assert section is not None
+        if any(_meaning(each) == _meaning(made) for each in self._naming(name, children(section))):
+            return
+        if not self._may_add:
+            self._said.append(f"{_title(model)} does not hold for {name} any more")
+            return
+        used = ids_in(self._root)
+        for part in descendants(made):
+            if part.tag not in REFERENCES and (wanted := part.get("id")):
+                free = next(each for n in range(len(used) + 1) if (each := f"{wanted}{f'-{n}' * (n > 0)}") not in used)
+                part.set("id", free)
+                used.add(free)
+        self._document.insert(section, made)
+        self._said.append(f"{_title(made)} made: {model.get('id')} goes on to hold for {name}")
+
+    # --- a member leaves a container that stays, or joins a group
+
+    def _let_leave(self, container: str) -> None:
+        """Who leaves takes along what he depends on, or is told that he loses it. What depends on the rest stays."""
+        before, after = self._before, self._after
+        gone = [name for name in before.primitives(container) if name in after]
+        gone = [name for name in gone if container not in after.containers(name)]
+        if not gone:
+            return
+        tags = [name for name, members in stand_ins(self._root).items() if container in members]
+        for name in self._successors(gone):
+            for element in self._naming(container, [*self._constraints(), *permissions_of(self._root)]):
+                made = _inherited(element, container, name)
+                if made is not None and self._equips:
+                    self._add(made, element, name)
+                elif not self._naming(name, [element]):
+                    self._said.append(f"{_title(element)} stays with {container}: it does not hold for {name} any more")
+            for tag in tags:
+                for element in self._naming(tag, self._constraints()):
+                    self._said.append(f"{_title(element)} stays with tag {tag}: it does not hold for {name} any more")
+
+    def _join(self, name: str) -> None:
+        """In a group its order and place hold: what says the same, and what came along from another group, goes."""
+        after = self._after
+        group = next((each for each in after.containers(name) if after[each].tag == "group"), "")
+        if not group or group in self._before.containers(name):
+            return
+        constraints = self._constraints()
+        by_id = {each.get("id", ""): each for each in (*constraints, *permissions_of(self._root))}
+        for element in self._naming(name, list(by_id.values())):
+            model = by_id.get(element.get("id", "").removesuffix(f"-{name}"), element)
+            if model is not element and group in self._before and self._is_inherited(element, model, name):
+                self._document.remove(element)
+                self._said.append(f"{_title(element)} removed: for {name} holds what holds for {group}")
+            elif element in constraints and self._naming(group, [element]):
+                self._among_members(element, group)
+
+    def _is_inherited(self, element: Element, model: Element, name: str) -> bool:
+        containers = [each.name for each in references_of(model) if self._after.members(each.name)]
+        copies = (_inherited(model, container, name) for container in containers)
+        return any(made is not None and _meaning(made) == _meaning(element) for made in copies)
+
+    def _among_members(self, constraint: Element, whole: str) -> None:
+        """A constraint between parts of one resource, which can't be kept as such."""
+        if self._is_implied(constraint):
+            self._document.remove(constraint)
+            self._said.append(f"{_title(constraint)} removed: {whole} says the same")
+        elif constraint.tag in ("rsc_order", "rsc_colocation"):
+            self._said.append(f"{_title(constraint)} can't follow: it is between parts of {whole}; change or delete it")
+
+    def _is_implied(self, constraint: Element) -> bool:
+        """Whether a constraint says no more than the group that has all which it names."""
+        after, references = self._after, references_of(constraint)
+        names = [each.name for each in references]
+        if any(name not in after for name in names) or len({after.outermost(name) for name in names}) > 1:
+            return False
+        if constraint.tag == "rsc_colocation":
+            return not _keeps_apart(constraint)
+        if constraint.tag != "rsc_order" or any(each.mark not in ("", "start") for each in references):
+            return False
+        order = after.primitives(after.outermost(names[0]))
+        # A group that is named beside a member stands for its other members.
+        parts = [each for name in names for each in after.primitives(name) if each == name or each not in names]
+        places = [order.index(each) for each in parts]
+        return places == sorted(places)
+
+    # --- a resource is in a clone
+
+    def _name_clones(self) -> None:
+        """Of what is cloned there are only instances, which no constraint can name: they name the clone."""
+        after = self._after
+        used = {reference.name for each in self._constraints() for reference in references_of(each)}
+        for element in self._scope.referring():
+            hidden = [each for each in references_of(element) if self._is_newly_hidden(element, each.name, used)]
+            if not hidden:
+                continue
+            clone_id = after.nameable(hidden[0].name)
+            was_meant = all(self._is_old(element, each.name) for each in hidden)
+            changed = _with_clones(element, after, {each.name for each in hidden})
+            if changed is None:
+                if was_meant:
+                    self._among_members(element, clone_id)
+                continue
+            for name in dict.fromkeys(each.name for each in hidden):
+                self._said.append(f"{_title(element)} now is about {after.nameable(name)}, not {name}")
+            self._document.set_attributes(element, changed.items())
+            for part in list(element):
+                self._document.remove(part)
+            for part in changed:
+                self._document.insert(element, clone(part))
+
+    def _is_newly_hidden(self, element: Element, name: str, used: set[str]) -> bool:
+        """`used`: what constraints name. Other tags are for commands, which can name anything."""
+        if self._after.nameable(name) == name:
+            return False
+        if element.tag == "tag" and (element.get("id") not in used or element.get("id") not in self._used):
+            return element.get("id") in used
+        return not self._is_old(element, name) or self._before.nameable(name) == name
+
+    def _tell_of_templates_and_patterns(self) -> None:
+        before, after = self._before, self._after
+        moved = [name for name in before if name in after and before.outermost(name) != after.outermost(name)]
+        for constraint in self._constraints() if moved else ():
+            templates = {reference.name for reference in references_of(constraint)}
+            for name in moved:
+                why = after.why_hidden(name)
+                if why and before.nameable(name) == name and after[name].get("template") in templates:
+                    self._said.append(f"{_title(constraint)} can't follow: it names the template of {name}, and {why}")
+                self._said += pattern_changes(constraint, before.outermost(name), after.outermost(name))
+
+
+def pattern_changes(constraint: Element, old: str, new: str) -> list[str]:
+    """What is to be said of a constraint with a pattern when the outermost id of a resource becomes another."""
+    held, holds = matches(constraint, old), matches(constraint, new)
+    if held and not holds:
+        return [f"{_title(constraint)} can't follow: its pattern matches {old}, but not {new}"]
+    return [f"{_title(constraint)} holds for {new} too: its pattern matches it"] if holds and not held else []
+
+
+def _title(element: Element) -> str:
+    return f"{'permission' if element.tag in PERMISSIONS else kind_of(element)} {element.get('id')}"
+
+
+def _keeps_apart(element: Element) -> bool:
+    scores = (each.get("score") for each in (element, *element.iterchildren("resource_set")))
+    return element.tag == "rsc_colocation" and any(score_or(score) < 0 for score in scores)
+
+
+def _heirs_in(reference: Reference, heirs: list[str]) -> list[str]:
+    """Which of the former members of a container stand for it."""
+    if reference.attribute == "with-rsc" and not _keeps_apart(reference.element):
+        return heirs[:1]  # nothing can be with all of them once they part
+    holder = parent_of(reference.element)
+    if reference.is_listed and holder is not None and is_false(holder.get("require-all")):
+        return heirs[-1:]  # any one is enough there, and the last one meant that all run
+    return heirs
+
+
+def _copy_for(element: Element, container: str, name: str) -> Element:
+    """The same about another resource, with ids that end in its name."""
+    made = clone(element)
+    for part in descendants(made):
+        if part.tag not in REFERENCES and part.get("id"):
+            part.set("id", f"{part.get('id')}-{name}")
+    for reference in references_of(made):
+        if reference.name == container:
+            reference.become(Tree(made), [name])
+    return made
+
+
+def _inherited(element: Element, container: str, name: str) -> Element | None:
+    """What a constraint says that a container depends on, said of a former member; None where it says nothing such."""
+    own = next(each for each in references_of(element) if each.name == container)
+    if own.mark not in ("", "start", "Started") or any(each.name == name for each in references_of(element)):
+        return None
+    made = _copy_for(element, container, name)
+    references = references_of(made)
+    place = [each.name for each in references].index(name)
+    if made.tag == "rsc_colocation":
+        return made if not own.is_listed and (own.attribute == "rsc" or _keeps_apart(made)) else None
+    if not own.is_listed:
+        return None if own.attribute == "first" else made
+    content = parent_of(references[place].element)
+    assert content is not None
+    for index, other in enumerate(references):
+        is_beside = parent_of(other.element) is content and is_false(content.get("sequential"))
+        if index != place and (made.tag != "rsc_order" or index > place or is_beside):
+            other.become(Tree(made), [])
+    return None if simplify(Tree(made), made) else made
+
+
+def _with_clones(element: Element, nesting: Nesting, hidden: set[str]) -> Element | None:
+    """A constraint or tag that names the clones of some resources; None where it would relate a clone to itself."""
+    made = clone(element)
+    clones = {nesting.nameable(name) for name in hidden}
+    seen: list[tuple[str, str]] = []
+    is_relation, is_shorter = made.tag in ("rsc_order", "rsc_colocation"), False
+    for reference in references_of(made):
+        name = nesting.nameable(reference.name) if reference.name in hidden else reference.name
+        key = (name, reference.mark)
+        if name not in clones or key not in seen:
+            reference.become(Tree(made), [name])
+            seen.append(key)
+            continue
+        if not reference.is_listed or (is_relation and (seen[-1] != key or _keeps_apart(made))):
+            return None
+        reference.become(Tree(made), [])
+        is_shorter = True
+    return None if is_shorter and made.tag != "tag" and simplify(Tree(made), made) else made
+
+
+def _meaning(element: Element) -> list[tuple[str, list[tuple[str, str]]]]:
+    """What two elements share that differ in their own ids alone."""
+    return [
+        (tag_of(part), sorted((k, v) for k, v in part.items() if k != "id" or part.tag in REFERENCES))
+        for part in descendants(element)
+    ]

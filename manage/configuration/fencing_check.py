@@ -1,0 +1,137 @@
+"""Whether each node can be fenced, as far as the configuration tells: found out before a node is lost, not after."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from cib.configuration import cluster_options, fencing_topology, nodes
+from cib.document import Document
+from cib.values.reports import Report
+from crmd.recorded.fencing_link import devices_of
+from manage.ground.errors import did_you_mean
+from stonith.device import Device, TopologyLevel, is_same_node
+from stonith.events import DevicesChanged
+from stonith.hosts import in_static_list, parse_host_list, static_names
+from stonith.topology import UnreadableLevel, levels_for, pattern_problem
+
+_NO_FENCING = "it confirms what it was asked for and switches nothing: a node that runs would be taken for dead"
+_SWITCHES_NOTHING = {"null": _NO_FENCING, "fence_dummy": _NO_FENCING, "fence_heuristics_ping": _NO_FENCING}
+"""Agents that are for tests, or that only add a condition to a level with a real device."""
+_ASKS_THE_NODE = ("ssh", "external/ssh", "suicide")
+TWO_NODES = 2
+
+
+def check_fencing(document: Document) -> Iterable[Report]:
+    """Return warnings about devices, then about levels, then about nodes."""
+    options = cluster_options(document)
+    if not options.stonith_enabled:
+        return
+    fencing = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
+    names = [node.uname for node in nodes(document) if node.kind == "member"]
+    own = _by_watchdog(fencing, names)
+    if fencing.watchdog_ms and names and not own:
+        text = (
+            "it has no effect with fewer than three nodes: both halves would keep quorum, and nobody could know which "
+            "one has reset itself"
+        )
+        yield Report("fencing.watchdog", "warning", text, "nvpair", "fencing-watchdog-timeout")
+    if not fencing.devices or not names:
+        return
+    for device in fencing.devices:
+        yield from _check_names(device, names)
+    yield from _check_levels(document, names)
+    yield from _check_use(fencing.devices, fencing.levels, names)
+    for name in names:
+        if name not in own and (why := _why_not(name, fencing.devices, fencing.levels)):
+            text = f"{why}: when it is lost, nothing that ran there is recovered"
+            yield Report("fencing.node", "warning", text, "node", name)
+
+
+def _by_watchdog(fencing: DevicesChanged, names: list[str]) -> list[str]:
+    """The nodes that may count as reset by their own watchdog, as far as the configuration says."""
+    if not fencing.watchdog_ms or len(names) <= TWO_NODES:
+        return []
+    hosts = fencing.watchdog_hosts
+    return [name for name in names if hosts is None or any(is_same_node(host, name) for host in hosts)]
+
+
+def _check_names(device: Device, names: list[str]) -> Iterable[Report]:
+    """The nodes that a device names have to be there: a slip of the pen leaves the real one without a device."""
+    if device.parameters.get("pcmk_host_check", "").lower() not in ("", "static-list"):
+        return
+    for named in static_names(device):
+        if not any(is_same_node(named, name) for name in names):
+            text = f"it is to fence '{named}', but no node has this name{did_you_mean(named, names)}"
+            yield Report("fencing.host", "warning", text, "primitive", device.id)
+
+
+def _check_levels(document: Document, names: list[str]) -> Iterable[Report]:
+    for level in fencing_topology(document):
+        text = ""
+        if level.target and not any(is_same_node(level.target, name) for name in names):
+            text = f"no node has the name '{level.target}'{did_you_mean(level.target, names)}"
+        elif level.target_pattern and not pattern_problem(level.target_pattern):
+            means = TopologyLevel(level.target_pattern, level.index, level.devices, "pattern")
+            if not any(levels_for(name, (means,)) for name in names):
+                text = f"no node has a name that matches '{level.target_pattern}' (a POSIX extended expression)"
+        if text:
+            yield Report("fencing.level", "warning", f"{text}, so it is never used", "fencing-level", level.id)
+
+
+def _check_use(devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...], names: list[str]) -> Iterable[Report]:
+    """A device that answers for nobody is taken for protection that is not there."""
+    try:
+        levels_of = {name: levels_for(name, levels) for name in names}
+    except UnreadableLevel:
+        return  # told as an error of that level
+    for device in devices:
+        reached = [name for name in names if _may_fence(device, name)]
+        text = ""
+        if not reached:
+            text = "it fences none of the nodes"
+        elif not any(_is_used(device, levels_of[name]) for name in reached):
+            text = f"it is never used: the levels of {', '.join(reached)} do not name it"
+        elif device.agent in _SWITCHES_NOTHING and any(_is_enough(device, levels_of[name]) for name in reached):
+            text = f"{_SWITCHES_NOTHING[device.agent]}. Put it into a level with a device that switches something"
+        elif _has_capitals(device):
+            text = "plugins of the classic stack are told names in small letters: write the nodes in its hostlist so"
+        elif device.agent in _ASKS_THE_NODE:
+            text = "it has the node reset itself: one that hangs, or can't be reached, is not fenced"
+        if text:
+            yield Report("fencing.device", "warning", text, "primitive", device.id)
+
+
+def _is_used(device: Device, levels: list[TopologyLevel] | None) -> bool:
+    return levels is None or any(device.id in level.devices for level in levels)
+
+
+def _has_capitals(device: Device) -> bool:
+    """Whether a plugin would not find a node in its own list, where what is behind a colon is another's name."""
+    nodes = [each.partition(":")[0] for each in parse_host_list(device.parameters.get("hostlist", ""))]
+    return not device.agent.startswith("fence_") and any(node != node.lower() for node in nodes)
+
+
+def _is_enough(device: Device, levels: list[TopologyLevel] | None) -> bool:
+    return levels is None or any(level.devices == (device.id,) for level in levels)
+
+
+def _why_not(name: str, devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...]) -> str:
+    """Why nothing can fence a node; empty where something may."""
+    usable = {device.id for device in devices if _may_fence(device, name)}
+    try:
+        mine = levels_for(name, levels)
+    except UnreadableLevel:
+        return ""  # told as an error of that level
+    if not usable:
+        return "no fencing device names it in pcmk_host_list or pcmk_host_map"
+    if mine is None or any(level.devices and usable.issuperset(level.devices) for level in mine):
+        return ""
+    return "each of its fencing levels has a device that is not there, is stopped or does not name it"
+
+
+def _may_fence(device: Device, name: str) -> bool:
+    """Whether a device reaches a node, as far as that can be known without asking it."""
+    check = device.parameters.get("pcmk_host_check", "").lower()
+    if check in ("", "static-list") and (static_names(device) or check):
+        return in_static_list(device, name)
+    return True

@@ -1,0 +1,68 @@
+"""Options that a line has from an older version: they get the names and places that they would get in a cib.xml."""
+
+from __future__ import annotations
+
+from cib.catalogue.former_names import CLUSTER_NAMES, DROPPED_CLUSTER_OPTIONS, FORMER_STACKS, TO_DEFAULTS
+from cib.tree.elements import Tree
+from cib.tree.schema_versions import is_former
+from cib.tree.xml import Element, children, clone, find_by_id, parent_of, shell_of, tag_of
+from cib.upgrade.to_3 import upgrade_to_3
+from manage.configuration.sections import configuration_in
+from manage.language.kinds.cluster import DEFAULT_SET_IDS
+
+_FAILURE_STICKINESS = "default-resource-failure-stickiness"
+
+
+def bring_up_to_date(document: Tree, changed: Element | None = None) -> list[str]:
+    """Upgrade what no configuration of this version can have; returns a sentence for each change that must be known.
+
+    `changed`: the only object that can have such things.
+    """
+    cib = document.root
+    if is_former(cib.get("validate-with", "")):
+        return []
+    sets = _option_sets(cib) if changed is None else [changed] if changed.tag == "cluster_property_set" else []
+    has_old = any(_is_old(pair.get("name", ""), pair.get("value", "")) for holder in sets for pair in children(holder))
+    operations = (configuration_in(cib) if changed is None else changed).iter("op")
+    if not has_old and not any("requires" in each.attrib for each in operations):
+        return []
+    # An upgrade keeps no journal.
+    upgraded, configuration = shell_of(cib), clone(configuration_in(cib))
+    upgraded.append(configuration)
+    said = _upgrade(upgraded)
+    upgraded.remove(configuration)
+    document.replace(configuration_in(cib), configuration)
+    return said
+
+
+def _upgrade(cib: Element) -> list[str]:
+    moved = [pair for holder in _option_sets(cib) for pair in children(holder) if pair.get("name") in TO_DEFAULTS]
+    said = [report.sentence() for report in upgrade_to_3(cib)]
+    for pair in moved:
+        holder = parent_of(pair)
+        section = None if holder is None else parent_of(holder)
+        if holder is not None and section is not None and (where := tag_of(section)) in DEFAULT_SET_IDS:
+            _name_as_usual(cib, holder, DEFAULT_SET_IDS[where])
+            said.append(f"{pair.get('name')}={pair.get('value')} stands in {where} now, no longer in property")
+    return said
+
+
+def _option_sets(cib: Element) -> list[Element]:
+    sections = [section for part in children(cib) for section in children(part) if section.tag == "crm_config"]
+    return [holder for section in sections for holder in children(section)]
+
+
+def _is_old(name: str, value: str) -> bool:
+    return (
+        name in CLUSTER_NAMES
+        or name in TO_DEFAULTS
+        or name in DROPPED_CLUSTER_OPTIONS
+        or name.replace("_", "-") == _FAILURE_STICKINESS
+        or (name == "cluster-infrastructure" and value in FORMER_STACKS)
+    )
+
+
+def _name_as_usual(cib: Element, holder: Element, usual: str) -> None:
+    """A set that the upgrade has made gets the name that a line without one would give it."""
+    if holder.get("id", "").startswith("_2TO3_") and find_by_id(cib, usual) is None:
+        holder.set("id", usual)

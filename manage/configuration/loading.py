@@ -1,0 +1,98 @@
+"""Taking texts and documents into a working copy."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from cib.tree.xml import Element, MalformedXml, clone, parse_xml, strip_text, tag_of
+from ipc import exit_codes
+from manage.configuration.many_objects import take_xml
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import LanguageError
+from manage.ground.failure import Failure
+from manage.language.keywords import is_object_word
+from manage.language.objects import ConfigurationObject
+from manage.language.parse import parse_line
+from manage.language.script import line_at, logical_lines
+
+
+def load_xml(copy: WorkingCopy, data: bytes, name: str, method: str = "replace") -> None:
+    """Take in a document: its objects only (update), or all of it in place of what is there. Raises Failure."""
+    source = configuration_of(data, name)
+    if method == "update":
+        take_xml(copy, source, [])
+        return
+    ours, theirs = copy.root.find("nodes"), source.find("nodes")
+    if ours is not None and theirs is not None and not len(theirs):
+        source.replace(theirs, clone(ours))  # `replace` keeps the nodes, which `save` may have left out
+    copy.become(source)
+
+
+def configuration_of(data: bytes, name: str) -> Element:
+    """The `configuration` element of a document. Raises Failure."""
+    try:
+        element = parse_xml(data, name)
+    except MalformedXml as error:
+        raise Failure(exit_codes.ERROR, f"not well-formed XML: {error}") from None
+    source = element if element.tag == "configuration" else element.find("configuration")
+    if source is None:
+        wanted = "expected a <cib> or <configuration> element"
+        raise Failure(exit_codes.ERROR, f"{name}: {wanted}, found <{tag_of(element)}>")
+    strip_text(source)
+    return clone(source)
+
+
+_COMMANDS = ("commit", "verify", "configure", "exit", "quit", "bye", "end", "up", "cd", "modgroup", "delete", "erase",
+             "rename", "show", "save", "load")  # fmt: skip
+"""What texts have that were typed at the prompt, or written for it."""
+
+
+_PARTS = ("params", "meta", "op", "operations", "utilization", "attributes", "rule")
+
+
+class LoadedObject(Struct, frozen=True):
+    """An object of a text: the number of its line, and the remarks above it."""
+
+    line: int
+    thing: ConfigurationObject
+    remarks: tuple[str, ...] = ()
+
+
+def parse_text(text: str, source: str) -> list[LoadedObject]:
+    """The objects of a text. Raises Failure that lists every faulty line."""
+    entries: list[LoadedObject] = []
+    remarks: list[str] = []
+    problems: list[str] = []
+    for number, line in logical_lines(text):
+        if line.lstrip().startswith("#"):
+            remarks.append(line.strip())
+            continue
+        if line.split()[0] in _COMMANDS:
+            way = f"a file with commands is for 'crm configure <{source}'"
+            problems.append(f"{source}:{number}: '{line.split()[0]}' is a command, not an object: {way}")
+            continue
+        try:
+            entries.append(LoadedObject(number, parse_line(line), tuple(remarks)))
+        except LanguageError as error:
+            place = line_at(text, number, error.start)
+            hint = _hint(line[max(error.start, 0) : error.end], is_first=place == number)
+            problems += [f"{source}:{place}: {error}{hint}", *error.pointer()]
+        remarks = []
+    if problems:
+        sentence = f"{source} has lines that cannot be understood; nothing was taken over"
+        raise Failure(exit_codes.ERROR, sentence, tuple(problems))
+    if remarks and entries:
+        last = entries.pop()  # nothing follows that they could belong to
+        entries.append(LoadedObject(last.line, last.thing, (*last.remarks, *remarks)))
+    return entries
+
+
+def _hint(word: str, is_first: bool) -> str:
+    """What is often the reason why a word can't stand where it does: a backslash that is missing, or too many."""
+    if word.startswith("\\"):
+        return " (a backslash continues a line only where nothing follows it)"
+    if not is_first and is_object_word(word):
+        return " (the line above ends in a backslash, which makes this one a part of it)"
+    if is_first and (word in _PARTS or "=" in word):
+        return " (a part of the object above? Then the line before this one must end in a backslash)"
+    return ""

@@ -1,0 +1,181 @@
+"""Changing many objects of a working copy at once: loading a text, and taking back one that was edited."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+
+from cib.tree.elements import Tree
+from cib.tree.xml import Element, children, clone, descendants, ids_in, parent_of, tag_of, to_line
+from manage.configuration.former_options import bring_up_to_date
+from manage.configuration.members import free_members
+from manage.configuration.order import arrange, as_shown, key_of, keys_of
+from manage.configuration.raw_xml import put_raw
+from manage.configuration.remarks import add_remarks, hand_over, set_remarks
+from manage.configuration.removing import remove_object
+from manage.configuration.sections import CONTAINERS, object_id
+from manage.configuration.working_copy import Loading, WorkingCopy, name_of
+from manage.ground.errors import LanguageError
+from manage.language.objects import Bundle, ConfigurationObject, Container, Monitor, Node, Properties, RawXml
+
+
+def load_objects(
+    copy: WorkingCopy, things: list[ConfigurationObject], method: str, remarks: Sequence[tuple[str, ...]] = ()
+) -> None:
+    """`load`: replace (all but nodes), update (by name) or push (update, then remove what is lacking).
+
+    `remarks`: what stands above each of the things. Objects get the order of the text; those that were there keep
+    theirs, also where all are replaced by a text in the order of `show`, which says nothing about it.
+    Raises LanguageError and changes nothing.
+    """
+    with copy.whole(), copy.following(may_add=method == "update"):
+        order = keys_of(copy.root)
+        former = {}
+        if method == "replace":
+            former = {object_id(element): clone(element) for element in copy.objects()}
+            copy.empty_sections()
+        if method == "push":
+            _remove_others(copy, things)
+        with _loading(copy, former):
+            elements = _put_each(copy, things, remarks)
+        copy.drop_empty_topology()
+        if method == "replace" and as_shown(elements) != elements:
+            order = []
+        arrange(copy.document, [*order, *map(key_of, elements)])
+        copy.notices += bring_up_to_date(copy.document)
+
+
+def replace_objects(
+    copy: WorkingCopy,
+    chosen: list[Element],
+    things: list[ConfigurationObject],
+    remarks: Sequence[tuple[str, ...]] = (),
+) -> None:
+    """What `edit` and `filter` do: objects that were chosen become what the text says; those it lacks go.
+
+    Members of groups and clones are free while the change is made, so that they can change places.
+    Raises LanguageError and changes nothing.
+    """
+    with copy.whole(), copy.following():
+        order = keys_of(copy.root)
+        former = {object_id(element): clone(element) for element in chosen}
+        wanted = {name_of(thing) for thing in things}
+        staying = [each for each in chosen if not wanted.isdisjoint((object_id(each), each.get("id", "")))]
+        for element in staying:
+            if element.tag in CONTAINERS:
+                free_members(copy.document, element)
+        for element in chosen:
+            if element not in staying and parent_of(element) is not None:  # it may have gone with another one
+                remove_object(copy, element, force=True)  # what runs is asked about when this is committed
+        with _loading(copy, former, exactly=True):
+            _put_each(copy, things, remarks)
+        arrange(copy.document, order)
+
+
+def take_xml(copy: WorkingCopy, source: Element, shown: list[Element]) -> None:
+    """Let the objects of another `configuration` take the place of those with their ids, or be added.
+
+    `shown`: what goes where the other one lacks it. Raises LanguageError and changes nothing.
+    """
+    with copy.whole(), copy.following():
+        there = {_key(element) for element in descendants(source)}
+        objects = frozenset(copy.objects())
+        for element in [part for whole in shown for part in (whole, *descendants(whole)) if part in objects]:
+            if _key(element) not in there and parent_of(element) is not None:
+                remove_object(copy, element, force=False)
+        with _loading(copy, {}):
+            for section in children(source):
+                is_one = section.tag in ("fencing-topology", "rsc_defaults", "op_defaults")
+                for element in (section,) if is_one else children(section):
+                    put_raw(copy, RawXml(to_line(element)), update=True)
+
+
+@contextmanager
+def _loading(copy: WorkingCopy, former: dict[str, Element], exactly: bool = False) -> Iterator[None]:
+    copy.loading = Loading(former, exactly)
+    try:
+        yield
+    finally:
+        copy.loading = None
+
+
+def _remove_others(copy: WorkingCopy, things: list[ConfigurationObject]) -> None:
+    kept = {name_of(thing) for thing in things}
+    for element in [e for e in copy.objects() if e.tag != "node" and object_id(e) not in kept]:
+        if parent_of(element) is not None:  # it may have gone with another one
+            remove_object(copy, element, force=True)
+
+
+def _put_each(
+    copy: WorkingCopy, things: list[ConfigurationObject], remarks: Sequence[tuple[str, ...]]
+) -> list[Element]:
+    """Take in objects, members before what contains them; returns their elements in the order of the text."""
+    assert copy.loading is not None
+    loading = copy.loading
+    owners: list[ConfigurationObject] = []
+    elements: dict[int, Element] = {}
+    names: set[str] = set()
+    for place, thing in sorted(enumerate(things), key=lambda item: _dependency_rank(item[1])):
+        try:
+            _refuse_second(thing, names)
+            elements[place] = copy.put(thing, update=True)
+        except LanguageError as error:
+            error.about = thing
+            raise
+        _put_remarks(copy.document, elements[place], thing, remarks[place] if remarks else (), loading)
+        owners += [thing] * (len(loading.open_references) - len(owners))
+    _close_references(copy, loading, owners)
+    return [elements[place] for place in sorted(elements)]
+
+
+def _put_remarks(
+    document: Tree, element: Element, thing: ConfigurationObject, remarks: tuple[str, ...], loading: Loading
+) -> None:
+    if isinstance(thing, (Monitor, RawXml)) or (isinstance(thing, (Properties, Node)) and not loading.exactly):
+        add_remarks(document, element, remarks)
+        return
+    if loading.exactly and isinstance(thing, (Container, Bundle)) and name_of(thing) in loading.former:
+        hand_over(document, loading.former[name_of(thing)], element)
+    if remarks or loading.exactly:
+        set_remarks(document, element, remarks)
+
+
+def _close_references(copy: WorkingCopy, loading: Loading, owners: list[ConfigurationObject]) -> None:
+    """What a text refers to must be there when all of it was taken in. Raises LanguageError.
+
+    `owners`: whose references they are.
+    """
+    ids = ids_in(copy.root) if loading.open_references else set()
+    meant: dict[str, str] = {}
+    for asked, owner in zip(loading.open_references, owners, strict=True):
+        if asked.reference in ids or asked.reference in meant:
+            continue  # even if it is no such element: the text says what the CIB had
+        try:
+            meant[asked.reference] = asked.resolve(copy.root)
+        except LanguageError as error:
+            error.about = owner
+            raise
+    for element in descendants(copy.root) if meant else ():
+        if element.get("id-ref") in meant:
+            copy.document.set_attribute(element, "id-ref", meant[element.get("id-ref", "")])
+
+
+def _refuse_second(thing: ConfigurationObject, names: set[str]) -> None:
+    """Of two objects of one name in a text the first would get lost."""
+    if isinstance(thing, (Properties, Node, Monitor, RawXml)):
+        return
+    if thing.id in names:
+        raise LanguageError("", f"'{thing.id}' stands twice in this text")
+    names.add(thing.id)
+
+
+def _dependency_rank(thing: ConfigurationObject) -> int:
+    if isinstance(thing, Container):
+        return 2 if thing.keyword == "group" else 3
+    if isinstance(thing, Node):
+        return 0
+    return 4 if isinstance(thing, Monitor) else 1 if not isinstance(thing, Bundle) else 3
+
+
+def _key(element: Element) -> str:
+    return element.get("id") or tag_of(element)

@@ -1,0 +1,38 @@
+"""Text that `show` printed and somebody loads again: a masked value must not become the value."""
+
+from __future__ import annotations
+
+from cib.tree.xml import Element, children, descendants, find_by_id, parent_of
+from manage.language.secret_values import MASK
+
+
+def unmask(element: Element, *known: Element) -> list[str]:
+    """Put the values that are known in the place of masks; returns a sentence about each mask.
+
+    `known`: documents that may have the object as it was, the first one counts.
+    """
+    said = []
+    identifier = element.get("id", "")
+    for pair in descendants(element):
+        if pair.tag != "nvpair" or pair.get("value") != MASK:
+            continue
+        name = pair.get("name", "")
+        before = next((value for root in known if (value := _value(root, identifier, pair)) not in (None, MASK)), None)
+        if before is None:
+            said.append(f"{name} of {identifier} has the value {MASK}, which show prints for secrets: set the real one")
+        else:
+            pair.set("value", before)
+            said.append(f"{name} of {identifier} keeps its value, which was masked in this text")
+    return said
+
+
+def _value(root: Element, identifier: str, pair: Element) -> str | None:
+    """The value of that name in a set of the same kind of the object with this id."""
+    element, around = find_by_id(root, identifier), parent_of(pair)
+    if element is None or around is None:
+        return None
+    for content in children(element):
+        for other in descendants(content):
+            if content.tag == around.tag and other.tag == "nvpair" and other.get("name") == pair.get("name"):
+                return other.get("value")
+    return None

@@ -1,0 +1,59 @@
+"""Which resources a group, clone or bundle holds, and in which order."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from cib.tree.elements import Tree
+from cib.tree.xml import Element, children, parent_of
+from manage.configuration.sections import CONTAINERS, RESOURCES, a_kind, kind_of, outermost
+from manage.ground.errors import LanguageError
+
+if TYPE_CHECKING:
+    from manage.configuration.working_copy import WorkingCopy
+
+
+def set_members(copy: WorkingCopy, container: Element, members: tuple[str, ...]) -> None:
+    """Let a group, clone or bundle have these members, in this order; others go back to the resources."""
+    kind = kind_of(container)
+    allowed = ("primitive",) if kind in ("group", "bundle") else ("primitive", "group")
+    current = [child for child in children(container) if child.tag in RESOURCES]
+    elements = []
+    for name in members:
+        element = copy.find(name)
+        if element is None or element.tag not in allowed:
+            what = "no such resource" if element is None else f"it is {a_kind(element)}"
+            raise LanguageError(
+                kind, f"'{name}' cannot be in {kind} '{container.get('id')}': {what}{copy.suggest(name, *allowed)}"
+            )
+        parent = parent_of(element)
+        if parent is not None and parent is not container and parent.tag in CONTAINERS:
+            raise LanguageError(
+                kind, f"'{name}' is in {kind_of(parent)} '{parent.get('id')}' already: take it out of there first"
+            )
+        elements.append(element)
+    for child in current:
+        if child not in elements:
+            _to_top(copy.document, child)
+    for element in elements:
+        copy.document.remove(element)
+    place = -1
+    if container.tag == "bundle":
+        place = next((n for n, c in enumerate(container) if c.tag == "meta_attributes"), -1)
+    for element in elements:
+        copy.document.insert(container, element, place)
+
+
+def _to_top(document: Tree, element: Element) -> None:
+    """Put a member of a container back among the resources, where its outermost container stands."""
+    container = outermost(element)
+    if container is not element:
+        document.remove(element)
+        document.insert_before(container, element)
+
+
+def free_members(document: Tree, container: Element) -> None:
+    """Put what a container holds back among the resources. It stays where it is, for other members."""
+    for child in children(container):
+        if child.tag in RESOURCES:
+            _to_top(document, child)

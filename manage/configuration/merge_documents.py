@@ -1,0 +1,152 @@
+"""The changes of a working copy brought into a document that others have changed since, object by object."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from msgspec import Struct
+
+from cib.document import Document
+from cib.patches.diff import Touched
+from cib.tree.elements import Tree
+from cib.tree.xml import Element, children, clone, descendants, tag_of, to_canonical, to_line
+from manage.configuration.order import arrange, keys_of
+from manage.configuration.remarks import stand_above
+from manage.configuration.sections import RESOURCES, configuration_in, section_for
+from manage.configuration.three_way import Tangled, Whose, weave
+from manage.configuration.working_copy import WorkingCopy
+
+Key = tuple[str, str, str]
+"""The section, the element and the id of an object that stands directly in its section."""
+Objects = dict[Key, Element]
+
+
+class Clash(Struct, frozen=True):
+    """An object that was changed in two ways at once. None: it is not there."""
+
+    key: Key
+    was: Element | None
+    theirs: Element | None
+    yours: Element | None
+
+    @property
+    def name(self) -> str:
+        """What it is and what it is called."""
+        return f"{self.key[1]} {self.key[2]}".strip()
+
+    def settled(self, winner: Whose) -> Element | None:
+        """The object with all that only one has changed; what both have is the `winner`'s."""
+        try:
+            weave(self.was, self.theirs, self.yours)
+        except Tangled:
+            return weave(self.was, self.theirs, self.yours, winner=winner)
+        return self.theirs if winner == "theirs" else self.yours  # it contradicts another object
+
+
+def merged(copy: WorkingCopy, current: Element) -> tuple[Document, list[Clash]]:
+    """The document in force with this working copy's changes in it.
+
+    Where others have changed the same part of the same object meanwhile it stays as theirs, and is named.
+    """
+    document, yours = Document(clone(current)), Tree(clone(copy.root))
+    root = configuration_in(document.root)
+    before, after, now = top_objects(configuration_in(copy.base)), top_objects(yours.root), top_objects(root)
+    moved = _follow(before, (yours, after), (document, now))
+    touched = Touched(copy.document)
+    untouched = {key for key, element in top_objects(copy.root).items() if element not in touched}
+    clashes, mine = list[Clash](), list[Clash]()
+    for key in {**before, **after}:
+        old, new, there = before.get(key), after.get(key), now.get(key)
+        if key in untouched or _is_alike(old, new):
+            continue
+        each = Clash(key, old, there, new)
+        try:
+            made = None if key in moved else weave(old, there, new)
+        except Tangled:
+            clashes.append(each)
+            continue
+        put_object(document, key, there, made, new)
+        mine.append(each)
+    clashes += _twice(document, mine)
+    arrange(document, keys_of(copy.root), only_complete=True)
+    if copy.cib.get("validate-with") != copy.base.get("validate-with"):
+        document.set_attribute(document.root, "validate-with", copy.cib.get("validate-with", ""))
+    return document, clashes
+
+
+def _follow(before: Objects, yours: tuple[Tree, Objects], theirs: tuple[Tree, Objects]) -> set[Key]:
+    """A resource that one has put into a group, while the other has changed it, is changed there. Returns which."""
+    found: set[Key] = set()
+    for key, old in before.items():
+        if key[1] not in RESOURCES:
+            continue
+        for (tree, there), (_, others) in ((yours, theirs), (theirs, yours)):
+            if key in there or key not in others or says(others[key]) == says(old):
+                continue
+            for element in tree.root.iter(key[1]):
+                if element.get("id") == key[2] and says(element) == says(old):
+                    tree.replace(element, clone(others[key]))
+                    found.add(key)
+                    break
+    return found
+
+
+def _twice(document: Tree, mine: list[Clash]) -> list[Clash]:
+    """Take back what would give a resource a second place: two have put it into different groups."""
+    root = configuration_in(document.root)
+    count = Counter(element.get("id", "") for element in root.iter(*RESOURCES))
+    twice = {name for name, number in count.items() if number > 1}
+    if not twice:
+        return []
+    found = [each for each in mine if each.yours is not None and _has_any(each.yours, twice)]
+    now = top_objects(root)
+    for each in found:
+        put_object(document, each.key, now.get(each.key), each.theirs, each.theirs)
+    return found
+
+
+def _has_any(element: Element, names: set[str]) -> bool:
+    return any(part.get("id") in names for part in descendants(element) if part.tag in RESOURCES)
+
+
+def top_objects(root: Element) -> Objects:
+    """Objects directly in their sections, and whole sections where those are objects."""
+    found: Objects = {}
+    for section in children(root):
+        if section.tag == "fencing-topology":
+            found["", "fencing-topology", ""] = section
+            continue
+        for element in children(section):
+            found[tag_of(section), tag_of(element), element.get("id", "")] = element
+    return found
+
+
+def says(element: Element | None) -> str:
+    """What an object says: a line that is read again may write its attributes in another order."""
+    return "" if element is None else to_canonical(element)
+
+
+def _is_alike(one: Element | None, other: Element | None) -> bool:
+    """The same as `says` has it; most objects are alike to the letter, which is seen faster."""
+    if one is None or other is None:
+        return one is other
+    return to_line(one) == to_line(other) or says(one) == says(other)
+
+
+def put_object(document: Tree, key: Key, there: Element | None, wanted: Element | None, model: Element | None) -> None:
+    """Let an object be as wanted in the place of what is `there`; None: it is not to be there, or is not yet.
+
+    What is remarked above it becomes what stands above `model`.
+    """
+    made = None if wanted is None else clone(wanted)
+    if there is not None:
+        stand_above(document, there, model)
+        if made is None:
+            document.remove(there)
+        else:
+            document.replace(there, made)
+    elif made is not None and key[0]:
+        document.insert(section_for(document, "", key[0]), made)
+        stand_above(document, made, model)
+    elif made is not None:
+        document.replace(section_for(document, "", key[1]), made)

@@ -1,0 +1,69 @@
+"""Which resource is in which group, clone or bundle."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from cib.tree.xml import Element, children
+from manage.configuration.sections import CONTAINERS, RESOURCES, kind_of
+
+
+class Nesting:
+    """Resources by id, as they stood in each other when this was made."""
+
+    def __init__(self, outermost: Iterable[Element]) -> None:
+        self._elements: dict[str, Element] = {}
+        self._containers: dict[str, tuple[str, ...]] = {}
+        self._members: dict[str, list[str]] = {}
+        self._read(outermost, ())
+
+    @classmethod
+    def of(cls, root: Element) -> Nesting:
+        """All resources of a `configuration`."""
+        return cls(element for section in root.iterchildren("resources") for element in children(section))
+
+    def _read(self, elements: Iterable[Element], containers: tuple[str, ...]) -> None:
+        for element in elements:
+            name = element.get("id", "")
+            if element.tag not in RESOURCES or name in self._elements:
+                continue
+            self._elements[name], self._containers[name] = element, containers
+            if containers:
+                self._members.setdefault(containers[-1], []).append(name)
+            if element.tag in CONTAINERS:
+                self._read(children(element), (*containers, name))
+
+    def __contains__(self, name: str) -> bool:
+        return name in self._elements
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._elements)
+
+    def __getitem__(self, name: str) -> Element:
+        return self._elements[name]
+
+    def containers(self, name: str) -> tuple[str, ...]:
+        """What a resource is in, the outermost first."""
+        return self._containers.get(name, ())
+
+    def members(self, name: str) -> list[str]:
+        """What a container holds directly, in its order."""
+        return self._members.get(name, [])
+
+    def primitives(self, name: str) -> list[str]:
+        """Those that a resource consists of; of a primitive, itself."""
+        return [each for member in self.members(name) for each in self.primitives(member)] or [name]
+
+    def outermost(self, name: str) -> str:
+        """The resource itself where it is in nothing."""
+        return (*self.containers(name), name)[0]
+
+    def nameable(self, name: str) -> str:
+        """What a constraint has to name for a resource: of what is in a clone or bundle there are only instances."""
+        outermost = self.outermost(name)
+        return name if outermost == name or self._elements[outermost].tag == "group" else outermost
+
+    def why_hidden(self, name: str) -> str:
+        """Why no constraint can name a resource; empty where one can."""
+        holder = self.nameable(name)
+        return "" if holder == name else f"'{name}' is inside {kind_of(self._elements[holder])} '{holder}'"

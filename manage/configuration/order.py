@@ -1,0 +1,76 @@
+"""The order of objects in their sections: resources are placed in it, and of default sets the later one wins."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from cib.tree.elements import Tree
+from cib.tree.xml import Element, children, parent_of, tag_of
+from manage.configuration.remarks import comments_above
+from manage.configuration.sections import RESOURCES, configuration_in, kind_of, object_id, show_rank
+
+Key = tuple[str, str, str]
+_SECTIONS = ("nodes", "resources", "tags", "constraints", "fencing-topology", "crm_config", "rsc_defaults",
+             "op_defaults", "acls", "alerts")  # fmt: skip
+"""As `show` has them."""
+_IN_THEIR_ORDER = ("property", "rsc_defaults", "op_defaults")
+
+
+def as_shown(elements: Iterable[Element]) -> list[Element]:
+    """Objects in the order of `show`: by kind and name, but sets of options as they are, since the later ones count."""
+    return sorted(
+        elements, key=lambda each: (show_rank(each), "" if kind_of(each) in _IN_THEIR_ORDER else object_id(each))
+    )
+
+
+def as_loaded(objects: Sequence[Element]) -> list[Element]:
+    """Objects in an order in which a text gives each of them its place again: members stand before what holds them."""
+    chosen = frozenset(objects)
+    found = [
+        each for element in objects if parent_of(element) not in chosen for each in _members_first(element, chosen)
+    ]
+    return sorted(found, key=_section_rank)
+
+
+def _members_first(element: Element, chosen: frozenset[Element]) -> list[Element]:
+    members = [child for child in children(element) if child.tag in RESOURCES and child in chosen]
+    return [*(each for member in members for each in _members_first(member, chosen)), element]
+
+
+def _section_rank(element: Element) -> int:
+    """Kinds that share a section stand together, so that their order among each other is told as well."""
+    while (parent := parent_of(element)) is not None and tag_of(element) not in _SECTIONS:
+        element = parent
+    return _SECTIONS.index(tag_of(element)) if tag_of(element) in _SECTIONS else len(_SECTIONS)
+
+
+def keys_of(root: Element) -> list[Key]:
+    """The objects that stand directly in a section, in their order. `root` is `configuration`."""
+    return [key_of(element) for section in children(root) for element in children(section)]
+
+
+def arrange(document: Tree, wanted: Iterable[Key], only_complete: bool = False) -> None:
+    """Bring the objects of each section into this order, with what is remarked above them; others come last.
+
+    `only_complete`: leave sections alone that have others.
+    """
+    places = {key: place for place, key in reversed(list(enumerate(wanted)))}
+    for section in children(configuration_in(document.root)):
+        present = children(section)
+        if tag_of(section) == "fencing-topology" or (
+            only_complete and not all(key_of(element) in places for element in present)
+        ):
+            continue
+        ordered = sorted(present, key=lambda each: places.get(key_of(each), len(places)))
+        if ordered != present:
+            blocks = [(*comments_above(element), element) for element in ordered]
+            for node in (node for block in blocks for node in block):
+                document.remove(node)
+                document.insert(section, node)
+
+
+def key_of(element: Element) -> Key:
+    """What an object is known by in its section."""
+    section = parent_of(element)
+    name = element.get("id") or element.get("id-ref", "")
+    return "" if section is None else tag_of(section), tag_of(element), name

@@ -1,0 +1,90 @@
+"""What the cluster would do with a configuration, in words: the policy engine is asked."""
+
+from __future__ import annotations
+
+import time
+
+from cib.catalogue.runners import is_of_pacekeeper
+from cib.document import Document
+from manage.simulation.explanation import explain
+from manage.simulation.plans import interrupts, plans
+from manage.simulation.standstill import Standstill, standstills
+from manage.simulation.summary import summarize
+from manage.simulation.text import TextWriter
+from pengine.explain import resource as engine
+from pengine.explain.values import PartView
+from pengine.graph import Action
+from pengine.local_zone import zone_here
+from pengine.scheduler import Outcome, schedule
+from pengine.unpack import unpack
+
+_WILL = "will "
+
+
+def plan_of(data: Document | bytes, notes: bool = True) -> list[str]:
+    """A sentence for each thing that would be done (`will move db from n1 to n2`), then what the engine notes."""
+    outcome = _outcome_of(data)
+    actions = (action for synapse in outcome.graph.synapses for action in synapse.actions)
+    leaving = [f"shut down {action.node_name or '?'}" for action in actions if action.task == "do_shutdown"]
+    sentences = [f"{_WILL}{each}" for each in dict.fromkeys([*leaving, *plans(summarize(outcome.cluster))])]
+    return [*sentences, *(f"note: {note}" for note in outcome.notes if notes)]
+
+
+def without_will(sentence: str) -> str:
+    """What a sentence of a plan is about."""
+    return sentence.removeprefix(_WILL)
+
+
+def scores_of(data: Document | bytes) -> list[str]:
+    """Where each resource may run, in points, as crm_simulate -s prints it."""
+    return _outcome_of(data).scores
+
+
+def capacities_of(data: Document | bytes) -> list[str]:
+    """What nodes can hold and resources take, as crm_simulate -U prints it."""
+    writer = TextWriter(quiet=True)
+    writer.scores(_outcome_of(data).cluster, scores=False, utilization=True)
+    return writer.text().splitlines()
+
+
+def actions_of(data: Document | bytes) -> list[str]:
+    """Every action of the transition, those included that people need not see, in the order of the graph."""
+    actions = [action for synapse in _outcome_of(data).graph.synapses for action in synapse.actions]
+    return [_action_text(action) for action in actions if action.kind != "pseudo_event"]
+
+
+def _action_text(action: Action) -> str:
+    subject = [action.resource.id] if action.resource is not None else []
+    return " ".join([action.task, *subject, *(["on", action.node_name] if action.node_name else [])])
+
+
+def interruptions(plan: list[str], before: list[str]) -> list[str]:
+    """The sentences of a plan that interrupt something that runs, unless they were in the plan before a change."""
+    return [sentence for sentence in plan if interrupts(without_will(sentence)) and sentence not in before]
+
+
+def explanation_of(data: Document | bytes, resource: str, node: str = "") -> list[str]:
+    """Why a resource is where it is, or why it is (not) on a node. Raises Failure for names that do not exist."""
+    return explain(_outcome_of(data, complete=True).cluster, resource, node)
+
+
+def standstills_of(data: Document | bytes, resources: list[str]) -> dict[str, Standstill]:
+    """Why each of these does not run."""
+    return standstills(_outcome_of(data, complete=True).cluster, resources) if resources else {}
+
+
+def destinations_of(data: Document | bytes, resource: str) -> list[str]:
+    """The nodes where any part of a resource is to run."""
+    found = engine.explain(_outcome_of(data, complete=True).cluster, resource)
+    nodes = [part.current if part.verdict == "kept" else [part.target] for part in found.parts if _runs(part)]
+    return list(dict.fromkeys(node for each in nodes for node in each if node is not None))
+
+
+def _runs(part: PartView) -> bool:
+    return part.verdict not in ("stops", "stopped", "waits")
+
+
+def _outcome_of(data: Document | bytes, *, complete: bool = False) -> Outcome:
+    document = Document.of(data, "the configuration")
+    state = unpack(document, zone_here(), as_run=is_of_pacekeeper(document.root))
+    return schedule(state, int(time.time()), complete=complete)

@@ -1,0 +1,91 @@
+"""Remarks about objects: lines that begin with `#` above an object's line, comments in the XML.
+
+A new remark is a comment at the beginning of its object, where it moves and goes with it, and where crmsh keeps them.
+Those that somebody wrote above an object are shown as well, and stay there as long as they are not changed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from cib.tree.elements import Tree
+from cib.tree.xml import Element, clone, is_comment, make_comment, parent_of, text_of_comment
+from manage.configuration.sections import CONTAINERS, RESOURCES
+
+
+def remarks_of(element: Element) -> tuple[str, ...]:
+    """What is remarked about an object, a line each with its `#`."""
+    return (*remarks_above(element), *_lines(_inside(element)))
+
+
+def remarks_above(element: Element) -> tuple[str, ...]:
+    """The part of it that stands outside of the object's element."""
+    return _lines(comments_above(element))
+
+
+def set_remarks(document: Tree, element: Element, remarks: Sequence[str]) -> None:
+    """Let these be the remarks about an object."""
+    if remarks_of(element) == tuple(remarks):
+        return
+    for comment in (*comments_above(element), *_inside(element)):
+        document.remove(comment)
+    for remark in reversed(remarks):
+        document.insert(element, make_comment(remark), 0)
+
+
+def add_remarks(document: Tree, element: Element, remarks: Sequence[str]) -> None:
+    """Add what is not remarked about an object already."""
+    known = remarks_of(element) if remarks else ()
+    new = [remark for remark in remarks if remark not in known]
+    if new:
+        set_remarks(document, element, (*known, *new))
+
+
+def hand_over(document: Tree, old: Element, new: Element) -> None:
+    """Put the remarks inside an object into the element that takes its place."""
+    for comment in reversed(_inside(old)):
+        document.insert(new, clone(comment), 0)
+
+
+def stand_above(document: Tree, element: Element, model: Element | None) -> None:
+    """Let what is remarked above an element be what is remarked above another one, of another document."""
+    wanted = [] if model is None else [text_of_comment(comment) for comment in comments_above(model)]
+    if [text_of_comment(comment) for comment in comments_above(element)] != wanted:
+        for comment in comments_above(element):
+            document.remove(comment)
+        for text in wanted:
+            document.insert_before(element, make_comment(text))
+
+
+def comments_above(element: Element) -> list[Element]:
+    """The comments directly above an element that are about it."""
+    found: list[Element] = []
+    before = element.getprevious()
+    while before is not None and is_comment(before):
+        found.insert(0, before)
+        before = before.getprevious()
+    parent = parent_of(element)
+    is_of_parent = before is None and parent is not None and parent.tag in CONTAINERS
+    return [] if is_of_parent else found
+
+
+def _inside(element: Element) -> list[Element]:
+    """The comments of an element without those of the resources in it; what stands before the first one is its own."""
+    found: list[Element] = []
+    waiting: list[Element] = []
+    is_first = True
+    for child in element:
+        if is_comment(child):
+            waiting.append(child)
+            continue
+        if is_first or child.tag not in RESOURCES:
+            found += waiting
+        if child.tag not in RESOURCES:
+            found += _inside(child)
+        waiting, is_first = [], False
+    return found + waiting
+
+
+def _lines(comments: list[Element]) -> tuple[str, ...]:
+    lines = [line.strip().rstrip("\\ ") for comment in comments for line in text_of_comment(comment).split("\n")]
+    return tuple(line if line.startswith("#") else f"# {line}" for line in lines if line)

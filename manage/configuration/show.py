@@ -1,0 +1,137 @@
+"""`configure show`: which objects, and their text."""
+
+from __future__ import annotations
+
+from cib.tree.elements import Tree
+from cib.tree.xml import (
+    Element,
+    children,
+    descendants,
+    new_element,
+    parent_of,
+    tag_of,
+    to_line,
+    to_text,
+    without_status,
+)
+from manage.configuration.order import as_shown
+from manage.configuration.references import refers_to
+from manage.configuration.remarks import remarks_above, remarks_of
+from manage.configuration.sections import configuration_in, kind_of, object_id, objects_of, outermost, section_for
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.errors import LanguageError, did_you_mean
+from manage.language.objects import RawXml
+from manage.language.read import NotExpressible
+from manage.language.secret_values import PATTERNS, without_secrets
+from manage.language.translation import read, write
+from manage.language.write import PLAIN, Style, Writer
+
+
+def select(copy: WorkingCopy, terms: list[str]) -> list[Element]:
+    """The objects that the terms choose, in the order of `show`; all without terms.
+
+    Terms: an id, changed, type:T, tag:T, related:R; `and` narrows, `or` widens (the default).
+    Raises LanguageError for an id that does not exist.
+    """
+    wanted = [term for term in terms if not term.startswith("obscure:")]
+    if not wanted:
+        return as_shown(copy.objects())
+    chosen: list[Element] = []
+    narrowing = False
+    for term in wanted:
+        if term in ("and", "or"):
+            narrowing = term == "and"
+            continue
+        found = _term(copy, term)
+        chosen = [e for e in chosen if e in found] if narrowing else chosen + [e for e in found if e not in chosen]
+        narrowing = False
+    return as_shown(chosen)
+
+
+def in_document_order(copy: WorkingCopy, chosen: list[Element]) -> list[Element]:
+    """The chosen objects as they stand in the document."""
+    wanted = frozenset(chosen)
+    return [element for element in copy.objects() if element in wanted]
+
+
+def _term(copy: WorkingCopy, term: str) -> list[Element]:
+    if term == "changed":
+        return changed_objects(copy)
+    name, colon, rest = term.partition(":")
+    if colon and name == "type":
+        return [e for e in copy.objects() if kind_of(e) == rest]
+    if colon and name == "tag":
+        tag = next((e for e in copy.objects() if e.tag == "tag" and e.get("id") == rest), None)
+        if tag is None:
+            raise LanguageError("", f"there is no tag '{rest}'{did_you_mean(rest, copy.names('tag'))}")
+        members = {child.get("id") for child in children(tag)}
+        return [e for e in copy.objects() if object_id(e) in members and e.tag != "node"]
+    if colon and name == "related":
+        return [e for e in copy.objects() if object_id(e) == rest or refers_to(e, rest)]
+    found = copy.find_all(term)
+    if not found:
+        raise LanguageError("", f"there is no object '{term}'{did_you_mean(term, copy.names())}")
+    return found
+
+
+def changed_objects(copy: WorkingCopy) -> list[Element]:
+    """Objects that are new or differ from what was read."""
+    before = {(tag_of(e), e.get("id", "")): to_line(e) for e in objects_of(configuration_in(copy.base))}
+    return [e for e in copy.objects() if before.get((tag_of(e), e.get("id", ""))) != to_line(e)]
+
+
+def referenced_ids(root: Element) -> frozenset[str]:
+    """All ids that an id-ref leads to."""
+    return frozenset(e.get("id-ref", "") for e in descendants(root) if "id-ref" in e.attrib)
+
+
+def text_of(
+    copy: WorkingCopy, elements: list[Element], style: Style = PLAIN, obscure: tuple[str, ...] = PATTERNS
+) -> str:
+    """The lines of these objects, each ending in a newline."""
+    writer = Writer(style, referenced_ids(copy.root), obscure, tuple(copy.node_names()))
+    out: list[str] = []
+    for element in elements:
+        try:
+            thing = read(element)
+            out += remarks_of(element)
+        except NotExpressible:
+            out += remarks_above(element)
+            thing = RawXml(to_text(_in_its_section(without_secrets(element, obscure), element)))
+        out.append(write(thing, writer))
+    return "".join(f"{line}\n" for line in out)
+
+
+def _in_its_section(copy: Element, element: Element) -> Element:
+    """Sets of defaults say by their section what they are for."""
+    section = parent_of(element)
+    if element.tag != "meta_attributes" or section is None:
+        return copy
+    around = new_element(tag_of(section))
+    around.append(copy)
+    return around
+
+
+def xml_of(copy: WorkingCopy, elements: list[Element], obscure: tuple[str, ...] = ()) -> str:
+    """A whole `cib` element with only these objects (a member of a container: with its container).
+
+    `obscure`: patterns of names whose values are masked; what is to be loaded again needs none.
+    """
+    cib = without_status(copy.cib)
+    root = configuration_in(cib)
+    keep = {to_line(outermost(element)) for element in elements}
+    for section in children(root):
+        if section.tag == "fencing-topology":
+            if to_line(section) not in keep:
+                root.remove(section)
+            continue
+        for element in children(section):
+            if to_line(element) not in keep:
+                section.remove(element)
+    required = ("crm_config", "nodes", "resources", "constraints")
+    for name in required:
+        section_for(Tree(cib), "", name)
+    for section in children(root):
+        if not children(section) and section.tag not in required:
+            root.remove(section)
+    return to_text(without_secrets(cib, obscure) if obscure else cib, declaration=True)

@@ -1,0 +1,132 @@
+"""Whether systemd would start or hide what a resource stands for, behind the cluster's back."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from cib.tree.xml import Element
+from cib.values.reports import Report
+from lrmd.class_codes import SCRIPTS
+from lrmd.classes.handover import unit_of
+from lrmd.classes.lsb import LsbClass
+from lrmd.classes.systemd import unit_name
+from lrmd.systemd import drop_in
+from manage.agents.agent_process import INHERITED
+from manage.agents.metadata import units
+from manage.agents.starters import Starters, short
+
+_OF_UNITS = ("systemd", "service", "lsb", "heartbeat")
+_MYSQL = ("mariadb", "mysql", "mysqld")
+_PACKAGED = {
+    "apache": ("apache2", "httpd"),
+    "asterisk": ("asterisk",),
+    "conntrackd": ("conntrackd",),
+    "dhcpd": ("isc-dhcp-server", "dhcpd"),
+    "drbd": ("drbd",),
+    "galera": _MYSQL,
+    "haproxy": ("haproxy",),
+    "kamailio": ("kamailio",),
+    "mariadb": _MYSQL,
+    "mysql": _MYSQL,
+    "named": ("named", "bind9"),
+    "nfsserver": ("nfs-server",),
+    "nginx": ("nginx",),
+    "pgsql": ("postgresql",),
+    "pgsqlms": ("postgresql",),
+    "postfix": ("postfix",),
+    "pound": ("pound",),
+    "proftpd": ("proftpd",),
+    "Pure-FTPd": ("pure-ftpd",),
+    "rabbitmq-cluster": ("rabbitmq-server",),
+    "rabbitmq-server-ha": ("rabbitmq-server",),
+    "redis": ("redis-server", "redis"),
+    "rsyncd": ("rsync", "rsyncd"),
+    "slapd": ("slapd",),
+    "Squid": ("squid",),
+    "tomcat": ("tomcat10", "tomcat9", "tomcat"),
+    "varnish": ("varnish",),
+    "zabbixserver": ("zabbix-server",),
+}
+"""OCF agents, and the units by which the packages of distributions run the same server."""
+
+
+def units_of(standard: str, kind: str) -> list[str]:
+    """The units by which somebody could run by hand what an agent runs."""
+    if standard in _OF_UNITS:
+        return [unit_of(kind) if standard in SCRIPTS else unit_name(kind)]
+    return [unit_name(name) for name in _PACKAGED.get(kind, ())]
+
+
+def check_units(cib: Element) -> list[Report]:
+    """The warnings for all primitives of a configuration that name their agent themselves."""
+    check = UnitsCheck(cib)
+    agents = ((each.get("id", ""), each.get("class", ""), each.get("type", "")) for each in cib.iter("primitive"))
+    return [report for agent in agents for report in check.about(*agent)]
+
+
+class UnitsCheck:
+    """For the primitives of one configuration; the node's files are read once for all of them."""
+
+    def __init__(self, cib: Element) -> None:
+        self._cib = cib
+        self._units = units()
+        self._starters = Starters(self._units)
+
+    def about(self, identifier: str, standard: str, kind: str) -> list[Report]:
+        """The warnings for a primitive with this agent."""
+        if standard in SCRIPTS and self._units.is_masked(unit_of(kind)):
+            found = self._about_masked(kind)
+        elif standard in _OF_UNITS:
+            found = self._about_unit(kind if standard in ("systemd", "service") else short(unit_of(kind)))
+        else:
+            found = self._about_package(kind if standard == "ocf" else "")
+        return [Report(code, "warning", text, "primitive", identifier) for code, text in found]
+
+    def _about_masked(self, script: str) -> Iterator[tuple[str, str]]:
+        unit = short(unit_of(script))
+        if not LsbClass({}, INHERITED).hands_over(script):
+            return
+        if self._units.is_masked_by_package(unit):
+            yield "agent.nothing", f"the script {script} does nothing beside systemd: its package has masked the unit"
+        else:
+            yield "agent.masked", f"the unit {unit} is masked, and does not start here: `systemctl unmask {unit}`"
+
+    def _about_unit(self, name: str) -> Iterator[tuple[str, str]]:
+        starters = self._starters
+        if starters.goes_with_disabling(name):
+            own = short(starters.own_name(name))
+            yield "agent.alias", f"{name} is a name that {own} has only while it is enabled: configure systemd:{own}"
+        yield from (("agent.enabled", text) for text in self._started(name))
+        if others := starters.loose_parts(name):
+            text = f"{name} runs nothing itself, so that a failure is not noticed; what runs is {', '.join(others)}"
+            yield "agent.nothing", text
+
+    def _about_package(self, kind: str) -> Iterator[tuple[str, str]]:
+        if kind not in _PACKAGED or not drop_in.UNITS.is_dir():
+            return
+        for unit in dict.fromkeys(self._starters.own_name(name) for name in _PACKAGED[kind]):
+            if self._units.has(unit) and (wanted := self._starters.wanted(unit)) is not None:
+                text = (
+                    f"systemd starts {short(unit)} with {wanted.by}, beside the server that this agent runs: "
+                    f"`systemctl disable --now {wanted.unit}` on every node"
+                )
+                yield "agent.enabled", text
+
+    def _started(self, name: str) -> Iterator[str]:
+        starters = self._starters
+        if (wanted := starters.wanted(name)) is not None:
+            yield (
+                f"systemd starts {name} with {wanted.by}, whatever the cluster does: "
+                f"`systemctl disable {wanted.unit}` on every node"
+            )
+        for trigger in starters.triggers(name):
+            starts = f"{trigger} starts {name} where the cluster has stopped it"
+            if (enabled := starters.wanted(trigger)) is not None:
+                if enabled != wanted:
+                    yield f"{starts}: `systemctl disable --now {enabled.unit}` on every node"
+            elif trigger in starters.pulls(name) and not self._is_resource(trigger):
+                yield f"{starts}, and stays after it: put systemd:{trigger} before it in a group"
+
+    def _is_resource(self, unit: str) -> bool:
+        agents = (each for tag in ("primitive", "template") for each in self._cib.iter(tag))
+        return any(each.get("class") in _OF_UNITS and unit_name(each.get("type", "")) == unit for each in agents)

@@ -1,0 +1,34 @@
+"""Durations: read from a command line (`10`, `10s`, `500ms`, `2min`), and said in words."""
+
+from __future__ import annotations
+
+from cib.values.scalars import ValueFormatError, parse_interval_ms
+from manage.ground.options import UsageError
+
+_UNITS = ((86_400, "d"), (3_600, "h"), (60, "min"), (1, "s"))
+_SHORT_S = 10
+"""Below it tenths matter."""
+
+
+def seconds(text: str, option: str, *, bare_ms: bool = False) -> float:
+    """The time in seconds; a bare number counts seconds (with `bare_ms` milliseconds). Raises UsageError."""
+    if bare_ms and text.isdigit():
+        return int(text) / 1000
+    try:
+        return parse_interval_ms(text) / 1000
+    except ValueFormatError as error:
+        raise UsageError(f"{option}: '{text}' is not {error.expected}") from None
+
+
+def in_words(duration_s: float) -> str:
+    """A duration as people say it, in its two greatest units: `2 h 5 min`; short ones with tenths: `0.4 s`."""
+    if duration_s < _SHORT_S and duration_s != int(duration_s):
+        return f"{max(duration_s, 0):.1f} s"
+    left, parts = round(duration_s), []
+    for size, name in _UNITS:
+        if left >= size:
+            parts.append(f"{left // size} {name}")
+            left %= size
+        elif parts:
+            break
+    return " ".join(parts[:2]) or "0 s"

@@ -1,0 +1,88 @@
+"""Files whose name says that they are compressed (.bz2, .gz, .xz): read and written as if they were not."""
+
+from __future__ import annotations
+
+import bz2
+import gzip
+import lzma
+import os
+from importlib import import_module
+from io import BytesIO
+from typing import IO, cast
+
+from ipc import exit_codes
+from ipc.limits import DOCUMENT_VARIABLE, limits_here
+from manage.ground.failure import Failure
+
+PACKED = (".bz2", ".gz", ".xz")
+"""How the names of such files end."""
+
+
+def is_packed(name: str) -> bool:
+    """Whether a file of this name is compressed."""
+    return name.endswith(PACKED)
+
+
+def plain_name(name: str) -> str:
+    """The name without what says that the file is compressed."""
+    return name[: name.rindex(".")] if is_packed(name) else name
+
+
+def open_unpacked(file: str | os.PathLike[str] | IO[bytes], name: str) -> IO[bytes]:
+    """Open a file for reading what is in it. Raises OSError; reading may raise what `read_at_most` heeds."""
+    if not is_packed(name):
+        return open(file, "rb") if isinstance(file, (str, os.PathLike)) else file
+    module = import_module({".bz2": "bz2", ".gz": "gzip", ".xz": "lzma"}[name[name.rindex(".") :]])
+    return cast("IO[bytes]", module.open(file, "rb"))
+
+
+def read_file(name: str) -> bytes:
+    """The content of a file that somebody names. Raises Failure."""
+    try:
+        with open(name, "rb") as file:
+            return unpacked(file.read(), name)
+    except OSError as error:
+        raise Failure(exit_codes.NO_INPUT, f"Couldn't read {name}: {error.strerror}") from None
+
+
+def read_at_most(file: str | os.PathLike[str] | IO[bytes], name: str, size: int) -> bytes:
+    """The first bytes of what is in a file. Raises OSError, and ValueError where it is not packed as its name says."""
+    try:
+        with open_unpacked(file, name) as content:
+            return content.read(size)
+    except EOFError:
+        raise ValueError(f"{name} is cut off") from None
+    except OSError as error:
+        if error.errno is not None:
+            raise
+        raise ValueError(f"{name} is not compressed as its name says: {error}") from None
+    except Exception as error:
+        if type(error).__name__ not in ("LZMAError", "error"):  # lzma's and zlib's own, which have no common root
+            raise
+        raise ValueError(f"{name} is not compressed as its name says: {error}") from None
+
+
+def unpacked(data: bytes, name: str) -> bytes:
+    """The content of a file. Raises Failure where it is not compressed as its name says, or is too much."""
+    if not is_packed(name):
+        return data
+    limit = limits_here().document
+    try:
+        content = read_at_most(BytesIO(data), name, limit + 1)
+    except ValueError as error:
+        raise Failure(exit_codes.CONFIG, str(error)) from None
+    if len(content) > limit:
+        text = f"{name} has more than {limit} bytes when it is unpacked ({DOCUMENT_VARIABLE} changes that limit)"
+        raise Failure(exit_codes.CONFIG, text)
+    return content
+
+
+def packed(data: bytes, name: str) -> bytes:
+    """What a file of this name is to contain."""
+    if name.endswith(".bz2"):
+        return bz2.compress(data)
+    if name.endswith(".gz"):
+        return gzip.compress(data)
+    if name.endswith(".xz"):
+        return lzma.compress(data)
+    return data

@@ -1,0 +1,32 @@
+"""Writing a file whole or not at all, with a failure that people can read."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+
+from ipc import exit_codes
+from ipc.whole_files import replace_file, rewrite_file
+from manage.ground.failure import Failure
+
+
+def write_whole(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:
+    """See `ipc.whole_files.replace_file`. Raises Failure."""
+    _told(replace_file, name, data, mode)
+
+
+def rewrite(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:
+    """See `ipc.whole_files.rewrite_file`. Raises Failure."""
+    _told(rewrite_file, name, data, mode)
+
+
+def _told(
+    write: Callable[[str | os.PathLike[str], bytes, int | None], None],
+    name: str | os.PathLike[str],
+    data: bytes,
+    mode: int | None,
+) -> None:
+    try:
+        write(name, data, mode)
+    except OSError as error:
+        raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {os.fspath(name)}: {error.strerror}") from None

@@ -1,0 +1,87 @@
+"""A kept decision made once more: what was to be done, in words, and why."""
+
+from __future__ import annotations
+
+from cib.catalogue.runners import is_of_pacekeeper
+from cib.errors import CibError
+from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.history.kept_inputs import KeptInput
+from manage.history.transition_words import listed
+from manage.simulation.document import read_document
+from manage.simulation.explanation import explain
+from manage.simulation.plans import plans, subject_of
+from manage.simulation.summary import TransitionSummary, summarize
+from manage.simulation.text import TextWriter
+from manage.status.reader import outline_of
+from pengine.collector import paused_collector
+from pengine.local_zone import zone_here
+from pengine.run.working import Cluster
+from pengine.scheduler import decide
+from pengine.status.cluster import read_cluster
+from pengine.status.resource_state import is_multiply_active
+from pengine.transition.graph_builder import build_graph
+from pengine.transition.graph_dot import graph_to_dot
+from pengine.unpack import unpack_element
+from pengine.vocabulary import PRIMITIVE
+
+
+class ReplayedDecision:
+    """The policy engine's work on one input, at the time that it went by then. Raises Failure if it is unusable."""
+
+    def __init__(self, kept: KeptInput, *, complete: bool = False) -> None:
+        """`complete`: also what needs not be done, for explanations."""
+        root, _ = read_document(str(kept.path), read_input(kept))
+        self._root = root
+        try:
+            with paused_collector():
+                # What the cluster that kept it could not run, it left alone.
+                state = unpack_element(root, zone_here(), as_run=is_of_pacekeeper(root))
+                self._cluster: Cluster = read_cluster(state, kept.at, sanitized=True)
+                self._twice = {
+                    each.id: [node.name for node in each.found.running_on]
+                    for each in self._cluster.by_id.values()
+                    if each.kind == PRIMITIVE and is_multiply_active(each) and each.found.migration_target is None
+                }
+                decide(self._cluster, complete=complete)
+                build_graph(self._cluster)
+        except CibError as error:
+            raise Failure(error.rc, f"{kept.path}: {error}") from None
+        self.summary: TransitionSummary = summarize(self._cluster)
+
+    def words(self) -> list[str]:
+        """What was to be done, a few words for each plan."""
+        ends = {each.resource: each.destination for each in self.summary.resources}
+        found = [text for text in plans(self.summary) if subject_of(text) not in self._twice]
+        for name, nodes in self._twice.items():
+            plan = f"keep it on {ends[name]} alone" if ends.get(name) else "stop it" if name in ends else "leave it"
+            found.insert(0, f"{name} ran on {listed(nodes)} at once: {plan}")
+        return found
+
+    def text(self, *, details: bool, scores: bool) -> str:
+        """As crm_simulate shows it: the status before and what was to be done and why; what nodes got for resources."""
+        writer = TextWriter(quiet=False)
+        if details:
+            writer.current_status(outline_of(self._root, self._cluster), None)
+            writer.summary(self.summary)
+        if scores:
+            writer.scores(self._cluster, scores=True, utilization=False)
+        return writer.text()
+
+    def explain(self, resource: str, node: str) -> list[str]:
+        """Why a resource was placed so. Raises Failure where there was no such resource or node."""
+        return explain(self._cluster, resource, node)
+
+    def graph(self) -> str:
+        """The actions and what they waited for, for Graphviz."""
+        return graph_to_dot(self._cluster, all_actions=False)
+
+
+def read_input(kept: KeptInput) -> bytes:
+    """The document. Raises Failure."""
+    try:
+        return kept.read()
+    except OSError as error:
+        raise Failure(exit_codes.NO_INPUT, f"cannot read {kept.path}: {error.strerror}") from None
+    except ValueError as error:
+        raise Failure(exit_codes.DATA_ERROR, str(error)) from None

@@ -1,0 +1,74 @@
+"""Which lines of a log are events, and of what: resources, nodes, transitions."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable
+
+from manage.history.log_entry import LogEntry
+
+Filter = Callable[[LogEntry], bool]
+
+_TROUBLE = ("warning", "error", "critical")
+_MEMBERSHIP = (
+    "view.installed", "view.lost", "peer.lost", "peer.restarted", "quorum.changed", "dc.elected", "dc.gone",
+    "fence.asked", "fence.done", "fence.confirmed", "order.leave", "node.leaving", "node.stopping", "node.exit",
+)  # fmt: skip
+_QUIET_ORDER = re.compile(r"\S+_(?:monitor|notify)_\d+ ")
+"""Probes and the start of recurring monitors: they change nothing."""
+_TASKS = "start|stop|monitor|promote|demote|notify|migrate_to|migrate_from|reload|reload-agent|delete|cancel"
+
+
+def is_event(entry: LogEntry) -> bool:
+    """Whether something changed, or went wrong."""
+    if entry.level in _TROUBLE or entry.event in _MEMBERSHIP:
+        return True
+    return entry.event == "order" and _QUIET_ORDER.match(entry.text) is None
+
+
+def is_notable(entry: LogEntry) -> bool:
+    """Whether it is shown by default in logs: not what only developers look for."""
+    return entry.level not in ("debug", "info")
+
+
+def about_resources(names: Iterable[str]) -> Filter:
+    """Operations and failures of these resources, of all their instances."""
+    chosen = "|".join(re.escape(name) for name in names)
+    mention = re.compile(rf"(?<![\w.-])(?:{chosen})(?::\d+)?(?:_(?:{_TASKS})_\d+|(?![\w.-]|:\w))")
+
+    def fits(entry: LogEntry) -> bool:
+        return mention.search(entry.line) is not None
+
+    return fits
+
+
+def about_nodes(names: Iterable[str]) -> Filter:
+    """Joining, leaving, losing, fencing these nodes, and what went wrong with their daemons."""
+    chosen = frozenset(names)
+    mention = re.compile(rf"(?<![\w.-])(?:{'|'.join(map(re.escape, chosen))})(?![\w-]|\.\w)")
+
+    def fits(entry: LogEntry) -> bool:
+        if entry.event == "order" or not is_event(entry):
+            return False
+        if entry.node in chosen and entry.event.partition(".")[0] in ("node", "process", "view", "heartbeat"):
+            return True
+        told = " ".join((entry.text, *entry.fields.values()))
+        return mention.search(told) is not None
+
+    return fits
+
+
+def tags_of(entries: Iterable[LogEntry]) -> list[str]:
+    """Words for what went on: what was started, stopped, fenced, lost; `error` and `warning` where there were any."""
+    found: dict[str, None] = {}
+    for entry in entries:
+        order = re.match(rf"(\S+)_({_TASKS})_\d+ on (\S+)", entry.text) if entry.event == "order" else None
+        if order is not None and order[2] not in ("monitor", "notify"):
+            found[f"{order[2]}:{order[1]}"] = None
+        elif entry.event == "fence.done":
+            found[f"fence:{entry.fields.get('target', '')}"] = None
+        elif entry.event == "peer.lost":
+            found[f"lost:{entry.fields.get('peer', '')}"] = None
+        if entry.level in _TROUBLE:
+            found["warning" if entry.level == "warning" else "error"] = None
+    return list(found)

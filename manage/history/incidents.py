@@ -1,0 +1,186 @@
+"""The incidents of all nodes as one account, in words, and what they add up to for each service.
+
+Times are milliseconds since the epoch.
+"""
+
+from __future__ import annotations
+
+import math
+import zlib
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+
+import msgspec
+
+from crmd.client import Client, ClientError
+from crmd.incidents.files import DIRECTORY, IncidentFiles, NodeIncidents
+from crmd.incidents.records import Incident, Outage, merged
+from ipc import exit_codes
+from manage.actions.other_nodes import AT_ONCE
+from manage.ground.durations import in_words
+from manage.ground.failure import Failure
+from manage.history.source import INCIDENTS, HistorySource, NodeLogs
+from manage.history.transition_words import listed
+
+
+class Incidents(msgspec.Struct, frozen=True):
+    """Those that touch a time frame, oldest first."""
+
+    since: int
+    """From when on any node has kept them, if that is later than what was asked for."""
+    until: int
+    incidents: list[Incident]
+    missing: dict[str, str]
+    """Nodes whose accounts could not be had, each with why."""
+
+
+class Availability(msgspec.Struct, frozen=True):
+    """How one service did in a time frame. Nobody looks all the time, so that each figure has two bounds."""
+
+    service: str
+    outages: int
+    planned: int
+    """So many of them."""
+    away_at_least_s: float
+    away_at_most_s: float
+    percent_at_least: float
+    percent_at_most: float
+    causes: dict[str, int]
+    """How often each has occurred, the most frequent first."""
+
+
+def gather(source: HistorySource, nodes: Iterable[str], since: int, until: int) -> Incidents:
+    """`nodes`: all of a running cluster. Where it does not run here, this node's files are read. Raises Failure."""
+    asked = _ask_members(nodes, since) if source.live else None
+    if asked is None:
+        asked = dict.fromkeys(nodes, "the cluster does not run here")
+        asked |= {node.name: _in_files(node, since, is_live=source.live) for node in source.nodes}
+    return together(asked, since, until)
+
+
+def together(asked: Mapping[str, NodeIncidents | str], since: int, until: int) -> Incidents:
+    """`asked`: by node its account, or why there is none. Raises Failure where no node has one."""
+    accounts = [each for each in asked.values() if isinstance(each, NodeIncidents)]
+    missing = {node: each for node, each in asked.items() if isinstance(each, str)}
+    if not accounts:
+        whys = tuple(f"{node}: {why}" for node, why in missing.items())
+        raise Failure(exit_codes.NO_INPUT, "no node's incidents can be read", whys)
+    kept_since = min((each.since for each in accounts if each.since), default=until)
+    found = merged((incident for each in accounts for incident in each.incidents), until)
+    within = [each for each in found if each.began <= until and (each.ended or until) >= since]
+    return Incidents(min(max(since, kept_since), until), until, within, missing)
+
+
+def _ask_members(nodes: Iterable[str], since: int) -> dict[str, NodeIncidents | str] | None:
+    try:
+        with Client.connect() as client:
+            names = list(dict.fromkeys((*client.state().members, *nodes)))
+    except ClientError as error:
+        if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES:
+            raise Failure(error.rc, error.text) from error
+        return None
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        return dict(zip(names, pool.map(lambda name: _ask(name, since), names), strict=True))
+
+
+def _ask(node: str, since: int) -> NodeIncidents | str:
+    try:
+        with Client.connect() as client:
+            return account_in(client.incidents(node, since))
+    except ClientError as error:
+        return error.text
+
+
+def account_in(answer: bytes) -> NodeIncidents | str:
+    """What a node has answered, or why that is no account."""
+    try:
+        return msgspec.json.decode(zlib.decompress(answer), type=NodeIncidents)
+    except (zlib.error, msgspec.MsgspecError) as error:
+        return f"its answer can't be read: {error}"
+
+
+def _in_files(node: NodeLogs, since: int, *, is_live: bool) -> NodeIncidents | str:
+    directory = node.inputs.parent
+    try:
+        if is_live:
+            return IncidentFiles(directory / DIRECTORY).account(since)
+        return msgspec.json.decode((directory / INCIDENTS).read_bytes(), type=NodeIncidents)
+    except OSError as error:
+        return f"{error.filename}: {error.strerror}"
+    except msgspec.MsgspecError as error:
+        return f"{INCIDENTS}: {error}"
+
+
+def story(incident: Incident, now: int) -> str:
+    """`node3 lost (no answer on any link); fenced after 1 s; mail on node2 after 3 s, away for 2 to 4 s`."""
+    clauses = [incident.cause + _times(incident.steps[0].times)]
+    for step in incident.steps[1:]:
+        node, _, rest = step.text.partition(" ")
+        text = rest if incident.cause.startswith(f"{node} lost") and rest.startswith("fenced") else step.text
+        clauses.append(f"{text} after {_span(step.at - incident.began)}{_times(step.times)}")
+    together: dict[str, list[str]] = {}
+    for outage in incident.outages:
+        together.setdefault(_fate(outage, incident.began, now), []).append(outage.service)
+    clauses += [f"{listed(dict.fromkeys(names))} {fate}" for fate, names in together.items()]
+    if not incident.outages and incident.ended:
+        clauses.append("no service was away")
+    left = f". Left to do then: {listed(incident.left)}" if incident.left else ""
+    return "; ".join(clauses) + (" (planned)" if incident.is_planned else "") + left
+
+
+def _fate(outage: Outage, began: int, now: int) -> str:
+    away = bounds_in_words(*outage.bounds(0, now))
+    if not outage.back_at:
+        return f"still away, for {away} so far"
+    end = f"on {listed(outage.nodes)}" if outage.nodes else "given up on request"
+    return f"{end} after {_span(outage.back_at - began)}, away for {away}"
+
+
+def bounds_in_words(least_ms: float, most_ms: float) -> str:
+    """Rounded outwards, so that what is said stays true."""
+    least, most = math.floor(least_ms / 1000), math.ceil(most_ms / 1000)
+    if not least:
+        return f"at most {_whole(most)}" if most else "0 s"
+    return f"{least} to {most} s" if most < 60 else f"{_whole(least)} to {_whole(most)}"
+
+
+def _whole(seconds: int) -> str:
+    units = ((seconds // 86400, "d"), (seconds // 3600 % 24, "h"), (seconds // 60 % 60, "min"), (seconds % 60, "s"))
+    return " ".join(f"{count} {unit}" for count, unit in units if count)
+
+
+def _span(ms: int) -> str:
+    return f"{max(0, ms) / 1000:.1f} s" if ms < 9950 else in_words(ms / 1000)
+
+
+def _times(times: int) -> str:
+    return f", {times} times" if times > 1 else ""
+
+
+def availability(told: Incidents, services: Iterable[str]) -> Iterator[Availability]:
+    """Of these, and of all others that were away."""
+    outages: dict[str, list[tuple[Incident, Outage]]] = {name: [] for name in services}
+    for incident in told.incidents:
+        for outage in incident.outages:
+            if outage.bounds(told.since, told.until)[1]:
+                outages.setdefault(outage.service, []).append((incident, outage))
+    whole = max(1, told.until - told.since)
+    for name, found in outages.items():
+        least = _covered(((o.down_at, o.rising_at) for _, o in found if o.down_at), told)
+        most = _covered(((o.well_at, o.back_at) for _, o in found), told)
+        yield Availability(
+            name, len(found), sum(incident.is_planned for incident, _ in found), least / 1000, most / 1000,
+            math.floor(1e6 * (1 - most / whole)) / 1e4, math.ceil(1e6 * (1 - least / whole)) / 1e4,
+            dict(Counter(incident.cause for incident, _ in found).most_common()),
+        )  # fmt: skip
+
+
+def _covered(spans: Iterable[tuple[int, int]], frame: Incidents) -> int:
+    """No time counts twice: the last good look before an outage may be older than the end of the one before it."""
+    covered, reached = 0, frame.since
+    for begin, given_end in sorted(spans):
+        end = min(given_end or frame.until, frame.until)
+        covered += max(0, end - max(begin, reached))
+        reached = max(reached, end)
+    return covered

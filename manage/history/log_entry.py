@@ -1,0 +1,124 @@
+"""Lines of logs: when they were written, and what they say.
+
+Understood are the lines of the cluster's daemons (`ipc.note`), of resource agents (tag, then the time), and of system
+logs with either form of time. A line without a time belongs to the one before it.
+"""
+
+from __future__ import annotations
+
+import re
+from datetime import UTC, datetime, timedelta, tzinfo
+from typing import Literal
+
+from msgspec import Struct, field
+
+from cib.values.dates import fixed_zone
+from manage.history.times import MONTHS
+
+Level = Literal["debug", "info", "notice", "warning", "error", "critical"]
+
+_TIME = re.compile(
+    r"(?:([^\s\[\]]+)\[\d+\]:\s+)?"
+    r"(?:(\d{4})[-/](\d\d)[-/](\d\d)[T _](\d\d):(\d\d):(\d\d)([.,]\d+)?(Z|[+-]\d\d:?\d\d)?"
+    r"|([A-Z][a-z]{2}) ([ \d]\d) (\d\d):(\d\d):(\d\d)([.,]\d+)?)\s"
+)
+_NOTE = re.compile(
+    r"(\S+) ([\w.-]+) *\[\d+\]:?(?: \([^()]{1,100}\))?\s+(debug|info|notice|warning|error|crit|critical): +"
+)
+"""Pacemaker's own lines have the name of a function, and colons where ours have none."""
+_TAIL = re.compile(r" \[([\w.-]+)((?: \w+=(?:\"[^\"]*\"|[^\s\"]+))*)\]")
+_TAILS_TRIED = 8
+"""A quoted value may itself hold what looks like the begin of the fields."""
+_FIELD = re.compile(r" (\w+)=(\"[^\"]*\"|[^\s\"]+)")
+_LEVEL_WORD = re.compile(r"\b(debug|info|notice|warning|warn|error|err|crit|critical|emerg|alert)\b:", re.IGNORECASE)
+_LEVELS: dict[str, Level] = {
+    "debug": "debug", "info": "info", "notice": "notice", "warning": "warning", "warn": "warning", "error": "error",
+    "err": "error", "crit": "critical", "critical": "critical", "alert": "critical", "emerg": "critical",
+}  # fmt: skip
+
+
+class LogEntry(Struct, frozen=True):
+    """What was logged at one moment. `line` is all of it as it stands in the file, further lines included."""
+
+    at: float
+    node: str
+    line: str
+    level: Level = "info"
+    text: str = ""
+    process: str = ""
+    event: str = ""
+    """The daemons' stable name for what happened, such as `view.installed`; empty in the lines of others."""
+    fields: dict[str, str] = field(default_factory=dict)
+
+
+class LineClock:
+    """Tells when lines were written. `newest`: no line is later; it settles the year where lines have none."""
+
+    def __init__(self, zone: tzinfo, newest: float) -> None:
+        self._zone = zone
+        self._newest = newest
+        self._minute = ("", 0.0)
+        """The last minute that was looked up: lines of one minute follow each other."""
+
+    def at(self, line: str) -> float | None:
+        """Return seconds since the epoch; None for a line without a time."""
+        found = _TIME.match(line)
+        if found is None:
+            return None
+        year, month, day, hour, minute, second, fraction, offset = found.group(2, 3, 4, 5, 6, 7, 8, 9)
+        if year is None:
+            name, day, hour, minute, second, fraction = found.group(10, 11, 12, 13, 14, 15)
+            if name.lower() not in MONTHS:
+                return None
+            month = str(MONTHS.index(name.lower()) + 1)
+        key = f"{year}-{month}-{day} {hour}:{minute}{offset}"
+        if key != self._minute[0]:
+            try:
+                began = self._instant(year, int(month), int(day), int(hour), int(minute), offset)
+            except ValueError:
+                return None
+            self._minute = (key, began)
+        return self._minute[1] + int(second) + (float(f"0.{fraction[1:]}") if fraction else 0.0)
+
+    def _instant(self, year: str | None, month: int, day: int, hour: int, minute: int, offset: str | None) -> float:
+        zone = self._zone if offset is None else _zone_of(offset)
+        if year is not None:
+            return datetime(int(year), month, day, hour, minute, tzinfo=zone).timestamp()
+        this_year = datetime.fromtimestamp(self._newest, zone).year
+        at = datetime(this_year, month, day, hour, minute, tzinfo=zone).timestamp()
+        if at <= self._newest + 86_400:
+            return at
+        return datetime(this_year - 1, month, day, hour, minute, tzinfo=zone).timestamp()
+
+
+def _zone_of(offset: str) -> tzinfo:
+    if offset == "Z":
+        return UTC
+    ahead = timedelta(hours=int(offset[1:3]), minutes=int(offset[-2:]))
+    return fixed_zone(int(ahead.total_seconds()) * (-1 if offset[0] == "-" else 1))
+
+
+def read_entry(at: float, node: str, line: str) -> LogEntry:
+    """Take a line apart that was written on a node."""
+    start = _TIME.match(line)
+    rest = line[start.end() :] if start is not None else line
+    note = _NOTE.match(rest)
+    if note is not None:
+        text, event, fields = _take_apart(rest[note.end() :].rstrip())
+        return LogEntry(at, node, line, _LEVELS[note[3]], text, note[2], event, fields)
+    said = _LEVEL_WORD.search(rest[:200])
+    level = _LEVELS[said[1].lower()] if said is not None else "info"
+    return LogEntry(at, node, line, level, rest.strip(), (start[1] or "") if start is not None else "")
+
+
+def _take_apart(said: str) -> tuple[str, str, dict[str, str]]:
+    """The sentence, the event and its fields, which `ipc.note` writes behind it."""
+    place = len(said)
+    for _ in range(_TAILS_TRIED):
+        place = said.rfind(" [", 0, place)
+        if place < 0:
+            break
+        tail = _TAIL.fullmatch(said, place)
+        if tail is not None:
+            return said[:place], tail[1], {name: value.strip('"') for name, value in _FIELD.findall(tail[2])}
+    return said, "", {}

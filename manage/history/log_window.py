@@ -1,0 +1,157 @@
+"""The newest part of what a log says of a time frame: as much as one page needs, however long the log is."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections import deque
+from collections.abc import Iterator, Sequence
+from datetime import tzinfo
+from io import BytesIO
+from itertools import chain
+from typing import IO
+
+from msgspec import Struct
+
+from manage.ground.packing import is_packed, open_unpacked
+from manage.history.kept_file import KeptFile
+from manage.history.log_entry import LineClock, LogEntry, read_entry
+from manage.history.log_files import DISORDER_S, place_of, within
+
+WINDOW_BYTES = 16 << 20
+"""So much of a log is read for one page."""
+AFTER_BYTES = 1 << 20
+"""So much is read behind the time frame, to see how something ended that began in it."""
+UNPACKED_BYTES_MAX = 1 << 30
+"""Of a packed log no more is looked through: it has to be unpacked from its beginning."""
+_BLOCK = 1 << 20
+_END = 1 << 16
+_QUIET = re.compile(r"^.{15,200}?\[\d+\]:?(?: \([^()]{1,100}\))?\s+(?:info|debug|trace): ")
+
+
+class Window(Struct, frozen=True):
+    """What was read, by time. `since`: from when on nothing is missing."""
+
+    entries: list[LogEntry]
+    since: float
+    begins: float | None = None
+    """When the log itself begins, where that is within the time frame."""
+
+
+def newest(
+    files: Sequence[KeptFile],
+    node: str,
+    since: float,
+    until: float,
+    zone: tzinfo,
+    *,
+    most: int = WINDOW_BYTES,
+    everything: bool = True,
+) -> Window:
+    """The entries of a log and its rotated files from `since` until before `until`. Raises OSError and Failure.
+
+    Without `everything` those are left out that daemons write for developers alone, which may be most of a log.
+    """
+    parts: list[list[LogEntry]] = []
+    first: float | None = None
+    for file in _by_age(files):
+        if file.changed_at < since - DISORDER_S:
+            first = None  # the log goes further back
+            break
+        with file.open() as opened:
+            clock = LineClock(zone, file.changed_at)
+            content, is_whole = _part(opened, file, clock, since, until, most)
+            first = _first(content, clock)
+            lines = [(at, line) for at, line in within(content, clock, since, until) if at < until]
+        parts.append([read_entry(at, node, line) for at, line in lines if everything or not _QUIET.search(line)])
+        most -= sum(len(line) for _, line in lines)
+        if not is_whole or most <= 0:
+            complete = lines[0][0] if lines else min(first or since, until)
+            return Window([*chain.from_iterable(reversed(parts))], complete)
+    begins = first if first is not None and first > since else None
+    return Window([*chain.from_iterable(reversed(parts))], since, begins)
+
+
+def last_written(file: KeptFile, zone: tzinfo) -> float | None:
+    """When the last line of a log was written; None: it is packed, or does not say so. Raises OSError."""
+    if is_packed(file.name):
+        return None
+    with file.open() as opened:
+        clock = LineClock(zone, file.changed_at)
+        opened.seek(max(opened.seek(0, os.SEEK_END) - _END, 0))
+        written = [at for line in _lines(opened, _END) if (at := clock.at(line)) is not None]
+    return max(written, default=None)
+
+
+def following(files: Sequence[KeptFile], node: str, since: float, until: float, zone: tzinfo) -> Iterator[LogEntry]:
+    """What comes next, from `since` on, for AFTER_BYTES. Raises OSError and Failure."""
+    left = AFTER_BYTES
+    for file in reversed(_by_age(files)):
+        if file.changed_at < since or is_packed(file.name):
+            continue
+        with file.open() as opened:
+            clock = LineClock(zone, file.changed_at)
+            opened.seek(place_of(opened, clock, since - DISORDER_S))
+            for at, line in within(opened, clock, since, until):
+                yield read_entry(at, node, line)
+                left -= len(line)
+                if left <= 0:
+                    return
+
+
+def _by_age(files: Sequence[KeptFile]) -> list[KeptFile]:
+    """The newest first."""
+    return sorted(files, key=lambda file: (file.changed_at, file.name), reverse=True)
+
+
+def _part(
+    file: IO[bytes], kept: KeptFile, clock: LineClock, since: float, until: float, most: int
+) -> tuple[IO[bytes], bool]:
+    """The file from where its newest part begins, and whether that has all since then."""
+    if is_packed(kept.name):
+        return _unpacked(open_unpacked(file, kept.name), clock, until, most)
+    begin, end = (place_of(file, clock, at) for at in (since - DISORDER_S, until))
+    is_whole = end - begin <= most
+    file.seek(begin if is_whole else end - most)
+    if not is_whole:
+        file.readline()
+    return file, is_whole
+
+
+def _unpacked(file: IO[bytes], clock: LineClock, until: float, most: int) -> tuple[IO[bytes], bool]:
+    """The same of what can't be read from its midst. Whatever is damaged ends there."""
+    blocks: deque[bytes] = deque()
+    kept = total = 0
+    is_whole = True
+    while total < UNPACKED_BYTES_MAX:
+        try:
+            block = file.read(_BLOCK) + file.readline(_BLOCK)
+        except (OSError, EOFError, ValueError):
+            break
+        if not block:
+            break
+        at = _first(BytesIO(block), clock)
+        if at is not None and at > until + DISORDER_S:
+            break
+        blocks.append(block)
+        kept, total = kept + len(block), total + len(block)
+        while kept > most and len(blocks) > 1:
+            kept -= len(blocks.popleft())
+            is_whole = False
+    return BytesIO(b"".join(blocks)), is_whole
+
+
+def _first(file: IO[bytes], clock: LineClock) -> float | None:
+    """When the first line was written that says so; the place in the file stays."""
+    place = file.tell()
+    found = next((at for line in _lines(file) if (at := clock.at(line)) is not None), None)
+    file.seek(place, os.SEEK_SET)
+    return found
+
+
+def _lines(file: IO[bytes], most: int = 500) -> Iterator[str]:
+    for _ in range(most):
+        data = file.readline(_BLOCK)
+        if not data:
+            return
+        yield data.decode(errors="replace")

@@ -1,0 +1,171 @@
+"""Where the history is read from: this node's own files, or a report, packed or as a directory.
+
+A report has a directory for each node with `ha-log.txt` and `pengine/`. Reports of crmsh have the same form, so what
+of them is in those places is read too.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tarfile
+from collections.abc import Iterator
+from datetime import tzinfo
+from pathlib import Path, PurePosixPath
+from typing import IO
+
+from msgspec import Struct
+
+from heartbeat.ha_cf import read_ha_cf
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
+from manage.ground.failure import Failure
+from manage.ground.working_directory import WorkingDirectory, clear_up
+from pengine.local_zone import local_zone, zone_here
+
+LIVE = "live"
+LOG_NAMES = ("ha-log.txt", "ha-log", "pacemaker.log", "journal.log", "messages")
+"""The log of a node in a report: the first of these that is there."""
+INPUTS = "pengine"
+VERSIONS = "cib"
+"""In a node's directory: earlier versions of the configuration, as the node keeps them."""
+INCIDENTS = "incidents.json"
+"""In a node's directory: its account of incidents."""
+ZONE_FILE = "timezone.txt"
+"""In a node's directory: the zone in which its logs mean their times."""
+UNPACKED_BYTES_MAX = 4 << 30
+"""A packed report that holds more is refused: it would fill the disk."""
+
+
+class NodeLogs(Struct, frozen=True):
+    """What there is of one node."""
+
+    name: str
+    log: Path | None
+    inputs: Path
+    zone: tzinfo
+    cib: Path | None = None
+
+
+class HistorySource(Struct, frozen=True):
+    """Nodes with their files. `name`: live, or the report's path."""
+
+    name: str
+    nodes: tuple[NodeLogs, ...]
+    unpacked: WorkingDirectory | None = None
+    """Removed when the source is given up."""
+
+    @property
+    def live(self) -> bool:
+        """Whether it grows."""
+        return self.name == LIVE
+
+    def give_up(self) -> None:
+        """Remove what was unpacked: a process that ends at once does not do so by itself."""
+        if self.unpacked is not None:
+            self.unpacked.remove()
+
+
+def open_source(name: str) -> HistorySource:
+    """The source that people name: `live`, a directory or a packed report. Raises Failure."""
+    if name == LIVE:
+        return live_source(NodeDirectories.from_environment())
+    path = Path(name).expanduser()
+    if path.is_dir():
+        return HistorySource(str(path), _nodes_below(path, name))
+    if not path.exists():
+        raise Failure(exit_codes.NO_SUCH, f"there is no report {name}: 'crm report {name}' makes one")
+    clear_up(None, "crm-history-")
+    directory = WorkingDirectory(None, "crm-history-")
+    try:
+        unpack(path, directory.path)
+        return HistorySource(str(path), _nodes_below(directory.path, name), directory)
+    except BaseException:
+        directory.remove()
+        raise
+
+
+def live_source(directories: NodeDirectories) -> HistorySource:
+    """This node's own log and inputs."""
+    node = os.uname().nodename
+    cib = directories.cib / "cib.xml"
+    return HistorySource(
+        LIVE, (NodeLogs(node, log_of(directories), directories.state / INPUTS, zone_here(), cib),)
+    )  # fmt: skip
+
+
+def log_of(directories: NodeDirectories) -> Path:
+    """The log of this node: that of ha.cf, else that in its own directory."""
+    config = read_ha_cf(directories.config / "ha.cf", os.uname().nodename).config
+    return Path(config.logfile) if config is not None and config.logfile else directories.log / "ha-log"
+
+
+def zone_name(given: str) -> str:
+    """The name of this machine's time zone, as `local_zone` takes it. `given`: the environment's TZ, if any."""
+    if given:
+        return given.removeprefix(":")
+    target = os.path.realpath("/etc/localtime")
+    return target.partition("/zoneinfo/")[2] or "UTC"
+
+
+def _nodes_below(directory: Path, name: str) -> tuple[NodeLogs, ...]:
+    """The nodes of a report, which may have a directory of its own in what was packed. Raises Failure."""
+    for place in (directory, *_directories(directory)):
+        found = tuple(_node_files(each) for each in _directories(place) if _is_node(each))
+        if found:
+            return found
+    if _is_node(directory):
+        return (_node_files(directory),)
+    raise Failure(
+        exit_codes.DATA_ERROR, f"{name} is no report: no directory in it has {LOG_NAMES[0]} or {INPUTS}/ of a node"
+    )
+
+
+def _directories(directory: Path) -> Iterator[Path]:
+    yield from sorted(each for each in directory.iterdir() if each.is_dir() and not each.is_symlink())
+
+
+def _is_node(directory: Path) -> bool:
+    return (directory / INPUTS).is_dir() or _log_in(directory) is not None
+
+
+def _log_in(directory: Path) -> Path | None:
+    return next((path for name in LOG_NAMES if (path := directory / name).is_file()), None)
+
+
+def _node_files(directory: Path) -> NodeLogs:
+    try:
+        zone = local_zone((directory / ZONE_FILE).read_text(encoding="ascii", errors="replace").strip())
+    except OSError:
+        zone = zone_here()
+    cib = directory / "cib.xml"
+    inputs = directory / INPUTS
+    return NodeLogs(directory.name, _log_in(directory), inputs, zone, cib if cib.is_file() else None)
+
+
+def unpack(path: Path, into: Path) -> None:
+    """Unpack a report; nothing leaves the directory, and what would fill the disk is refused. Raises Failure."""
+    size = 0
+    try:
+        with tarfile.open(path, "r|*") as archive:
+            for member in archive:
+                size += member.size
+                if size > UNPACKED_BYTES_MAX:
+                    raise Failure(exit_codes.DATA_ERROR, f"{path} holds more than {UNPACKED_BYTES_MAX >> 30} GiB")
+                content = archive.extractfile(member) if member.isfile() else None
+                if content is not None:
+                    _write(into, member.name, member.mtime, content)
+    except (OSError, EOFError, tarfile.TarError) as error:
+        raise Failure(exit_codes.DATA_ERROR, f"{path} is no packed report: {error}") from None
+
+
+def _write(into: Path, name: str, changed_at: float, content: IO[bytes]) -> None:
+    """Write one file of an archive; links are never made, and a name that leads out of the directory is refused."""
+    parts = PurePosixPath(name).parts
+    if ".." in parts or name.startswith("/"):
+        raise Failure(exit_codes.DATA_ERROR, f"it holds a file outside of itself: {name}")
+    target = into.joinpath(*parts)
+    target.parent.mkdir(parents=True, exist_ok=True)
+    with target.open("xb") as file:
+        shutil.copyfileobj(content, file)
+    os.utime(target, (changed_at, changed_at))

@@ -1,0 +1,81 @@
+"""Transitions: what was decided about, when it was carried out, and how that ended."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec import Struct, field
+
+from manage.ground.durations import in_words
+from manage.ground.packing import plain_name
+from manage.history.kept_inputs import KeptInput
+from manage.history.log_entry import LogEntry
+from manage.history.transition_words import FAILURES, NAMED_MAX, Orders
+
+
+class LoggedRun(Struct):
+    """What the controller's log says of a transition. In logs of earlier versions `number` is not the file's."""
+
+    number: int
+    began: float
+    over: float | None = None
+    outcome: str = ""
+    """`complete`, or `aborted: ` and why."""
+    undone: int = 0
+    """How many of its actions were never done."""
+    orders: Orders = field(default_factory=Orders)
+
+
+class PastTransition(Struct, frozen=True):
+    """A kept input and, where the log has it, its run."""
+
+    kept: KeptInput
+    run: LoggedRun | None
+
+    @property
+    def label(self) -> str:
+        """When it began, how long it took and how it ended, as far as that is known."""
+        if self.run is None:
+            return "not in the log"
+        if self.run.over is None:
+            return "not over, or its end is not in the log"
+        undone, failures = self.run.undone, self.run.orders.failures
+        left = f", but {undone} {'actions were' if undone > 1 else 'action was'} not done" if undone else ""
+        return f"{in_words(self.run.over - self.run.began)}, {'failed' if failures else self.run.outcome}{left}"
+
+    def told(self, plans: str) -> str:
+        """Its plans; where they did not all come true they are called so, after what has failed."""
+        failures = self.run.orders.failures if self.run is not None else []
+        if not failures and (self.run is None or not self.run.undone):
+            return plans
+        return "; ".join((*(f"t{each[1:]}" for each in failures[:NAMED_MAX]), f"the plan was: {plans}"))
+
+
+def runs_in(entries: Iterable[LogEntry]) -> dict[tuple[str, str], LoggedRun]:
+    """The runs that logs tell of, by node and name of the kept input."""
+    running: dict[tuple[str, str], LoggedRun] = {}
+    unfinished: dict[tuple[str, str], LoggedRun] = {}
+    found: dict[tuple[str, str], LoggedRun] = {}
+    for entry in entries:
+        if entry.event in FAILURES:
+            runs = (run for (node, _), run in reversed(unfinished.items()) if node == entry.node)
+            any(run.orders.take_failure(entry.text) for run in runs)
+        number = entry.fields.get("transition", "")
+        if not number.isdecimal():
+            continue
+        key = entry.node, number
+        if entry.event == "transition.begins":
+            running[key] = unfinished[key] = LoggedRun(int(number), entry.at)
+        elif (run := running.get(key)) is None:
+            continue
+        elif entry.event == "order":
+            run.orders.take(entry.text)
+        elif entry.event == "transition.over":
+            unfinished.pop(key, None)
+            run.over = entry.at
+            run.outcome = entry.text.partition("(")[2].rpartition("),")[0] or "complete"
+            undone = entry.fields.get("unfinished", "")
+            run.undone = int(undone) if undone.isdecimal() else 0
+        elif entry.event == "pengine.input":
+            found[entry.node, plain_name(entry.fields.get("file", ""))] = run
+    return found

@@ -1,0 +1,142 @@
+"""What the history level looks at: a source, a time frame, nodes, and what is left out."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+from msgspec import Struct
+
+from ipc import exit_codes
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+from manage.ground.packing import PACKED, plain_name
+from manage.history.kept_inputs import KeptInput, kept_input, kept_inputs
+from manage.history.log_entry import LogEntry
+from manage.history.log_files import entries_between, merged
+from manage.history.source import HistorySource, NodeLogs
+from manage.history.times import show_time
+from manage.history.transitions import PastTransition, runs_in
+from pengine.local_zone import zone_here
+
+LIVE_FRAME_S = 86_400
+"""How far back this node's own files are read when nobody says how far."""
+AFTER_S = 600
+"""How long after the frame the end of a transition that began in it is looked for."""
+
+
+class HistoryBrowser(Struct):
+    """The choices of a session. `since` and `until` are seconds since the epoch; None: not limited."""
+
+    source: HistorySource
+    since: float | None = None
+    until: float | None = None
+    nodes: tuple[str, ...] = ()
+    """Only these; all where none is named."""
+    excluded: tuple[str, ...] = ()
+    """Regular expressions of lines that are left out."""
+    detail: int = 0
+
+    @property
+    def frame(self) -> tuple[float, float]:
+        """From when to when."""
+        now = time.time()
+        since = self.since if self.since is not None else now - LIVE_FRAME_S if self.source.live else 0
+        return since, now if self.until is None else self.until
+
+    @property
+    def frame_text(self) -> str:
+        """The time frame for people."""
+        zone = zone_here()
+        since, until = self.frame
+        end = "now" if self.until is None and self.source.live else "the end"
+        began = show_time(since, zone) if since else "the beginning"
+        return f"{began} to {show_time(until, zone) if self.until is not None else end}"
+
+    @property
+    def no_transitions(self) -> str:
+        """What to tell where there are none: only the DC of the time keeps them."""
+        text = f"no transitions from {self.frame_text}; 'limit' chooses another time frame"
+        if self.source.live:
+            text += "; what other nodes decided as DC is on them, and 'crm report' collects it"
+        return text
+
+    @property
+    def chosen(self) -> list[NodeLogs]:
+        """The nodes that are looked at."""
+        return [node for node in self.source.nodes if not self.nodes or node.name in self.nodes]
+
+    def choose_nodes(self, names: list[str]) -> None:
+        """Look at these nodes alone; at all where none is named. Raises Failure."""
+        known = [node.name for node in self.source.nodes]
+        for name in names:
+            if name not in known:
+                raise Failure(
+                    exit_codes.NO_SUCH,
+                    f"nothing of node '{name}' is in {self.source.name}{did_you_mean(name, known)}; "
+                    f"there is: {', '.join(known)}",
+                )
+        self.nodes = tuple(names)
+
+    def entries(self, since: float | None = None, until: float | None = None) -> Iterator[LogEntry]:
+        """What the logs say in the time frame (or another one), by time, without what is excluded. Raises Failure."""
+        from_, to = self.frame
+        left_out = [re.compile(each) for each in self.excluded]
+        for entry in self._logged(from_ if since is None else since, to if until is None else until):
+            if not any(each.search(entry.line) for each in left_out):
+                yield entry
+
+    def _logged(self, since: float, until: float) -> Iterator[LogEntry]:
+        streams = [entries_between(node.log, node.name, since, until, node.zone) for node in self.chosen if node.log]
+        try:
+            yield from merged(streams)
+        except OSError as error:
+            raise Failure(exit_codes.NO_INPUT, f"cannot read {error.filename}: {error.strerror}") from None
+
+    def inputs(self, *, all_times: bool = False) -> list[KeptInput]:
+        """The kept inputs of the time frame, or all, by time. Raises Failure."""
+        since, until = (0, time.time() + LIVE_FRAME_S) if all_times else self.frame
+        try:
+            found = [kept for node in self.chosen for kept in kept_inputs(node.inputs, node.name, since, until)]
+        except OSError as error:
+            raise Failure(exit_codes.NO_INPUT, f"cannot read {error.filename}: {error.strerror}") from None
+        return sorted(found, key=lambda kept: (kept.at, kept.node, kept.number))
+
+    def transitions(self, inputs: list[KeptInput]) -> list[PastTransition]:
+        """The inputs with what the logs say of them. Raises Failure."""
+        if not inputs:
+            return []
+        entries = self._logged(min(kept.at for kept in inputs) - 1, max(kept.at for kept in inputs) + AFTER_S)
+        runs = runs_in(entries)
+        return [PastTransition(kept, runs.get((kept.node, kept.name))) for kept in inputs]
+
+    def find_input(self, word: str = "") -> KeptInput:
+        """What people name: a number, -1 for the one before the last, NODE:NUMBER, a file; nothing: the last one.
+
+        Raises Failure.
+        """
+        if "/" in word or word.endswith((*PACKED, ".xml")):
+            path = Path(word).expanduser()
+            if path.is_file():
+                return kept_input(path, path.parent.name)
+        # Without a time frame of one's own, the last transition is the last one, however long ago.
+        inputs = self.inputs(all_times=self.since is None and self.until is None)
+        if not word or re.fullmatch(r"-\d+", word):
+            if not inputs:
+                raise Failure(exit_codes.NO_SUCH, self.no_transitions)
+            if len(inputs) <= int(word[1:] or 0):
+                raise Failure(exit_codes.NO_SUCH, f"there are only {len(inputs)} transitions: 'transitions' lists them")
+            return inputs[int(word or 0) - 1]
+        node, _, number = plain_name(word).rpartition(":")
+        found = [
+            kept for kept in self.inputs(all_times=True)
+            if number in (str(kept.number), kept.name) and node in ("", kept.node)
+        ]  # fmt: skip
+        if len(found) == 1:
+            return found[0]
+        if found:
+            names = ", ".join(f"{kept.node}:{kept.name}" for kept in found)
+            raise Failure(exit_codes.MULTIPLE, f"'{word}' can be {names}: say which")
+        raise Failure(exit_codes.NO_SUCH, f"there is no transition '{word}': 'transitions' lists them")

@@ -1,0 +1,53 @@
+"""The short names of agents: `IPaddr2` for `ocf:heartbeat:IPaddr2`, in both directions."""
+
+from __future__ import annotations
+
+from ipc.agent_classes import KNOWN
+from manage.ground.errors import did_you_mean
+from manage.language.objects import AgentSpec
+
+DEFAULT_PROVIDER = "heartbeat"
+_OF_PACEMAKER = frozenset(
+    {"HealthCPU", "HealthIOWait", "HealthSMART", "attribute", "controld", "ifspeed", "o2cb", "ping", "remote"}
+)
+"""Types that ocf:pacemaker has and ocf:heartbeat has not. A list, so that a line means the same on every node."""
+
+
+def find_agent(text: str) -> AgentSpec:
+    """The agent that `[class:[provider:]]type` names. Raises ValueError with what was expected.
+
+    A bare type is one of ocf:heartbeat, as it is shown again, or one that only ocf:pacemaker has.
+    """
+    parts = text.split(":")
+    if not all(parts):
+        raise ValueError(f"'{text}' is not an agent: expected class:provider:type, class:type or type")
+    if len(parts) == 1:
+        return AgentSpec("ocf", _provider_of(parts[0]), parts[0])
+    if parts[0] not in KNOWN:
+        raise ValueError(f"'{parts[0]}' is not a class of agents ({', '.join(KNOWN)}){did_you_mean(parts[0], KNOWN)}")
+    if parts[0] == "ocf":
+        if len(parts) > 3:
+            raise ValueError(f"'{text}' has too many parts: expected ocf:provider:type")
+        provider, kind = (parts[1], parts[2]) if len(parts) == 3 else (_provider_of(parts[1]), parts[1])
+        return AgentSpec("ocf", provider, kind)
+    # A systemd unit's name may itself have colons.
+    return AgentSpec(parts[0], "", ":".join(parts[1:]))
+
+
+def full_name(text: str) -> str:
+    """The agent that a name means, with class and provider. Raises ValueError with what was expected."""
+    found = find_agent(text)
+    return ":".join(part for part in (found.standard, found.provider, found.type) if part)
+
+
+def _provider_of(kind: str) -> str:
+    return "pacemaker" if kind in _OF_PACEMAKER else DEFAULT_PROVIDER
+
+
+def agent_text(standard: str, provider: str, kind: str) -> str:
+    """The agent as a line spells it: class and provider are left out where they are ocf and heartbeat."""
+    if standard == "ocf":
+        if provider == DEFAULT_PROVIDER == _provider_of(kind):
+            return kind
+        return ":".join(part for part in (standard, provider, kind) if part)
+    return f"{standard}:{kind}" if not provider else f"{standard}:{provider}:{kind}"

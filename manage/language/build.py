@@ -1,0 +1,166 @@
+"""What the making of any element needs. Ids that a line does not name are kept from the previous version, or made."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+from msgspec import Struct, field
+
+from cib.tree.xml import Element, children, descendants, find_by_id
+from manage.ground.errors import LanguageError
+
+_WITHOUT_ID = frozenset(
+    {"operations", "select", "select_nodes", "select_fencing", "select_resources", "select_attributes", "docker",
+     "podman", "rkt", "network", "storage", "fencing-topology", "resource_ref", "obj_ref", "role", "role_ref"}
+)  # fmt: skip
+
+
+class OpenReference(Struct, frozen=True):
+    """A reference to something that was not there yet."""
+
+    reference: str
+    tag: str
+    subject: str
+
+    def resolve(self, root: Element) -> str:
+        """The id that it means. Raises LanguageError where there is still nothing."""
+        target = find_by_id(root, self.reference)
+        for element in descendants(target) if target is not None else ():
+            if element.tag == self.tag and element.get("id"):
+                return element.get("id", "")
+        raise LanguageError(self.subject, f"there is no {self.tag} with the id '{self.reference}' to refer to")
+
+
+class Context(Struct):
+    """What building needs to know of the configuration around the object."""
+
+    root: Element
+    """The `configuration` element, where references lead."""
+    has_id: Callable[[str], bool]
+    """Whether it has an id in use; those of an object that is about to be replaced don't count."""
+    open_references: list[OpenReference] | None = None
+    """Where a text is loaded: references to what may come later in it. None: all must be there."""
+    given: set[str] = field(default_factory=set)
+    """The ids of what is being built."""
+
+    def is_used(self, identifier: str) -> bool:
+        """Whether nothing else can get this id."""
+        return identifier in self.given or self.has_id(identifier)
+
+    def free_id(self, wanted: str) -> str:
+        """That id, with a number behind it where it is in use."""
+        return _first_free(lambda number: f"{wanted}-{number}", self) if self.is_used(wanted) else wanted
+
+    @property
+    def node_names(self) -> list[str]:
+        """The names of all nodes."""
+        nodes = [node for section in children(self.root) if section.tag == "nodes" for node in children(section)]
+        return [node.get("uname", "") for node in nodes]
+
+
+def present(**values: str) -> dict[str, str]:
+    """Attributes that have a value; `_` in a name stands for a dash, a trailing one protects a Python keyword."""
+    return {name.rstrip("_").replace("_", "-"): value for name, value in values.items() if value}
+
+
+def resolve(reference: str, tag: str, subject: str, context: Context) -> str:
+    """The id that a reference means: of such an element itself, or of the first one inside the object named."""
+    asked = OpenReference(reference, tag, subject)
+    try:
+        return asked.resolve(context.root)
+    except LanguageError:
+        if context.open_references is None:
+            raise
+        context.open_references.append(asked)
+        return reference
+
+
+def _base_id(element: Element, owner: str) -> str:
+    tag = str(element.tag)
+    match tag:
+        case "nvpair":
+            return f"{owner}-{element.get('name', '')}"
+        case "op":
+            return f"{owner}-{element.get('name')}-{element.get('interval', '0s')}"
+        case "resource_set" | "acl_permission" | "attribute" | "port-mapping" | "storage-mapping":
+            return owner
+        case "fencing-level":
+            return "fencing"
+        case "expression" | "date_expression":
+            return f"{owner}-expression"
+        case _:
+            return f"{owner}-{tag}"
+
+
+def _key(element: Element) -> tuple[str, ...]:
+    names: dict[str, tuple[str, ...]] = {
+        "nvpair": ("name",),
+        "op": ("name", "interval", "role"),
+        "recipient": ("value",),
+        "fencing-level": ("target", "target-pattern", "target-attribute", "target-value", "index"),
+        "acl_permission": ("kind", "xpath", "reference", "object-type", "attribute"),
+        "expression": ("attribute", "operation"),
+        "date_expression": ("operation",),
+        "port-mapping": ("port", "range"),
+        "storage-mapping": ("target-dir",),
+    }
+    return (str(element.tag), *(element.get(name, "") for name in names.get(str(element.tag), ())))
+
+
+def assign_ids(element: Element, previous: Element | None, owner: str, context: Context) -> None:
+    """Give ids to all that lack one below an element: those of the previous version first, for the same thing."""
+    if element.get("id"):
+        context.given.add(element.get("id", ""))
+    former = [] if previous is None else children(previous)
+    pairs: list[tuple[Element, Element | None]] = []
+    for child in children(element):
+        match_ = next((other for other in former if _key(other) == _key(child)), None)
+        if match_ is not None:
+            former.remove(match_)
+        pairs.append((child, match_))
+    for child, match_ in pairs:
+        if "id" in child.attrib:
+            context.given.add(child.get("id", ""))
+        elif "id-ref" not in child.attrib and str(child.tag) not in _WITHOUT_ID:
+            kept = match_.get("id", "") if match_ is not None else ""
+            child.set("id", kept if kept and not context.is_used(kept) else _made_id(child, owner, context))
+            context.given.add(child.get("id", ""))
+        elif str(child.tag) == "operations" and match_ is not None and match_.get("id") and not child.attrib:
+            child.set("id", match_.get("id", ""))
+        if match_ is not None:
+            _keep_defaults(child, match_)
+        assign_ids(child, match_, child.get("id") or owner, context)
+
+
+def _keep_defaults(element: Element, previous: Element) -> None:
+    """Lines leave out what holds anyway; where it was written, it stays."""
+    if element.tag == "resource_set":
+        for name in ("sequential", "require-all"):
+            if name not in element.attrib and previous.get(name) == "true":
+                element.set(name, "true")
+    elif element.tag == "expression" and "type" not in element.attrib and previous.get("type") == "string":
+        if element.get("value") == previous.get("value"):
+            element.set("type", "string")
+    elif element.tag == "rule" and "id-ref" not in element.attrib:
+        operator = previous.get("boolean-op")
+        if operator is not None and "boolean-op" not in element.attrib and (operator == "and" or len(element) == 1):
+            element.set("boolean-op", operator)
+        if element.get("score") == "INFINITY" and not {"score", "score-attribute"} & {*previous.attrib}:
+            del element.attrib["score"]
+
+
+def _made_id(element: Element, owner: str, context: Context) -> str:
+    base = re.sub(r"[^\w.\-]", ".", _base_id(element, owner))
+    if re.match(r"\d+$", owner) or not re.match(r"[A-Za-z_]", base):
+        base = f"num-{base}"
+    if element.tag == "recipient":
+        return _first_free(lambda number: f"{base}-{number + 1}", context)
+    return context.free_id(base)
+
+
+def _first_free(name: Callable[[int], str], context: Context) -> str:
+    number = 0
+    while context.is_used(name(number)):
+        number += 1
+    return name(number)

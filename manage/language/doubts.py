@@ -1,0 +1,90 @@
+"""What a line says that it may not mean: it is taken, and told."""
+
+from __future__ import annotations
+
+import re
+from difflib import get_close_matches
+
+from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
+from cib.catalogue.resource_meta import META_BY_NAME as known
+from cib.catalogue.resource_meta import RESOURCE_META
+from manage.language.objects import AttributeSet, ConfigurationObject, Container, Operations, Primitive, Properties
+
+_KEYWORDS = ("params", "meta", "op", "utilization", "operations", "op_params", "op_meta", "rule")
+
+_TO_FILL_IN = re.compile(r"<[^<>]*[^<>/]>$")
+"""How manuals write what every reader has another value for."""
+
+_OPERATIONS = ("monitor", "start", "stop", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload",
+               "reload-agent", "validate-all", "meta-data")  # fmt: skip
+
+
+def doubts(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
+    """What looks misspelt or forgotten. `is_typed`: the line is not complete yet."""
+    if isinstance(thing, Properties):
+        # The check at commit tells unknown properties of the cluster, whether they are near a known one or not.
+        return [] if thing.keyword == "property" else _unknown_names("meta attribute", thing)
+    sets: list[AttributeSet] = []
+    told: list[str] = []
+    if isinstance(thing, Container):
+        sets += thing.sets
+    elif isinstance(thing, Primitive):
+        for part in thing.parts:
+            if isinstance(part, Operations):
+                told += _unknown_operations(thing.id, part)
+                told += [] if thing.template or is_typed else _unwatched(thing.id, part)
+                sets += [content for operation in part.operations for content in operation.sets]
+            else:
+                sets.append(part)
+    for content in sets:
+        if content.keyword == "meta":
+            told += _unknown_meta(thing.id, content)
+        for pair in content.pairs:
+            if _TO_FILL_IN.match(pair.value or ""):
+                told.append(f"{pair.name} of '{thing.id}' is {pair.value}: put the real value in its place")
+            close = get_close_matches(pair.name.lower(), _KEYWORDS, n=1, cutoff=0.75) if pair.value is None else []
+            if close and not pair.reference:
+                told.append(
+                    f"'{pair.name}' of '{thing.id}' is taken as a name without a value; did you mean '{close[0]}'?"
+                )
+    return told
+
+
+def _unknown_operations(identifier: str, operations: Operations) -> list[str]:
+    """Operations that are nearly those of the cluster. Others may be an agent's own."""
+    return [
+        f"'{name}' of '{identifier}' is no operation of the cluster; did you mean '{close[0]}'?"
+        for name in (operation.name for operation in operations.operations)
+        if name not in _OPERATIONS and (close := get_close_matches(name, _OPERATIONS, n=1, cutoff=0.75))
+    ]
+
+
+def _unwatched(identifier: str, operations: Operations) -> list[str]:
+    """A resource whose monitors have no interval is looked at when the cluster starts, and never again."""
+    intervals = [dict(each.attributes).get("interval", "") for each in operations.operations if each.name == "monitor"]
+    if not intervals or any(interval.strip("0sm") for interval in intervals):
+        return []
+    return [f"the monitor of '{identifier}' has no interval, so that failures stay unnoticed: write interval=10s"]
+
+
+def _unknown_meta(identifier: str, content: AttributeSet) -> list[str]:
+    """Meta attributes that are nearly those of the cluster. Others may be there for an agent or a tool."""
+    told = []
+    for pair in content.pairs:
+        close = get_close_matches(pair.name, known, n=1, cutoff=0.85) if pair.name not in known else []
+        if close and pair.name.replace("_", "-") not in known:
+            told.append(f"the cluster does not know the meta attribute '{pair.name}' of '{identifier}'; "
+                        f"did you mean '{close[0]}'?")  # fmt: skip
+    return told
+
+
+def _unknown_names(kind: str, thing: Properties) -> list[str]:
+    """Names that are nearly those of options. Others may be somebody's own, for tools that read them."""
+    settings = {"rsc_defaults": RESOURCE_META, "op_defaults": OPERATION_ATTRIBUTES}.get(thing.keyword, ())
+    known = [setting.name for setting in settings]
+    told = []
+    for pair in thing.content.pairs:
+        close = get_close_matches(pair.name, known, n=1, cutoff=0.85) if pair.name not in known else []
+        if close and pair.name.replace("_", "-") not in known:
+            told.append(f"the cluster does not know the {kind} '{pair.name}'; did you mean '{close[0]}'?")
+    return told

@@ -1,0 +1,142 @@
+"""From a line to the object that it describes; the same grammar completes lines and explains errors."""
+
+from __future__ import annotations
+
+import os
+from functools import cache
+
+from msgspec import Struct
+
+from cib.tree.xml import MalformedXml, parse_xml
+from manage.ground.errors import LanguageError, did_you_mean
+from manage.language import terminals
+from manage.language.grammar_tables import kept_in, load_tables
+from manage.language.keywords import KEYWORDS, OBJECT_WORDS, OTHER_WORDS
+from manage.language.objects import ConfigurationObject, RawXml
+from manage.language.parser import END, Parser, Tables, UnexpectedWord
+from manage.language.resource_sets import TransformError
+from manage.language.syntax_tree import Token
+from manage.language.translation import to_object
+from manage.language.words import UnbalancedQuote, Word, split_words
+
+
+@cache
+def _tables() -> Tables:
+    with open(os.path.join(os.path.dirname(__file__), "grammar.lark"), encoding="utf-8") as file:
+        return load_tables(file.read(), KEYWORDS, *kept_in)
+
+
+class Expectation(Struct, frozen=True):
+    """What the grammar accepts at a place of a line."""
+
+    keyword: str
+    terminals: tuple[str, ...]
+    words: tuple[str, ...]
+    """Words before the place, without the keyword."""
+
+
+def parse_line(line: str) -> ConfigurationObject:
+    """The object that a configuration line describes. Raises LanguageError with the place of the fault."""
+    try:
+        words = split_words(line)
+    except UnbalancedQuote as error:
+        raise LanguageError("", str(error), line, error.column, error.column + 1, syntax=True) from None
+    return parse_words(words, line)
+
+
+def parse_words(words: list[Word], line: str) -> ConfigurationObject:
+    """As `parse_line`, for a line that was split already."""
+    if not words:
+        raise LanguageError("", "the line is empty", syntax=True)
+    head = words[0].text.lower()
+    if head == "xml":
+        return _raw_xml(words, line)
+    keyword = OTHER_WORDS.get(head, head)
+    if keyword not in KEYWORDS:
+        message = f"'{words[0].text}' is not a kind of object{did_you_mean(head, OBJECT_WORDS)}"
+        raise LanguageError("", message, line, words[0].start, words[0].end, syntax=True)
+    parser = Parser(_tables(), keyword)
+    for place, word in enumerate(words[1:], 1):
+        following = words[place + 1].text if place + 1 < len(words) else ""
+        try:
+            _feed(parser, keyword, word, following, line)
+        except LanguageError:
+            _refuse_gap(words[1 : place + 1], keyword, line)
+            raise
+    accepted = parser.choices()
+    try:
+        tree = parser.end()
+    except UnexpectedWord:
+        message = f"the line ends early: expected {_listed(terminals.labels(accepted))}"
+        raise LanguageError(keyword, message, line, len(line.rstrip()), len(line.rstrip()) + 1, syntax=True) from None
+    try:
+        return to_object(head, tree)
+    except TransformError as error:
+        start, end = (error.start, error.end) if error.start >= 0 else (words[0].start, words[0].end)
+        raise LanguageError(keyword, str(error), line, start, end, syntax=True) from None
+
+
+def _feed(parser: Parser, keyword: str, word: Word, following: str, line: str) -> None:
+    terminal = terminals.classify(word.text, following, parser.choices())
+    if terminal is not None:
+        try:
+            parser.feed(Token(terminal.name, word.text, word.start, word.end))
+            return
+        except UnexpectedWord:
+            pass
+    message = f"'{word.text}' cannot stand here{_why_not(word.text, parser.accepts())}"
+    raise LanguageError(keyword, message, line, word.start, word.end, syntax=True)
+
+
+def _refuse_gap(words: list[Word], keyword: str, line: str) -> None:
+    """Manuals write `<instance number>` for what is to be filled in. What follows such a word is not the fault."""
+    for word in words:
+        if "<" in word.text and ">" not in word.text.partition("<")[2]:
+            message = f"'{word.text}' begins a place that is to be filled in: put a real value there"
+            raise LanguageError(keyword, message, line, word.start, word.end, syntax=True) from None
+
+
+def _why_not(word: str, accepted: list[str]) -> str:
+    if word.startswith("#"):
+        return ": a remark needs a line of its own"
+    if word.startswith("="):
+        return ": write NAME=VALUE without spaces"
+    why = f": expected {_listed(expected)}" if (expected := terminals.labels(accepted)) else ""
+    why = why or (": the line was complete before it" if END in accepted else "")
+    return why + did_you_mean(word, terminals.literals(accepted))
+
+
+def _listed(names: list[str], limit: int = 6) -> str:
+    shown = names[:limit] + (["…"] if len(names) > limit else [])
+    return shown[0] if len(shown) == 1 else ", ".join(shown[:-1]) + " or " + shown[-1]
+
+
+def _raw_xml(words: list[Word], line: str) -> RawXml:
+    if len(words) == 2:
+        text = words[1].text
+    else:
+        text = line[words[0].end :].strip()
+    try:
+        element = parse_xml(text)
+    except MalformedXml as error:
+        start = words[1].start if len(words) > 1 else words[0].start
+        raise LanguageError("xml", f"not well-formed XML: {error}", line, start, len(line), syntax=True) from None
+    return RawXml(text, element.get("id", ""))
+
+
+def expectation(words: list[Word]) -> Expectation | None:
+    """What may follow these words (the keyword first); None where the words before are no valid beginning."""
+    if not words:
+        return None
+    head = words[0].text.lower()
+    keyword = OTHER_WORDS.get(head, head)
+    if keyword not in KEYWORDS:
+        return None
+    parser = Parser(_tables(), keyword)
+    try:
+        for place, word in enumerate(words[1:], 1):
+            following = words[place + 1].text if place + 1 < len(words) else ""
+            _feed(parser, keyword, word, following, "")
+    except LanguageError:
+        return None
+    return Expectation(keyword, tuple(parser.choices()), tuple(word.text for word in words[1:]))

@@ -1,0 +1,44 @@
+"""What the reading of any element needs. One that the language has no words for is shown as XML."""
+
+from __future__ import annotations
+
+from cib.tree.xml import Element, children, descendants, tag_of
+from manage.language.resource_sets import (
+    ROLES,
+)
+
+
+class NotExpressible(Exception):
+    """An element that has no form as a line."""
+
+
+_MAY_BE_EMPTY = (("nvpair", "value"), ("expression", "value"))
+"""What a line says in quotes. Other attributes are left out where they are empty."""
+
+
+def check_values(element: Element) -> None:
+    """Refuse what no line can say, whatever its kind."""
+    for each in descendants(element):
+        if "id-ref" in each.attrib and ("id" in each.attrib or children(each)):
+            raise NotExpressible(f"{tag_of(each)} that refers to another and is one itself")
+        for name, value in each.items():
+            if (not value and (each.tag, name) not in _MAY_BE_EMPTY) or "\n" in value or "\r" in value:
+                raise NotExpressible(f"{tag_of(each)}@{name}")
+
+
+def only(element: Element, *names: str, tags: tuple[str, ...] = ()) -> None:
+    """Refuse attributes and children that the language does not know."""
+    for name in dict(element.items()):
+        if name not in names:
+            raise NotExpressible(f"{tag_of(element)}@{name}")
+    for child in children(element):
+        if child.tag not in tags:
+            raise NotExpressible(f"{tag_of(element)}/{tag_of(child)}")
+    if (element.text or "").strip():
+        raise NotExpressible(f"text in {tag_of(element)}")
+
+
+def check_role(element: Element) -> None:
+    """Refuse a role that there is not."""
+    if element.get("role", ROLES[0]).lower() not in (role.lower() for role in ROLES):
+        raise NotExpressible("a role that there is not")

@@ -1,0 +1,43 @@
+"""Makes the tables of a grammar, with Lark. `grammar_tables` loads this where none are kept."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from lark import Lark, Token
+from lark.lexer import Lexer
+from lark.parsers.lalr_analysis import Shift
+
+from manage.language.parser import Rule, Tables
+
+
+def make_tables(grammar: str, starts: tuple[str, ...]) -> Tables:
+    """Let Lark find out what can follow what."""
+
+    class NoLexer(Lexer):
+        """Terminals are told apart in `terminals`, so that the grammar defines none."""
+
+        __future_interface__ = True
+
+        def __init__(self, conf: object) -> None: ...
+        def lex(self, *args: object) -> Iterator[Token]:
+            return iter(())
+
+    table = Lark(grammar, start=list(starts), parser="lalr", lexer=NoLexer).parser.parser.parser.parse_table
+    rules: dict[object, int] = {}
+    described: list[Rule] = []
+    follow: list[dict[str, int]] = []
+    for state in range(len(table.states)):
+        follow.append({})
+        for symbol, (action, result) in table.states[state].items():
+            if action is not Shift and result not in rules:
+                rules[result] = len(rules)
+                name = str(result.origin.name)
+                is_transparent = bool(result.options.expand1 and not result.alias)
+                described.append((name, str(result.alias or name), len(result.expansion), is_transparent))
+            follow[state][str(symbol)] = result if action is Shift else -1 - rules[result]
+    return tuple(follow), tuple(described), _by_name(table.start_states), _by_name(table.end_states)
+
+
+def _by_name(states: dict[str, int]) -> dict[str, int]:
+    return {str(name): state for name, state in states.items()}

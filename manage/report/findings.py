@@ -1,0 +1,113 @@
+"""What logs tell of trouble: failed operations, fencing, lost nodes, split views, errors. In plain words."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterable
+from datetime import tzinfo
+
+from manage.ground.durations import in_words
+from manage.history.log_entry import LogEntry
+from manage.history.times import show_time
+
+SHOWN_MAX = 20
+"""Of each kind; the rest is counted."""
+ALIKE_MAX = 5
+"""Of the same event: what is told again and again must not hide the rest."""
+_KINDS = {
+    "operation.failed": "What agents said when they failed",
+    "action.lost": "Operations that failed",
+    "fence.done": "Fencing",
+    "fence.attempt_failed": "Fencing",
+    "fence.confirmed": "Fencing",
+    "peer.lost": "Nodes that were lost",
+    "process.died": "Daemons that died",
+    "quorum.changed": "Quorum",
+}
+_RESULTS = "result."
+"""The DC's notes about results; those that count as failures are warnings."""
+_ENDINGS = ("view.lost", "node.exit", "node.leaving")
+_LOOKED_FOR = "Lines that were looked for"
+_ORDER = (
+    _LOOKED_FOR, "Split views", "Fencing", "Nodes that were lost", "Quorum", "Operations that failed",
+    "What agents said when they failed", "Daemons that died", "Errors", "Warnings",
+)  # fmt: skip
+
+
+class Findings:
+    """Collects what is worth telling, entry by entry; keeps no more than it shows."""
+
+    def __init__(self, zone: tzinfo, looked_for: str = "") -> None:
+        """`looked_for`: a regular expression; lines of the logs that fit it are told as well. Raises re.error."""
+        self._zone = zone
+        self._looked_for = re.compile(looked_for) if looked_for else None
+        self._told: dict[str, list[str]] = {}
+        self._counts: Counter[str] = Counter()
+        self._alike: Counter[tuple[str, str]] = Counter()
+        self._views: dict[str, frozenset[str]] = {}
+        """Who is in the view of each node that has one."""
+        self._split: tuple[float, str] | None = None
+
+    def read(self, entries: Iterable[LogEntry]) -> None:
+        """Take in the entries of all nodes in the order of time."""
+        last = 0.0
+        for entry in entries:
+            last = entry.at
+            self._watch_views(entry)
+            kind = _KINDS.get(entry.event)
+            if kind is None and entry.event.startswith(_RESULTS) and entry.level == "warning":
+                kind = "Operations that failed"
+            if kind is None and entry.level in ("error", "critical"):
+                kind = "Errors"
+            if kind is None and entry.level == "warning":
+                kind = "Warnings"
+            first, _, _ = entry.text.partition("\n")
+            sentence = f"{show_time(entry.at, self._zone)} {entry.node}: {first}"
+            if self._looked_for is not None and self._looked_for.search(entry.text):
+                self._add(_LOOKED_FOR, sentence, sentence)
+            if kind is not None:
+                self._add(kind, sentence, entry.event)
+        self._end_split(last, "still so at the end")
+
+    def _add(self, kind: str, sentence: str, event: str) -> None:
+        self._counts[kind] += 1
+        self._alike[kind, event] += 1
+        told = self._told.setdefault(kind, [])
+        if len(told) < SHOWN_MAX and self._alike[kind, event] <= ALIKE_MAX:
+            told.append(sentence)
+
+    def _watch_views(self, entry: LogEntry) -> None:
+        """Two nodes whose views have no node in common each hold the other for lost: both sides may act."""
+        if entry.event == "view.installed":
+            self._views[entry.node] = frozenset(entry.fields.get("members", "").split(","))
+        elif entry.event in _ENDINGS:
+            self._views.pop(entry.node, None)
+        else:
+            return
+        sides = sorted({", ".join(sorted(view)) for view in self._views.values()})
+        apart = any(not a & b for a in self._views.values() for b in self._views.values())
+        if apart and self._split is None:
+            self._split = entry.at, " | ".join(sides)
+        elif not apart:
+            self._end_split(entry.at, "")
+
+    def _end_split(self, at: float, remark: str) -> None:
+        if self._split is not None:
+            began, sides = self._split
+            how_long = remark or f"for {in_words(at - began)}"
+            self._add("Split views", f"{show_time(began, self._zone)} {sides}: {how_long}", "")
+            self._split = None
+
+    def lines(self) -> list[str]:
+        """What was found, the most serious first."""
+        if not self._told:
+            return ["The logs tell of no failures, no fencing, no lost nodes and no errors."]
+        lines: list[str] = []
+        for kind in _ORDER:
+            if kind in self._told:
+                lines += [f"{kind} ({self._counts[kind]}):", *(f"  {sentence}" for sentence in self._told[kind])]
+                if self._counts[kind] > len(self._told[kind]):
+                    lines.append(f"  and {self._counts[kind] - len(self._told[kind])} more")
+                lines.append("")
+        return lines[:-1]

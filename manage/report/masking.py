@@ -1,0 +1,46 @@
+"""Secrets stay at home: values are masked before anything is written into a report."""
+
+from __future__ import annotations
+
+import re
+
+from manage.language.secret_values import MASK, PATTERNS, is_secret
+
+_PAIR = re.compile(rb"<nvpair\b(?:\s+[\w:.-]+\s*=\s*(?:\"[^\"]*\"|'[^']*'))*\s*/?>")
+_NAME = re.compile(rb"\sname\s*=\s*(?:\"([^\"]*)\"|'([^']*)')")
+_VALUE = re.compile(rb"(\svalue\s*=\s*)(?:\"[^\"]*\"|'[^']*')")
+
+
+class Masking:
+    """Masks the values of names that fit patterns: those of `manage.language.secret_values` and what people add.
+
+    A pattern is a name with * for any letters; `.*` means the same.
+    """
+
+    def __init__(self, patterns: tuple[str, ...] = ()) -> None:
+        # Names are short; a bound keeps long lines of logs from taking long.
+        self._patterns = tuple(each.replace(".*", "*") for each in (*PATTERNS, *patterns))
+        words = [re.escape(each).replace(r"\*", r"[\w-]{0,64}") for each in self._patterns]
+        self._said = re.compile(
+            rf"(?<![\w-])((?:{'|'.join(words)})[\"']?\s*[=:]\s*)(?:\"[^\"]*\"|'[^']*'|[^\s\"',;]+)", re.IGNORECASE
+        )
+
+    def document(self, data: bytes) -> bytes:
+        """A CIB without the values of secret parameters and attributes; all else stays as it is."""
+        return _PAIR.sub(self._pair, data)
+
+    def _pair(self, found: re.Match[bytes]) -> bytes:
+        name = _NAME.search(found[0])
+        said = b"" if name is None else name[1] if name[1] is not None else name[2]
+        if not is_secret(said.decode(errors="replace"), self._patterns):
+            return found[0]
+        return _VALUE.sub(rb'\g<1>"' + MASK.encode() + rb'"', found[0])
+
+    def text(self, text: str) -> str:
+        """Text without what stands behind `password=` and the like."""
+        return self._said.sub(rf"\g<1>{MASK}", text)
+
+    def ha_cf(self, text: str) -> str:
+        """ha.cf without the parameters of fencing devices: which of them are secret depends on the device."""
+        lines = [re.sub(r"^(\s*stonith_host\s+\S+\s+\S+\s+).+", rf"\g<1>{MASK}", line) for line in text.splitlines()]
+        return self.text("".join(f"{line}\n" for line in lines))

@@ -1,0 +1,104 @@
+"""The parts of other nodes, through the cluster or by ssh: `crm report --stream` there writes one as a tar file."""
+
+from __future__ import annotations
+
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import BinaryIO
+
+from ipc import exit_codes
+from manage.actions.other_nodes import NoWay, over_ssh, through_cluster
+from manage.ground.durations import in_words
+from manage.ground.failure import Failure
+from manage.history.source import unpack
+from manage.report.request import ReportRequest
+
+PROBLEMS = "problems.txt"
+"""In the part that a node sends: what it could not collect."""
+NODE_S_MAX = 600
+"""A node that has not sent its part by then is left out."""
+
+
+@contextmanager
+def told_about(part: Path, tell: Callable[[str], None]) -> Iterator[None]:
+    """Say afterwards how much there is of a node, and how long that took."""
+    began = time.monotonic()
+    yield
+    files = [path for path in part.rglob("*") if path.is_file()]
+    if files:
+        size = sum(path.stat().st_size for path in files) / 1024
+        tell(f"{part.name}: {len(files)} files, {size:.0f} KiB, in {in_words(time.monotonic() - began)}")
+
+
+def fetch(nodes: list[str], into: Path, request: ReportRequest, tell: Callable[[str], None]) -> list[str]:
+    """Put each node's directory into the report; returns what is missing, and how to have it."""
+    if not nodes:
+        return []
+
+    def fetch_one(node: str) -> list[str]:
+        with told_about(into / node, tell):
+            return _fetch(node, into, request)
+
+    with ThreadPoolExecutor(max_workers=8) as pool:
+        parts = pool.map(lambda node: fetch_one(node), nodes)
+        return [problem for problems in parts for problem in problems]
+
+
+def _fetch(node: str, into: Path, request: ReportRequest) -> list[str]:
+    if "/" in node or node.startswith("."):
+        return [f"nothing of '{node}': that is no name of a node"]
+    packed = into / f".{node}.tar"
+    try:
+        with packed.open("wb") as file:
+            code, said = _stream(node, request, file)
+        if code == 0:
+            return [f"{node}: {problem}" for problem in _take_in(packed, into / node)]
+        why = (said.strip().splitlines() or [f"it ended with {code}"])[-1]
+    except subprocess.TimeoutExpired:
+        why = f"it took more than {NODE_S_MAX} s"
+    except (OSError, Failure) as error:
+        why = str(error)
+    finally:
+        packed.unlink(missing_ok=True)
+    there = f"crm report -S -d -f @{request.since} -t @{request.until} /tmp/report"
+    return [f"nothing of {node}: {why}. On {node}: '{there}'; then put /tmp/report/{node} beside the others"]
+
+
+def _stream(node: str, request: ReportRequest, file: BinaryIO) -> tuple[int, str]:
+    """Exit code and errors. Who names a user or options of ssh means ssh."""
+    if not request.user and not request.ssh_options:
+        with suppress(NoWay):
+            ran = through_cluster(node, _command(request), NODE_S_MAX, b"", file)
+            return ran.code, ran.err
+    done = subprocess.run(
+        over_ssh(node, _command(request), request.user, request.ssh_options),
+        stdin=subprocess.DEVNULL, stdout=file, stderr=subprocess.PIPE, timeout=NODE_S_MAX, check=False,
+    )  # fmt: skip
+    return done.returncode, done.stderr.decode(errors="replace")
+
+
+def _take_in(packed: Path, part: Path) -> list[str]:
+    """Put what a node sent in its place, whatever the node calls itself; returns what it could not collect."""
+    with tempfile.TemporaryDirectory(dir=part.parent, prefix=".part-") as place:
+        unpack(packed, Path(place))
+        sent = next(Path(place).iterdir(), None)
+        if sent is None or not sent.is_dir():
+            raise Failure(exit_codes.DATA_ERROR, "what it sent is no part of a report")
+        sent.replace(part)
+    told = part / PROBLEMS
+    return told.read_text(encoding="utf-8").splitlines() if told.is_file() else []
+
+
+def _command(request: ReportRequest) -> list[str]:
+    command = ["crm", "report", "--stream", "-f", f"@{request.since}", "-t", f"@{request.until}"]
+    for option, values in (("-p", request.patterns), ("-E", request.extra_logs), ("-l", (request.log,))):
+        for value in values:
+            command += [option, value] if value else []
+    if not request.messages:
+        command.append("-M")
+    return ["sudo", "-n", *command] if request.user not in ("", "root") else command

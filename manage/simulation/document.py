@@ -1,0 +1,48 @@
+"""The document of a simulation as one that can be changed: read with all that is to be said about it.
+
+This loads lxml, which a simulation does without where the document is only looked at.
+"""
+
+from __future__ import annotations
+
+from cib.errors import CibError
+from cib.schema import validate_root
+from cib.tree.places import located
+from cib.tree.xml import Element, add_element, parse_cib
+from cib.upgrade.present_form import in_present_form
+from ipc import exit_codes
+from manage.ground.failure import Failure
+
+_SHOWN_MAX = 20
+"""Of the mistakes in a document."""
+_NO_VALIDATION = (
+    'Schema validation of configuration is disabled (support for validate-with set to "none" is deprecated and '
+    "will be removed in a future release)"
+)
+
+
+def read_document(name: str, data: bytes) -> tuple[Element, list[str]]:
+    """Return the `cib` element of what was read, and what people must be told of it. `name`: where it was read.
+
+    Raises Failure where it is unusable.
+    """
+    try:
+        root = parse_cib(data, name)
+        reports = validate_root(root)
+    except CibError as error:
+        raise Failure(error.rc, error.text, error.details) from None
+    errors = [report for report in reports if report.severity == "error"]
+    if errors:
+        sentences = [report.sentence() for report in located(errors[:_SHOWN_MAX], root, data, name)]
+        if len(errors) > _SHOWN_MAX:
+            sentences.append(f"and {len(errors) - _SHOWN_MAX} more")
+        raise Failure(exit_codes.CONFIG, f"{name} is no valid configuration", tuple(sentences))
+    told = [_NO_VALIDATION] if root.get("validate-with") == "none" else []
+    try:
+        root, changes = in_present_form(root)
+    except CibError as error:
+        raise Failure(error.rc, f"{name}: {error.text}", error.details) from None
+    told += [report.sentence() for report in changes]
+    if root.find("status") is None:
+        add_element(root, "status")
+    return root, told

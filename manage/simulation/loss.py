@@ -1,0 +1,82 @@
+"""What the cluster would do if a node were lost now, and what of that nobody wants."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable
+
+from msgspec import Struct
+
+from cib.catalogue.runners import is_of_pacekeeper
+from manage.simulation.document import read_document
+from manage.simulation.injection import inject
+from manage.simulation.modifications import FAILING, Injections, NodeModified
+from manage.simulation.plans import plan
+from manage.simulation.summary import ResourceChange, TransitionSummary, summarize
+from pengine.local_zone import zone_here
+from pengine.run.working import Cluster
+from pengine.scheduler import decide
+from pengine.status.cluster import read_cluster
+from pengine.unpack import unpack_element
+
+
+class Loss(Struct, frozen=True):
+    """The consequences."""
+
+    plans: list[str]
+    """What is done to resources: `move db from n1 to n2`."""
+    unwanted: list[str]
+    """What speaks against it."""
+
+
+def loss_of(data: bytes, node: str) -> Loss:
+    """What follows when a node is lost; `data` is the CIB. Raises Failure where it is unusable."""
+    root, _ = read_document("the configuration", data)
+    as_run = is_of_pacekeeper(root)
+
+    def cluster() -> Cluster:
+        return read_cluster(unpack_element(root, zone_here(), as_run=as_run), int(time.time()), sanitized=True)
+
+    before = cluster()
+    lost = losing(before, node)
+    inject(root, before, lost)
+    after = cluster()
+    decide(after)
+    summary = summarize(after)
+    changes = [change for change in summary.resources if not after.by_id[change.resource].is_fence_device]
+    return Loss([plan(change) for change in changes], list(_unwanted(summary, changes, node, quorate=not lost.quorum)))
+
+
+def losing(cluster: Cluster, node: str) -> Injections:
+    """What says that a node is lost, and with it the quorum where the others are too few."""
+    lost = Injections()
+    lost.nodes.append(NodeModified(FAILING, node))
+    others = [each for each in cluster.nodes if each.online and each.name.lower() != node.lower()]
+    # Two nodes go by fencing alone.
+    if len(cluster.nodes) > 2 and 2 * len(others) <= len(cluster.nodes):
+        lost.quorum = "false"
+    return lost
+
+
+def _unwanted(summary: TransitionSummary, changes: list[ResourceChange], node: str, *, quorate: bool) -> Iterable[str]:
+    if not quorate:
+        yield "the other nodes would have no quorum"
+    for fenced in summary.nodes:
+        if fenced.node != node:
+            yield f"{fenced.node} would be fenced, too"
+    if not any(fenced.node == node for fenced in summary.nodes):
+        yield f"the cluster would not fence {node} if it were lost"
+    promoted = {_base(change) for change in changes if change.new_role == "Promoted" and change.destination}
+    for change in changes:
+        if change.blocked:
+            yield f"{change.resource} would be left as it is: {change.reason or 'nothing can be done with it'}"
+        elif change.change == "Stop" and ":" not in change.resource:
+            yield f"{change.resource} would be stopped and run nowhere" + (
+                f" ({change.reason})" if change.reason else ""
+            )
+        elif change.change in ("Stop", "Demote") and change.old_role == "Promoted" and _base(change) not in promoted:
+            yield f"no instance of {_base(change)} would be promoted"
+
+
+def _base(change: ResourceChange) -> str:
+    return change.resource.partition(":")[0]

@@ -1,0 +1,66 @@
+"""What a decision does, a few words for each plan: `move db from n1 to n2`. Every sentence is made of these."""
+
+from __future__ import annotations
+
+from manage.simulation.summary import ResourceChange, TransitionSummary
+
+INTERRUPTING = ("stop", "demote", "move", "restart", "recover", "re-promote", "migrate", "fence", "shut down")
+"""The verbs of plans that interrupt something that runs."""
+BLOCKED = " (blocked)"
+"""How plans end that can't be carried out now."""
+
+
+def plans(summary: TransitionSummary) -> list[str]:
+    """All plans, fencing first; what can't be done now says so at its end."""
+    fenced = [f"fence {node.name}" + (f" ({node.reason})" if node.reason else "") for node in summary.nodes]
+    return fenced + [plan(change) for change in summary.resources]
+
+
+def plan(change: ResourceChange) -> str:
+    """What happens to a resource, with a full verb and where."""
+    verb, name, origin, destination = change.change.lower(), change.resource, change.origin, change.destination
+    if origin is not None and destination is not None and origin != destination:
+        text = f"{verb} {name} from {origin} to {destination}"
+    else:
+        text = f"{verb} {name} on {destination or origin}"
+    return text + (BLOCKED if change.blocked else "")
+
+
+def subject_of(text: str) -> str:
+    """The resource or node that a plan is about."""
+    return next(iter(text.split()[1:2]), "")
+
+
+def brings_up(text: str) -> bool:
+    """Whether the resource of a plan is to run afterwards."""
+    return not text.startswith(("stop ", "demote ", "fence ", "shut down ")) and not text.endswith(BLOCKED)
+
+
+def interrupts(text: str) -> bool:
+    """Whether a plan interrupts something that runs."""
+    return text.startswith(tuple(f"{verb} " for verb in INTERRUPTING)) and not text.endswith(BLOCKED)
+
+
+def interruptions_in(summary: TransitionSummary) -> dict[str, str]:
+    """What each plan that interrupts something means for who uses it, by the plan's text."""
+    found = {
+        text: f"Node {node.name} is fenced: it is switched off or restarted at once"
+        for node, text in zip(summary.nodes, plans(summary), strict=False)
+    }
+    found |= {plan(change): _interruption(change) for change in summary.resources}
+    return {text: words for text, words in found.items() if interrupts(text)}
+
+
+def _interruption(change: ResourceChange) -> str:
+    name, origin, destination = change.resource, change.origin, change.destination
+    match change.change:
+        case "Stop":
+            return f"{name} is stopped on {origin}"
+        case "Move" | "Recover" if destination is not None and destination != origin:
+            return f"{name} is down while it moves from {origin} to {destination}"
+        case "Migrate":
+            return f"{name} moves from {origin} to {destination} while it runs"
+        case "Demote":
+            return f"{name} is no longer promoted on {origin}"
+        case _:
+            return f"{name} is down while it starts again on {origin}"

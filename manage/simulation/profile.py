@@ -1,0 +1,43 @@
+"""How long the policy engine takes for each document in a directory (`crm_simulate --profile`)."""
+
+from __future__ import annotations
+
+import gc
+import os
+import time
+
+from ipc import exit_codes
+from manage.ground.failure import Failure
+from manage.ground.packing import read_file
+from manage.simulation.document import read_document
+from pengine.collector import paused_collector
+from pengine.local_zone import zone_here
+from pengine.scheduler import decide
+from pengine.status.cluster import read_cluster
+from pengine.transition.graph_builder import build_graph
+from pengine.unpack import unpack_element
+
+
+def profile(directory: str, repeat: int) -> list[tuple[str, float]]:
+    """Return each XML file of a directory and the processor time in seconds that all repetitions took.
+
+    Raises Failure where the directory or a file can't be read, or a file is no valid configuration.
+    """
+    try:
+        names = sorted(name for name in os.listdir(directory) if name.endswith(".xml"))
+    except OSError as error:
+        raise Failure(exit_codes.NO_INPUT, f"Couldn't read {directory}: {error.strerror}") from None
+    return [_measured(os.path.join(directory, name), repeat) for name in names]
+
+
+def _measured(path: str, repeat: int) -> tuple[str, float]:
+    root, _ = read_document(path, read_file(path))
+    now = int(time.time())
+    begin = time.process_time()
+    for _ in range(repeat):
+        with paused_collector():
+            cluster = read_cluster(unpack_element(root, zone_here()), now, sanitized=True)
+            decide(cluster)
+            build_graph(cluster)
+        gc.collect(0)  # the command runs without the collector
+    return path, time.process_time() - begin

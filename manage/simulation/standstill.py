@@ -1,0 +1,71 @@
+"""Why resources that should run do not, in the words of an explanation, and which of them only wait for another one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec import Struct
+
+from manage.ground.remedy import Remedy
+from manage.simulation.explanation import because, ways_out
+from manage.simulation.explanation_words import cause
+from pengine.explain.resource import NothingToExplain, explain
+from pengine.explain.values import PartView, Reason
+from pengine.run.working import Cluster, Resource
+
+_OF_ANOTHER = frozenset({"blocked-by", "no-node", "no-partner", "with-nowhere", "with-nowhere-role"})
+"""Kinds of reasons whose subject is the resource that is waited for."""
+
+
+PLANNED = "planned"
+"""Kind: nothing is in the way, the cluster has only not come to it yet."""
+
+
+class Standstill(Struct, frozen=True):
+    """Why one resource does not run."""
+
+    text: str
+    remedy: Remedy | None
+    """None: nothing, or several things."""
+    kind: str
+    """Of the reason at the bottom (`pengine.explain.values.Reason`), or PLANNED."""
+    behind: str = ""
+    """Another one of those that were asked about: what keeps that one from running keeps this one, too."""
+
+
+def standstills(cluster: Cluster, names: Iterable[str]) -> dict[str, Standstill]:
+    """Explain each of the resources; the cluster has been decided about, and its graph was built."""
+    views: dict[str, PartView] = {}
+    for name in names:
+        try:
+            parts = explain(cluster, name).parts
+        except NothingToExplain:
+            continue
+        if parts:
+            views[name] = parts[0]
+    parts_of = {resource.id: _ids(resource) for resource in cluster.resources}
+    found = {}
+    for name, part in views.items():
+        if part.verdict == "starts":
+            found[name] = Standstill(f"it is to be started on {part.target}", None, PLANNED)
+            continue
+        ways = ways_out(part)
+        kind = part.causes[-1].kind if part.causes else ""
+        text = because(part).removeprefix(f"{cause(Reason('no-usable-node'), name)}: ")
+        behind = _behind(name, part, views, parts_of)
+        found[name] = Standstill(text, ways[0] if len(ways) == 1 else None, kind, behind)
+    return found
+
+
+def _ids(resource: Resource) -> list[str]:
+    return [resource.id, *(name for child in resource.children for name in _ids(child))]
+
+
+def _behind(name: str, part: PartView, asked: Iterable[str], parts_of: dict[str, list[str]]) -> str:
+    for reason in reversed(part.causes):
+        if reason.kind not in _OF_ANOTHER:
+            continue
+        for other in parts_of.get(reason.subject, [reason.subject]):
+            if other != name and other in asked:
+                return other
+    return ""

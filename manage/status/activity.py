@@ -1,0 +1,99 @@
+"""Quick questions about a CIB: where a resource is active, whether a node is online."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from cib.document import Document
+from cib.tree.xml import Element, children, clone, descendants, finder, shell_of, without_status
+from cib.values.attribute_names import base_name
+from manage.status.model import ClusterStatus
+from manage.status.reader import read_status
+
+
+def _status(cib: Element) -> Element | None:
+    return next((child for child in children(cib) if child.tag == "status"), None)
+
+
+def node_is_online(cib: Element, name: str) -> bool:
+    """Whether the status says that a node is a member of the cluster."""
+    status = _status(cib)
+    for state in [] if status is None else children(status):
+        if state.get("uname") == name:
+            membership = state.get("in_ccm", "").lower()
+            member = membership in ("true", "1", "yes", "on") or (membership.isdigit() and int(membership) > 0)
+            online = state.get("crmd", "").lower()
+            up = online == "online" or (online.isdigit() and int(online) > 0)
+            return member and up and state.get("join") == "member"
+    return False
+
+
+def status_about(document: Document, resources: Collection[str]) -> ClusterStatus:
+    """A status in which only these resources, and what is in one container with them, are known to have a history.
+
+    In a large cluster the histories of the others are nearly all that there is to read. Raises cib.errors.CibError.
+    """
+    status = _status(document.root)
+    if status is None or _HAVE_OTHERS_A_SAY(document.root):
+        return read_status(document)
+    names = {base_name(name) for name in resources}
+    for whole in document.root.iterfind("configuration/resources/*"):
+        inside = {each.get("id", "") for each in whole.iter("primitive", "group", "clone", "master")}
+        if not names.isdisjoint(inside):
+            names |= inside
+    cib = without_status(document.root)
+    cib.append(_with_histories_of(status, names))
+    return read_status(Document(cib))
+
+
+_HAVE_OTHERS_A_SAY = finder("status/node_state[@remote_node] | configuration/resources/bundle")
+"""Whether such a node is there is told by the history of a resource."""
+
+
+def _with_histories_of(element: Element, names: set[str]) -> Element:
+    if element.tag not in ("status", "node_state", "lrm", "lrm_resources"):
+        return clone(element)
+    copy = shell_of(element)
+    kept = (each for each in children(element) if each.tag != "lrm_resource" or base_name(each.get("id", "")) in names)
+    copy.extend([_with_histories_of(each, names) for each in kept])
+    return copy
+
+
+def active_among(cib: Element, resources: list[str]) -> list[str]:
+    """Those of the resources that are active anywhere, in their order."""
+    if not _has_history(cib):
+        return []
+    active: set[str] = set()
+    pending = list(status_about(Document(cib), resources).resources)
+    while pending:
+        view = pending.pop()
+        pending += view.children
+        if view.running_on():
+            active |= {view.id, view.full_id}
+    return [name for name in resources if name in active]
+
+
+def _has_history(cib: Element) -> bool:
+    status = _status(cib)
+    return status is not None and any(element.tag == "lrm_rsc_op" for element in descendants(status))
+
+
+def active_nodes(cib: Element, resource: str) -> list[str]:
+    """The nodes where any part of a resource is active; empty at once where the status knows nothing."""
+    if not _has_history(cib):
+        return []
+    found = []
+    pending = list(status_about(Document(cib), [resource]).resources)
+    while pending:
+        view = pending.pop(0)
+        if resource in (view.id, view.full_id):
+            found += [node.name for node in view.running_on() if node.name not in found]
+        else:
+            pending += view.children
+    return found
+
+
+def running_on(cib: Element, node: str) -> list[str]:
+    """The primitives that run on a node."""
+    primitives = [inner for view in read_status(Document(cib)).resources for inner in view.primitives()]
+    return list(dict.fromkeys(view.id for view in primitives if any(each.name == node for each in view.nodes)))

@@ -1,0 +1,93 @@
+"""What has failed, how much that counts, and when it is forgotten."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from manage.ground.durations import in_words
+from manage.ground.remedy import Remedy, remedy
+from manage.status.event_text import failure_line
+from manage.status.model import ClusterStatus, FailureView
+
+_INFINITY = 1_000_000
+
+
+class FailureCount(Struct, frozen=True):
+    """How often a resource failed on a node, and what that leads to. Times are seconds since the epoch."""
+
+    resource: str
+    node: str
+    count: int
+    """1000000: so badly that it may not run there."""
+    limit: int
+    """After so many failures it is kept away from there; 0: never."""
+    last: int
+    """0: not known."""
+    forgotten: int
+    """When they count no more; 0: not by themselves."""
+    failures: tuple[FailureView, ...]
+    """The failed operations that are still known."""
+
+    @property
+    def remedy(self) -> Remedy:
+        """What lets them be forgotten at once."""
+        return remedy("crm resource cleanup", self.resource, text="{} forgets it")
+
+    def line(self, now: int) -> str:
+        """For people."""
+        count = "so badly that it may not run there" if self.count >= _INFINITY else _times(self.count)
+        text = f"{self.resource} on {self.node}: failed {count}"
+        if self.last:
+            text += f", last {in_words(max(0, now - self.last))} ago"
+        if 0 < self.limit < _INFINITY:
+            text += (
+                f"; it is kept away from there after {_times(self.limit)}"
+                if self.count < self.limit
+                else f"; it is kept away from there (migration-threshold {self.limit})"
+            )
+        if not self.forgotten:
+            return f"{text}; {self.remedy}"
+        left = self.forgotten - now
+        return f"{text}; forgotten in {in_words(left)}" if left > 0 else f"{text}; counts no more"
+
+
+def failure_counts(status: ClusterStatus, primitives: frozenset[str] | None = None) -> list[FailureCount]:
+    """Each resource with its failures on each node. `primitives`: the ids of those that are asked for; None: all."""
+    return [
+        FailureCount(
+            history.resource,
+            node.name,
+            history.fail_count,
+            history.threshold,
+            history.last_failure,
+            history.last_failure + history.timeout_ms // 1000 if history.timeout_ms and history.last_failure else 0,
+            tuple(_of(status, history.resource, node.name)),
+        )
+        for node, histories in status.history
+        for history in histories
+        if history.fail_count > 0 and _is_meant(history.resource, primitives)
+    ]
+
+
+def failure_lines(status: ClusterStatus, now: int, primitives: frozenset[str] | None = None) -> list[str]:
+    """The counts with their operations, then the failed operations that count no more. `primitives`: as above."""
+    counts = failure_counts(status, primitives)
+    lines = [line for each in counts for line in (each.line(now), *(f"  {failure_line(one)}" for one in each.failures))]
+    told = {(each.resource, each.node) for each in counts}
+    return lines + [
+        failure_line(one)
+        for one in status.failures
+        if (one.resource, one.node) not in told and _is_meant(one.resource, primitives)
+    ]
+
+
+def _times(count: int) -> str:
+    return "once" if count == 1 else f"{count} times"
+
+
+def _is_meant(name: str, primitives: frozenset[str] | None) -> bool:
+    return primitives is None or name.partition(":")[0] in primitives
+
+
+def _of(status: ClusterStatus, resource: str, node: str) -> list[FailureView]:
+    return [failure for failure in status.failures if (failure.resource, failure.node) == (resource, node)]

@@ -1,0 +1,60 @@
+"""A document of which access lists hide a part: what is hidden is not missing."""
+
+from __future__ import annotations
+
+import re
+
+from msgspec.structs import replace
+
+from cib.tree.schema_versions import NONE
+from cib.tree.xml import Element, add_element, parse_xml, serialise
+from crmd.messages import ClusterState
+from manage.status.model import ClusterStatus
+from pengine.explain.service_values import Service
+
+_THERE = {"in_ccm": "true", "crmd": "online", "join": "member", "expected": "member"}
+_AWAY = {"in_ccm": "false", "crmd": "offline", "join": "down", "expected": "down"}
+_A_FAILURE = re.compile(r"\w+ of \S+ failed on ")
+"""A cause that stands in the histories, and does not follow from a decision."""
+HIDDEN = "your access list hides its state"
+
+
+def completed(xml: bytes, state: ClusterState) -> bytes:
+    """With quorum, DC and members where they are hidden: the controller tells them to everybody. Raises CibError."""
+    root = parse_xml(xml)
+    status = root.find("status")
+    status = add_element(root, "status") if status is None else status
+    states = {each.get("id"): each for each in status.iterchildren("node_state")}
+    root.set("validate-with", root.get("validate-with", NONE))
+    root.set("have-quorum", root.get("have-quorum", str(int(state.quorate))))
+    for node in root.iterfind("configuration/nodes/node[@uname]"):
+        number, name = node.get("id", ""), node.get("uname", "")
+        if name == state.dc:
+            root.set("dc-uuid", number)
+        known = states[number] if number in states else add_element(status, "node_state")
+        if known.get("crmd") is None and node.get("type") != "remote":
+            known.attrib.update({"id": number, "uname": name, **(_THERE if name in state.members else _AWAY)})
+    return serialise(root)
+
+
+def without_guesses(status: ClusterStatus, root: Element) -> None:
+    """Take out what only follows from that something is not in the document `root`."""
+    recorded = {each.get("id", "").partition(":")[0] for each in root.iterfind("status//lrm_resource[lrm_rsc_op]")}
+    status.resources = [each for each in status.resources if not each.orphaned]
+    for view in (each for top in status.resources for each in top.primitives()):
+        view.is_hidden = view.id not in recorded
+    for node in status.nodes:
+        node.running = [each for each in node.running if not each.orphaned]
+    status.services = [_as_far_as_seen(each, recorded) for each in status.services]
+    status.advice = []
+
+
+def _as_far_as_seen(service: Service, recorded: set[str]) -> Service:
+    """What the cluster does about one that does not run depends on all the rest."""
+    if service.is_served or service.state in ("off", "unknown"):
+        return service
+    plain = replace(service, targets=(), awaited=())
+    if any(part.name not in recorded for part in service.parts):
+        return replace(plain, state="unknown", text="may run or not", cause=HIDDEN, since=0)
+    failure = service.cause if _A_FAILURE.match(service.cause) else ""
+    return replace(plain, state="down", text="does not run", cause=failure)

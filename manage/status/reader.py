@@ -1,0 +1,574 @@
+"""Computes a status from a CIB: the policy engine reads it, this turns its working data into views."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from cib.catalogue.runners import is_of_pacekeeper
+from cib.document import Document
+from cib.values.attribute_names import base_name
+from cib.values.element import Element
+from cib.values.scalars import add_scores, interval_ms_or, leading_integer, score_or
+from ipc.on_demand import on_demand
+from manage.status.codes import rc_text, status_text
+from manage.status.model import (
+    UNKNOWN,
+    AttributeView,
+    BanView,
+    ClusterStatus,
+    DcView,
+    FailureView,
+    HistoryView,
+    NodeView,
+    OperationView,
+    ResourceView,
+    StatusSummary,
+    TicketView,
+    UnderWayView,
+)
+from manage.status.notable import notable_histories
+from pengine.document.name_values import evaluate
+from pengine.document.state import ClusterState, HistoryEntry, LocationDefinition, ResourceHistory
+from pengine.local_zone import zone_here
+from pengine.placement.locations import unpack_location
+from pengine.run.nodes import find_node, health_state
+from pengine.run.operations import find_action_operation, operation_meta
+from pengine.run.resources import parameters_on
+from pengine.run.working import Cluster, Node, Resource
+from pengine.status.cluster import read_cluster
+from pengine.status.history_order import sort_entries
+from pengine.status.operation_result import PENDING
+from pengine.unpack import unpack
+from pengine.vocabulary import ABSENT, BUNDLE, CLONE, GROUP, PROMOTED, ROLE_NAMES, STARTED, STOPPED, UNPROMOTED
+
+if TYPE_CHECKING:
+    from pengine.explain import obstacles
+else:
+    obstacles = on_demand("pengine.explain.obstacles")
+
+_KINDS = {GROUP: "group", CLONE: "clone", BUNDLE: "bundle"}
+_DESCRIBED = ("primitive", "group", "clone", "bundle")
+_INVALID_PARAMETER, _NOT_INSTALLED, _STATUS_NOT_INSTALLED = 2, 5, 7
+_PENDING_STATES = {
+    "start": "Starting",
+    "stop": "Stopping",
+    "migrate_to": "Migrating",
+    "migrate_from": "Migrating",
+    "promote": "Promoting",
+    "demote": "Demoting",
+}
+"""What a resource is doing, by the operation that has no result yet."""
+_PINGING = ("ping", "pingd")
+_HIDDEN_ATTRIBUTES = ("fail-count-", "last-failure-", "shutdown", "terminate", "standby", "#")
+
+
+class StatusReader:
+    """One reading: keeps the views by the engine's own objects while it runs."""
+
+    def __init__(
+        self, root: Element, cluster: Cluster, now: int, told: Collection[tuple[str, str]] | None = None
+    ) -> None:
+        """`cluster` is what the policy engine reads in the `cib` element `root`.
+
+        `told`: ids of nodes and resources whose histories are wanted; then bans are left out, too. None: everything.
+        """
+        self._now = now
+        self._root = root
+        self._state = cluster.state
+        self._cluster = cluster
+        self._nodes: dict[int, NodeView] = {}
+        self._views: dict[str, ResourceView] = {}
+        self._under_way: list[UnderWayView] = []
+        self._told = told
+        self._times = self._operation_times()
+        self._descriptions = self._read_descriptions()
+
+    def read(self) -> ClusterStatus:
+        """The whole status."""
+        cluster = self._cluster
+        for definition in self._state.constraints if self._told is None else ():
+            if isinstance(definition, LocationDefinition):
+                unpack_location(cluster, definition)
+        self._read_nodes()
+        resources = [self._resource(resource) for resource in cluster.resources]
+        for node in cluster.nodes:
+            self._nodes[node.index].running = [self._views[r.id] for r in node.running if r.id in self._views]
+        return ClusterStatus(
+            summary=self._summary(),
+            nodes=[self._nodes[node.index] for node in cluster.nodes],
+            resources=resources,
+            history=self._history(),
+            under_way=self._under_way,
+            failures=self._failures(),
+            bans=self._bans(),
+            tickets=self._tickets(),
+            tags=dict(self._state.tags),
+            advice=list(cluster.notes),
+        )
+
+    # --- summary and nodes
+
+    def _summary(self) -> StatusSummary:
+        cluster, attributes = self._cluster, self._state.attributes
+        options = cluster.options
+        values = self._option_values()
+        dc = find_node(cluster, attributes.get("dc-uuid"), None)
+        coordinator = DcView()
+        if dc is not None:
+            sets = {view.feature_set for view in self._nodes.values() if view.online and view.kind == "cluster"}
+            version = values.get("dc-version", UNKNOWN)
+            coordinator = DcView(dc.name, dc.id, version, cluster.quorate, mixed=len(sets) > 1)
+        counts = [0, 0, 0]
+        for resource in cluster.resources:
+            self._count(resource, counts)
+        return StatusSummary(
+            stack=values.get("cluster-infrastructure", UNKNOWN),
+            coordinator=coordinator,
+            updated=self._now,
+            changed=attributes.get("cib-last-written", ""),
+            changed_user=attributes.get("update-user", ""),
+            changed_client=attributes.get("update-client", ""),
+            changed_origin=attributes.get("update-origin", ""),
+            nodes=len(cluster.nodes),
+            resources=counts[0],
+            disabled=counts[1],
+            blocked=counts[2],
+            fencing_enabled=options.fencing_enabled,
+            fencing_timeout_ms=_milliseconds(options.fencing_timeout),
+            symmetric=options.symmetric,
+            quorum_policy=options.no_quorum_policy,
+            maintenance_mode=options.maintenance_mode,
+            stop_all=options.stop_all_resources,
+            priority_fencing_delay_ms=options.priority_fencing_delay_s * 1000,
+            state=".".join(attributes.get(name, "0") for name in ("admin_epoch", "epoch", "num_updates")),
+        )
+
+    def _option_values(self) -> dict[str, str]:
+        return dict(evaluate(self._state.options, self._cluster.context))
+
+    def _count(self, resource: Resource, counts: list[int]) -> None:
+        """Instances, disabled and blocked ones; orphans that are not active do not count."""
+        if resource.children:
+            for child in resource.children:
+                self._count(child, counts)
+            return
+        if resource.kind in (GROUP, CLONE) or (resource.removed and not resource.found.running_on):
+            return
+        counts[0] += 1
+        limit = resource.settings.target_role
+        counts[1] += limit == STOPPED or (limit == UNPROMOTED and resource.top().settings.promotable)
+        counts[2] += resource.found.blocked
+
+    def _read_nodes(self) -> None:
+        cluster = self._cluster
+        dc = find_node(cluster, self._state.attributes.get("dc-uuid"), None)
+        recorded = {each.id for each in self._state.node_status if each.resources}
+        for node in cluster.nodes:
+            host = container = ""
+            if node.is_guest and node.connection is not None and node.connection.launcher is not None:
+                container = node.connection.launcher.id
+                host = next((n.name for n in node.connection.launcher.found.running_on), "")
+            self._nodes[node.index] = NodeView(
+                name=node.name,
+                id=node.id,
+                kind="guest" if node.is_guest else "remote" if node.is_remote_kind else "cluster",
+                online=node.online,
+                standby=node.standby,
+                standby_on_fail=node.standby_on_fail,
+                maintenance=node.maintenance,
+                pending=node.pending,
+                unclean=node.unclean,
+                shutdown=node.shutdown,
+                expected_up=node.expected_up,
+                coordinator=node is dc,
+                health_colour=self._health(node),
+                feature_set=""
+                if node.is_remote_kind or not node.online
+                else node.attributes.get("#feature-set", "<3.15.1"),
+                host=host,
+                container=container,
+                attributes=self._attributes(node),
+                has_history=node.id in recorded,
+            )
+
+    def _health(self, node: Node) -> str:
+        state = health_state(self._cluster, node)
+        return "red" if state < 0 else "green" if state else "yellow"
+
+    def _attributes(self, node: Node) -> list[AttributeView]:
+        if not node.online:
+            return []
+        shown = sorted(name for name in node.attributes if not name.startswith(_HIDDEN_ATTRIBUTES))
+        pinging = [resource for resource in node.running if resource.type in _PINGING]
+        return [AttributeView(name, node.attributes[name], self._expected(pinging, name)) for name in shown]
+
+    def _expected(self, pinging: list[Resource], name: str) -> int | None:
+        """For an attribute that a ping resource keeps: the value when every host answers."""
+        for resource in pinging:
+            found = self._ping_expectation(resource, name)
+            if found is not None:
+                return found
+        return None
+
+    def _ping_expectation(self, resource: Resource, name: str) -> int | None:
+        parameters = parameters_on(self._cluster, resource, None)
+        if parameters.get("name", "pingd") != name:
+            return None
+        hosts = len(parameters.get("host_list", "").split())
+        multiplier = parameters.get("multiplier", "1")
+        return hosts * int(multiplier) if multiplier.isdigit() else hosts
+
+    # --- resources
+
+    def _resource(self, resource: Resource) -> ResourceView:
+        top = resource.top()
+        anonymous = resource.kind != CLONE and not resource.settings.unique
+        name = resource.history_id if anonymous and resource.history_id else resource.id
+        promotable = top.kind == CLONE and top.settings.promotable
+        role = resource.found.orig_role
+        if role == STARTED and promotable:
+            role = UNPROMOTED
+        view = ResourceView(
+            kind=_KINDS.get(resource.kind, "primitive"),
+            id=_without_number(name) if anonymous else name,
+            full_id=resource.id,
+            agent=":".join(part for part in (resource.standard, resource.provider, resource.type) if part),
+            role=ROLE_NAMES[role if role else STOPPED],
+            target_role=resource.meta.get("target-role", ""),
+            configured_target_role=_target_role(resource),
+            pending=_PENDING_STATES.get(resource.found.pending_task or "", ""),
+            pending_task=resource.found.pending_task or "",
+            orphaned=resource.removed,
+            blocked=resource.found.blocked,
+            managed=resource.managed,
+            maintenance=resource.maintenance,
+            failed=resource.found.failed,
+            failure_ignored=resource.found.failure_ignored,
+            promotable=promotable,
+            unique=resource.settings.unique,
+            description=self._descriptions.get(resource.base_id, ""),
+            nodes=[self._nodes[node.index] for node in resource.found.running_on],
+            pending_node=None
+            if resource.found.pending_node is None
+            else self._nodes[resource.found.pending_node.index],
+            lock_node="" if resource.found.lock_node is None else resource.found.lock_node.name,
+            probe_failures=self._probe_failures(resource),
+        )
+        view.internal = resource.settings.internal
+        if resource.definition.bundle is not None:
+            view.unique = resource.kind == BUNDLE and resource.settings.clone_node_max > 1
+        if resource.not_run:
+            view.not_run, view.managed = obstacles.why_not_run(resource), False
+        if resource.kind == BUNDLE:
+            view.children = self._replicas(resource, view)
+        elif resource.definition.bundle is not None:  # which is not run, and so has no replicas
+            view.kind, view.image = "bundle", resource.definition.bundle.image
+            view.launcher = resource.definition.bundle.runtime
+        else:
+            view.children = [self._resource(child) for child in resource.children]
+        if resource.kind == CLONE:
+            indexes = [node.index for node in self._cluster.nodes]
+            allowed = [index for index in indexes if resource.placement.allowed.scores[index] != ABSENT]
+            known = (index for index in indexes if index in resource.found.known_on)
+            view.possible_nodes = [self._nodes[index] for index in allowed or known]
+        self._views[resource.id] = view
+        return view
+
+    def _replicas(self, bundle: Resource, view: ResourceView) -> list[ResourceView]:
+        definition = bundle.definition.bundle
+        if definition is not None:
+            view.image, view.launcher = definition.image, definition.runtime
+        found = []
+        for replica in bundle.replicas:
+            one = replace(view, kind="replica", id=str(replica.offset), children=[], image=replica.address or "")
+            parts = (replica.ip, replica.child, replica.container, replica.connection)
+            views = [None if part is None else self._resource(part) for part in parts]
+            _, one.inside, one.container, one.connection = views
+            one.children = [part for part in views if part is not None]
+            found.append(one)
+        return found
+
+    def _probe_failures(self, resource: Resource) -> dict[str, str]:
+        found: dict[str, str] = {}
+        names = (resource.id, resource.history_id, _without_number(resource.id))
+        for failure in self._cluster.failed_operations:
+            entry = failure.entry
+            # Instances of an anonymous clone are interchangeable: what one found out holds for the others.
+            known_as = failure.resource_id if resource.settings.unique else _without_number(failure.resource_id)
+            if _cannot_run_there(entry) and known_as in names:
+                found.setdefault(failure.node.name, rc_text(entry.rc if entry.rc is not None else 193))
+        return found
+
+    def _read_descriptions(self) -> dict[str, str]:
+        configuration = self._root.find("configuration")
+        section = configuration.find("resources") if configuration is not None else None
+        return {
+            e.get("id", ""): e.get("description", "")
+            for tag in _DESCRIBED for e in (section.iter(tag) if section is not None else ()) if e.get("description")
+        }  # fmt: skip
+
+    # --- history
+
+    def _operation_times(self) -> dict[tuple[str, str, str], tuple[int | None, int | None, str]]:
+        """By node id, resource and entry id: execution time, queue time, operation key."""
+        found: dict[tuple[str, str, str], tuple[int | None, int | None, str]] = {}
+        told = None if self._told is None else {node for node, _ in self._told}
+        for state in self._root.iter("node_state"):
+            if told is not None and state.get("id", "") not in told:
+                continue
+            for resource in state.iter("lrm_resource"):
+                if not self._is_told(state.get("id", ""), resource.get("id", "")):
+                    continue
+                for entry in resource.iter("lrm_rsc_op"):
+                    key = (state.get("id", ""), resource.get("id", ""), entry.get("id", ""))
+                    found[key] = (
+                        _took(entry.get("exec-time", "")),
+                        _took(entry.get("queue-time", "")),
+                        entry.get("operation_key", ""),
+                    )
+        return found
+
+    def _is_told(self, node: str, history: str) -> bool:
+        return self._told is None or (node, history) in self._told
+
+    def _history(self) -> list[tuple[NodeView, list[HistoryView]]]:
+        found: list[tuple[NodeView, list[HistoryView]]] = []
+        for status in self._state.node_status:
+            node = find_node(self._cluster, status.id, status.name)
+            if node is None or not node.online:
+                continue
+            histories = [
+                view for r in status.resources
+                if self._is_told(node.id, r.id) and (view := self._resource_history(node, r)) is not None
+            ]  # fmt: skip
+            found.append((self._nodes[node.index], histories))
+        return found
+
+    def _resource_history(self, node: Node, history: ResourceHistory) -> HistoryView | None:
+        resource = self._cluster.by_history.get(history.id) or self._cluster.by_id.get(history.id)
+        if resource is None:
+            resource = self._by_any_name.get(history.id)
+        if resource is None:
+            return None
+        count, last = _failures_of(resource, node)
+        timeout = resource.settings.failure_timeout_ms
+        view = HistoryView(history.id, resource.removed, resource.settings.threshold, count, last, timeout_ms=timeout)
+        for entry in sort_entries(history.entries):
+            operation = self._operation(node, history, entry)
+            if operation is not None:
+                view.operations.append(operation)
+            if entry.status == PENDING:
+                self._under_way.append(self._unfinished(node, resource, history, entry))
+        return view
+
+    def _unfinished(
+        self, node: Node, resource: Resource, history: ResourceHistory, entry: HistoryEntry
+    ) -> UnderWayView:
+        configured = find_action_operation(resource, entry.key, entry.task, entry.interval_ms)
+        settings = operation_meta(self._cluster, resource, entry.task, entry.interval_ms, configured, node)
+        other = {"migrate_to": entry.migrate_target, "stop": ""}.get(entry.task, entry.migrate_source)
+        limit_ms = sum(leading_integer(settings.get(name)) or 0 for name in ("timeout", "start-delay"))
+        since = entry.last_change or 0
+        return UnderWayView(node.name, history.id, entry.task, entry.interval_ms, since, limit_ms, other or "")
+
+    @cached_property
+    def _by_any_name(self) -> dict[str, Resource]:
+        """Primitives by all their names, the first of those that share one: a clone's history names no instance."""
+        found: dict[str, Resource] = {}
+        for resource in self._all_resources():
+            if not resource.children:
+                for name in (resource.id, resource.history_id, resource.base_id):
+                    found.setdefault(name or resource.id, resource)
+        return found
+
+    def _all_resources(self) -> list[Resource]:
+        found: list[Resource] = []
+        pending = list(self._cluster.resources)
+        while pending:
+            resource = pending.pop(0)
+            found.append(resource)
+            pending[:0] = resource.children
+        return found
+
+    def _operation(self, node: Node, history: ResourceHistory, entry: HistoryEntry) -> OperationView | None:
+        rc = entry.rc if entry.rc is not None else 193
+        task, interval = entry.task, entry.interval_ms
+        if task == "monitor" and interval == 0:
+            if rc == 7:
+                return None
+            task = "probe"
+        if task == "notify":
+            return None
+        exec_ms, queue_ms, _ = self._times.get((node.id, history.id, entry.id), (None, None, ""))
+        return OperationView(
+            str(entry.call_id), task, interval, rc, rc_text(rc), status_text(entry.status or 0), entry.last_change,
+            exec_ms, queue_ms,
+        )  # fmt: skip
+
+    def _failures(self) -> list[FailureView]:
+        found: list[FailureView] = []
+        by_entry = {(node, entry): times for (node, _, entry), times in self._times.items()}
+        for failure in self._cluster.failed_operations:
+            entry = failure.entry
+            if _cannot_run_there(entry):
+                continue
+            rc = entry.rc if entry.rc is not None else 193
+            times = by_entry.get((failure.node.id, entry.id), (None, None, ""))
+            resource, task, interval = _split_key(entry.key, failure.resource_id, entry.task, entry.interval_ms)
+            found.append(
+                FailureView(
+                    key=entry.key,
+                    resource=resource,
+                    task=task,
+                    interval_ms=interval,
+                    node=failure.node.name,
+                    rc=rc,
+                    rc_text=rc_text(rc),
+                    reason=entry.exit_reason or "",
+                    call=str(entry.call_id),
+                    status_code=entry.status or 0,
+                    status=status_text(entry.status or 0),
+                    last_change=entry.last_change,
+                    exec_ms=times[0],
+                    queue_ms=times[1],
+                )
+            )
+        return found
+
+    # --- the rest
+
+    def _bans(self) -> list[BanView]:
+        """Newest constraint first; one with a rule goes by the rule's id, as people see it in Pacemaker."""
+        rules = {
+            definition.id: definition.rule.id
+            for definition in self._state.constraints
+            if isinstance(definition, LocationDefinition) and definition.rule is not None and definition.rule.id
+        }
+        found: list[BanView] = []
+        for location in reversed(self._cluster.locations):
+            scores = sorted(location.scores.items(), reverse=location.id in rules)
+            for index, score in scores:
+                if score < 0:
+                    node = self._cluster.nodes_by_index[index]
+                    shown = rules.get(location.id, location.id)
+                    found.append(BanView(shown, location.resource.id, node.name, score, location.role == PROMOTED))
+        return found
+
+    def _tickets(self) -> list[TicketView]:
+        found: list[TicketView] = []
+        for ticket in self._state.tickets:
+            granted = ticket.attributes.get("last-granted", "")
+            found.append(
+                TicketView(ticket.id, ticket.granted, ticket.standby, int(granted) if granted.isdigit() else None)
+            )
+        return found
+
+
+def _cannot_run_there(entry: HistoryEntry) -> bool:
+    """Whether a probe only found that its agent cannot run on the node: shown at the resource, not as a failure."""
+    is_probe = entry.task == "monitor" and entry.interval_ms == 0
+    return is_probe and (entry.rc in (_INVALID_PARAMETER, _NOT_INSTALLED) or entry.status == _STATUS_NOT_INSTALLED)
+
+
+def _target_role(resource: Resource) -> str:
+    """The target role that counts for the resource, its parents' included."""
+    current: Resource | None = resource
+    while current is not None:
+        value = current.meta.get("target-role", "")
+        if value:
+            return value
+        current = current.parent
+    return ""
+
+
+def _without_number(identifier: str) -> str:
+    head, colon, tail = identifier.rpartition(":")
+    return head if colon and tail.isdigit() else identifier
+
+
+def _failures_of(resource: Resource, node: Node) -> tuple[int, int]:
+    """Failures of a resource on a node and the time of the last, by the attributes `fail-count-ID#OPERATION`."""
+    names = {resource.history_id or resource.id}
+    if not resource.settings.unique:
+        names = {_without_number(name) for name in names}
+    count = last = 0
+    for attribute, value in node.attributes.items():
+        head, hash_sign, _ = attribute.partition("#")
+        if hash_sign and head.removeprefix("fail-count-") in names and head.startswith("fail-count-"):
+            count = add_scores(count, score_or(value))
+        elif hash_sign and head.removeprefix("last-failure-") in names and head.startswith("last-failure-"):
+            last = max(last, leading_integer(value) or 0)
+    return count, last
+
+
+def _split_key(key: str, resource: str, task: str, interval: int) -> tuple[str, str, int]:
+    """Resource, task and interval of an operation key such as `db_monitor_10000`."""
+    head, _, number = key.rpartition("_")
+    for known in ("migrate_from", "migrate_to", task):
+        if head.endswith(f"_{known}") and number.isdigit():
+            return head[: -len(known) - 1], known, int(number)
+    return resource, task, interval
+
+
+def _milliseconds(value: object) -> int:
+    if isinstance(value, int):
+        return value
+    return interval_ms_or(str(value), 60_000)
+
+
+def _took(text: str) -> int | None:
+    return int(text) if text.isdecimal() else None
+
+
+def read_status(data: Document | bytes, now: int | None = None, source: str = "the CIB") -> ClusterStatus:
+    """The status that a document describes. Raises cib.errors.CibError.
+
+    That of a Pacekeeper cluster, or a copy of it, is read as that cluster does: what nothing runs there is left alone.
+    """
+    at = int(time.time()) if now is None else now
+    document = Document.of(data, source)
+    return status_of(document, at, as_run=is_of_pacekeeper(document.root))
+
+
+def status_of(document: Document, now: int, *, as_run: bool = False) -> ClusterStatus:
+    """The status that a document describes at a time (seconds since the epoch). Raises cib.errors.CibError.
+
+    For `as_run` see `pengine.document.state.ClusterState`.
+    """
+    return status_in(document, unpack(document, zone_here(), as_run=as_run), now)
+
+
+def status_in(document: Document, state: ClusterState, now: int) -> ClusterStatus:
+    """The same of a document whose `state` was read already."""
+    return StatusReader(document.root, read_cluster(state, now), now).read()
+
+
+def glance_at(document: Document, cluster: Cluster, newest: int) -> ClusterStatus:
+    """What there is to be told at once of a document that the policy engine has read; it may decide afterwards.
+
+    Of the history it has what failed, what is under way, and what was done last: so many operations. In a large cluster
+    at rest the whole takes longer than all else. Bans, and on which nodes clones may run, are left out.
+    """
+    told = notable_histories(document.root, cluster, newest)
+    return StatusReader(document.root, cluster, cluster.now, told).read()
+
+
+def outline_of(root: Element, cluster: Cluster) -> ClusterStatus:
+    """Nodes and resources alone; the cluster may be decided about."""
+    return StatusReader(root, cluster, cluster.now, ()).read()
+
+
+def operations_of(document: Document, cluster: Cluster, resources: Collection[str]) -> ClusterStatus:
+    """The same with the whole history of some primitives, and of nothing else; the cluster may be decided about."""
+    told = {
+        (status.id or "", history.id)
+        for status in cluster.state.node_status
+        for history in status.resources
+        if history.id in resources or base_name(history.id) in resources
+    }
+    return StatusReader(document.root, cluster, cluster.now, told).read()

@@ -1,0 +1,81 @@
+"""Why a resource runs or does not, as crm_resource --why says it."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from manage.ground.remedy import Remedy, remedy
+from manage.status.model import ClusterStatus, NodeView, ResourceView
+
+
+class Hindrance(Struct, frozen=True):
+    """One thing that keeps a resource from running, or the cluster from acting on it."""
+
+    attribute: str
+    """Its name in XML; empty for what Pacemaker's form does not know."""
+    value: str
+    cause: str
+    remedy: Remedy | None = None
+
+    @property
+    def text(self) -> str:
+        """The cause and what is to be done about it."""
+        return self.cause if self.remedy is None else f"{self.cause}: {self.remedy}"
+
+
+def reasons(status: ClusterStatus, view: ResourceView, node: str = "") -> list[Hindrance]:
+    """What stands in the way of a resource, on one node or anywhere."""
+    name = view.id
+    found: list[Hindrance] = []
+    wanted = view.configured_target_role.lower()
+    if wanted == "stopped":
+        found.append(Hindrance("remain_stopped", "true", f"the configuration wants '{name}' stopped (target-role)"))
+    elif wanted in ("unpromoted", "slave"):
+        found.append(Hindrance("promotable", "false", f"the configuration wants '{name}' unpromoted (target-role)"))
+    if not view.managed and not view.not_run:  # of the latter the notes say more
+        found.append(Hindrance("unmanaged", "true", f"'{name}' is unmanaged"))
+    if view.lock_node:
+        found.append(
+            Hindrance("locked-to", view.lock_node, f"'{name}' is kept for {view.lock_node}, which was shut down")
+        )
+    nodes = [each for each in status.nodes if node in ("", each.name)]
+    if node and any(each.health_colour == "red" for each in nodes):
+        found.append(Hindrance("unhealthy", "true", f"'{name}' cannot run on {node}, which is unhealthy"))
+    found += [reason for each in nodes for reason in _on_node(status, view, each)]
+    found += [_other(note) for note in status.advice if note.startswith(f"{name} ")]
+    return found
+
+
+def _on_node(status: ClusterStatus, view: ResourceView, node: NodeView) -> list[Hindrance]:
+    if not node.online:
+        return [_other(f"{node.name} is offline")]
+    found = [_other(f"{node.name} is in standby")] if node.standby else []
+    if node.name in view.probe_failures:
+        found.append(_other(f"its probe failed on {node.name}: {view.probe_failures[node.name]}"))
+    mine = [h for where, histories in status.history if where.name == node.name for h in histories]
+    found += [
+        _other(
+            f"it failed {_times(history.fail_count)} on {node.name}",
+            remedy("crm resource cleanup", view.id, text="{} forgets that"),
+        )
+        for history in mine
+        if history.resource == view.id and 0 < history.threshold <= history.fail_count
+    ]
+    found += [
+        _other(
+            f"its {failure.task} on {node.name} ended as '{failure.rc_text}'"
+            + (f": {failure.reason}" if failure.reason else "")
+        )
+        for failure in status.failures
+        if failure.resource == view.id and failure.node == node.name and failure.task == "start"
+    ]
+    return found
+
+
+def _other(cause: str, remedy: Remedy | None = None) -> Hindrance:
+    """A reason that Pacemaker's form does not know."""
+    return Hindrance("", "", cause, remedy)
+
+
+def _times(count: int) -> str:
+    return "for good" if count >= 1_000_000 else f"{count} time{'s' if count != 1 else ''}"

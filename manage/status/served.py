@@ -1,0 +1,36 @@
+"""A status with its services (`pengine.explain.services`); what is not served takes a decision."""
+
+from __future__ import annotations
+
+import time
+
+from cib.catalogue.runners import is_of_pacekeeper
+from cib.document import Document
+from manage.status.model import ClusterStatus
+from manage.status.reader import StatusReader
+from pengine.document.state import ClusterState
+from pengine.explain.services import services
+from pengine.graph import Graph
+from pengine.local_zone import zone_here
+from pengine.run.working import Cluster
+from pengine.scheduler import schedule
+from pengine.status.cluster import read_cluster
+from pengine.unpack import unpack
+
+
+def read_served(data: Document | bytes, now: int | None = None) -> ClusterStatus:
+    """As `reader.read_status`, with the services. Raises cib.errors.CibError."""
+    at = int(time.time()) if now is None else now
+    document = Document.of(data, "the CIB")
+    state = unpack(document, zone_here(), as_run=is_of_pacekeeper(document.root))
+    cluster = read_cluster(state, at)
+    found = services(cluster, lambda: decided(state, at))
+    status = StatusReader(document.root, cluster, at).read()
+    status.services = found
+    return status
+
+
+def decided(state: ClusterState, now: int, *, sanitized: bool = False) -> tuple[Cluster, Graph]:
+    """What `services` asks for."""
+    outcome = schedule(state, now, sanitized=sanitized)
+    return outcome.cluster, outcome.graph

@@ -1,0 +1,68 @@
+"""What health says of services: no finding calls well what is not served, and none calls down what nobody knows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from manage.ground.remedy import remedy
+from manage.status.finding import RISK, UNSEEN, WRONG, Finding
+from manage.status.idle_resources import Idle, listed
+from manage.status.model import ClusterStatus
+from manage.status.service_words import headline
+from pengine.explain.service_values import Service
+
+
+def without_what_moves(status: ClusterStatus, idle: list[Idle]) -> list[Idle]:
+    """Those that stand still: not what is on its way, nor what may run for all that is known."""
+    elsewhere = {name for each in status.services if _is_told_here(each) for name in names_of(each)}
+    if status.summary.maintenance_mode:
+        return [] if status.services else idle
+    return [each for each in idle if each.for_quorum or not elsewhere.issuperset(each.names)]
+
+
+def about_services(status: ClusterStatus, idle: list[Idle], *, is_fencing_stuck: bool) -> Iterator[Finding]:
+    """Of each service that is not served, unless one of `idle` says why."""
+    told = {name for each in idle for name in each.names}
+    unseen: dict[str, list[Service]] = {}
+    for service in status.services:
+        names = names_of(service)
+        if service.state == "unknown":
+            unseen.setdefault(service.cause, []).append(service)
+        elif not service.is_served and service.state != "off" and (_is_told_here(service) or told.isdisjoint(names)):
+            yield _not_served(service, status, is_fencing_stuck=is_fencing_stuck)
+    for why, found in unseen.items():
+        # That it is in maintenance is a finding of its own, and all there is to say of what ran when that began.
+        doubtful = [each.name for each in found if not all(part.nodes for part in each.parts)]
+        if doubtful and status.summary.coordinator.quorate:
+            yield Finding(UNSEEN, f"{listed(doubtful)} may run or not: {why}", resources=tuple(doubtful))
+
+
+def about_troubled(status: ClusterStatus, found: list[Finding]) -> Iterator[Finding]:
+    """Of services that run after a failure which has no count, and of which nothing is said so far."""
+    told = {name for each in found for name in each.resources}
+    failed = {each.resource.partition(":")[0] for each in status.failures}
+    for service in status.services:
+        names = names_of(service)
+        if service.state == "troubled" and told.isdisjoint(names) and not failed.isdisjoint(names):
+            text = f"{service.name} {service.text}: {service.cause}"
+            yield Finding(RISK, text, remedy("crm resource failures", service.name), resources=(service.name,))
+
+
+def names_of(service: Service) -> tuple[str, ...]:
+    """The ids of its resources, outermost and innermost; first what is missing."""
+    missing = (part.name for part in service.parts if not part.nodes)
+    return tuple(dict.fromkeys((*missing, *service.resources, *(part.name for part in service.parts))))
+
+
+def _is_told_here(service: Service) -> bool:
+    return service.state == "unknown" or bool(service.targets or service.awaited)
+
+
+def _not_served(service: Service, status: ClusterStatus, *, is_fencing_stuck: bool) -> Finding:
+    text = headline(service, status.summary.updated)
+    is_mending = bool(service.targets) or (bool(service.awaited) and not is_fencing_stuck)
+    way = None
+    if not is_mending and not service.awaited:
+        way = remedy("crm explain", service.name, text="{} says why")
+    absent = tuple(part.name for part in service.parts if not part.nodes and part.single)
+    return Finding(WRONG, text, way, resources=absent or (service.name,), is_mending=is_mending)

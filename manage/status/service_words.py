@@ -1,0 +1,28 @@
+"""The sentence that every door says of a service."""
+
+from __future__ import annotations
+
+from datetime import datetime, tzinfo
+
+from manage.ground.durations import in_words
+from pengine.explain.service_values import Service
+
+_HALF_A_DAY_S = 12 * 3600
+
+
+def sentence(service: Service, now: int, zone: tzinfo) -> str:
+    """`db is down, and is being started on n2, for 3 s now: monitor of db failed on n1: …`."""
+    well = f"; it was well at {clock(service.well_at, now, zone)}" if service.well_at else ""
+    return headline(service, now) + well
+
+
+def headline(service: Service, now: int) -> str:
+    """The same without when it was well."""
+    hanging = f" with {', '.join(service.resources[1:])}" if service.resources[1:] else ""
+    since = f", for {in_words(max(0, now - service.since))} now" if service.since else ""
+    return f"{service.name}{hanging} {service.text}{since}{f': {service.cause}' if service.cause else ''}"
+
+
+def clock(at: float, now: float, zone: tzinfo) -> str:
+    """The time of day, with the day where that may be another one."""
+    return datetime.fromtimestamp(at, zone).strftime("%H:%M:%S" if abs(now - at) < _HALF_A_DAY_S else "%b %d %H:%M:%S")

@@ -1,0 +1,120 @@
+"""Wizards for people, and as the values that programs get (`crm script json`)."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Mapping
+from itertools import groupby
+from typing import Any
+
+from manage.wizards.definition import NamedParameter, Wizard, WizardParameter, load, names, slots
+from manage.wizards.filling import fill, is_wanted
+from manage.wizards.finding import with_found
+from manage.wizards.values import KINDS
+
+_NAME_WIDTH = 16
+
+
+def list_text() -> str:
+    """All wizards below their categories."""
+    found = sorted((load(name) for name in names()), key=lambda wizard: (wizard.category, wizard.name))
+    lines: list[str] = []
+    for category, wizards in groupby(found, key=lambda wizard: wizard.category):
+        lines += [f"{title_of_category(category)}:", ""]
+        lines += [f"{wizard.name:<{_NAME_WIDTH}} {wizard.summary}" for wizard in wizards]
+        lines.append("")
+    return "\n".join(lines[:-1])
+
+
+def page_text(wizard: Wizard, given: Mapping[str, str]) -> str:
+    """What a wizard is for, what it asks for, and how nodes are prepared: for the examples, with what is given.
+
+    Raises Refused.
+    """
+    lines = [f"{wizard.name} ({title_of_category(wizard.category)})", wizard.summary, "", wizard.description, ""]
+    part = None
+    for slot in slots(wizard):
+        if slot.part is not part:
+            part = slot.part
+            assert part is not None
+            wanted = "" if part.required else ", where one of these is given"
+            lines += ["", f"{load(part.wizard).summary}{wanted}:", ""]
+        lines += _slot_lines(slot)
+    for title, commands in preparations(wizard, given):
+        lines += ["", f"{title}:", *commands.splitlines()]  # not indented: a here-document has to end at the margin
+    words = [f"{name}={text}" for name, text in examples(wizard, given).items()]
+    return "\n".join([*lines, "", f"Example: {shlex.join(['crm', 'script', 'run', wizard.name, *words])}"])
+
+
+def examples(wizard: Wizard, given: Mapping[str, str]) -> dict[str, str]:
+    """What is given, and the examples for what a usual run needs besides."""
+    wanted = [slot for slot in slots(wizard) if slot.is_usual or is_wanted(slot, given)]
+    needed = [slot for slot in wanted if slot.required or slot.parameter.in_example]
+    return {**{slot.name: slot.parameter.example for slot in needed}, **given}
+
+
+def preparations(wizard: Wizard, given: Mapping[str, str]) -> list[tuple[str, str]]:
+    """What people do on the nodes before: where and for what, and the commands. Raises Refused."""
+    filled = fill(wizard, with_found(wizard.name, examples(wizard, given)))
+    steps = [(f"Before, on {each.nodes} node, {each.purpose}", each.commands) for each in filled.preparations()]
+    installing = ("Before, on each node, with Debian", f"apt install {' '.join(wizard.packages)}")
+    return [installing, *steps] if wizard.packages else steps
+
+
+def _slot_lines(slot: NamedParameter) -> list[str]:
+    default = default_in_words(slot)
+    mark = " (required)" if slot.required else f" (default: {default})" if default else ""
+    example = f", as {slot.parameter.example}" if slot.parameter.example else ""
+    return [f"  {slot.name}{mark}", f"      {slot.parameter.summary}: {KINDS[slot.parameter.kind].expected}{example}"]
+
+
+def default_in_words(slot: NamedParameter) -> str:
+    """What is taken where nothing is given, with other parameters in it as `<name>`."""
+    return re.sub(r"{{ (\w+) }}", r"<\1>", slot.default)
+
+
+def title_of_category(category: str) -> str:
+    """A category as a heading."""
+    return category.upper() if category == "nfs" else category.capitalize()
+
+
+def as_entry(wizard: Wizard) -> dict[str, Any]:
+    """What stands for a wizard in a list."""
+    return {
+        "category": wizard.category,
+        "longdesc": wizard.description,
+        "name": wizard.name,
+        "shortdesc": wizard.summary,
+    }
+
+
+def as_value(wizard: Wizard) -> dict[str, Any]:
+    """A wizard with all its parameters: a step for its own, and one for each wizard that it includes."""
+    steps = [_step("", wizard.summary, True, [(each, each.default) for each in wizard.parameters])]
+    for include in wizard.includes:
+        part, defaults = load(include.wizard), dict(include.defaults)
+        parameters = [(each, defaults.get(each.name, each.default)) for each in part.parameters]
+        steps.append(_step(part.name, part.summary, include.required, parameters))
+    before = [{"title": title, "commands": commands} for title, commands in preparations(wizard, {})]
+    return {**as_entry(wizard), "preparations": before, "steps": steps}
+
+
+def _step(name: str, summary: str, required: bool, parameters: list[tuple[WizardParameter, str]]) -> dict[str, Any]:
+    named = {"name": name} if name else {}
+    values = [_parameter(parameter, default) for parameter, default in parameters]
+    return {"longdesc": "", "parameters": values, "required": required, "shortdesc": summary, **named}
+
+
+def _parameter(parameter: WizardParameter, default: str) -> dict[str, Any]:
+    value = {
+        "advanced": False,
+        "example": parameter.example,
+        "longdesc": "",
+        "name": parameter.name,
+        "required": parameter.required and not default,
+        "shortdesc": parameter.summary,
+        "type": parameter.kind,
+        "unique": parameter.kind == "resource",
+    }
+    return {**value, "value": default} if default else value

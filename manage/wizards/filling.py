@@ -1,0 +1,120 @@
+"""A wizard with the values that were given for it becomes lines of the configuration."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from msgspec.structs import replace
+
+from cib.values.scalars import is_true
+from manage.ground.errors import did_you_mean
+from manage.wizards.definition import NamedParameter, Preparation, Wizard, load, slots
+from manage.wizards.rendering import render_commands, render_lines, render_value
+from manage.wizards.values import KINDS, is_valid
+
+Value = str | bool
+Values = dict[str, Value]
+"""By the parameter's name; an empty text where nothing was given."""
+
+
+class WizardError(ValueError):
+    """A wizard cannot do with what was given; `problems` says why, a sentence for each parameter."""
+
+    def __init__(self, problems: Sequence[str]) -> None:
+        super().__init__("; ".join(problems))
+        self.problems = tuple(problems)
+
+
+class Filled:
+    """A wizard whose parameters all have good values. `texts` are those by the names that people give them."""
+
+    def __init__(self, wizard: Wizard, texts: dict[str, str], own: Values, parts: dict[str, Values]) -> None:
+        self.wizard = wizard
+        self.texts = texts
+        self._own = own
+        self._parts = parts
+
+    def lines(self) -> str:
+        """The configuration text: what is included first, since the wizard's own lines build upon it."""
+        texts = [
+            render_lines(load(name).configuration, values)
+            for name, values in self._parts.items()
+            if any(values.values())
+        ]
+        return "".join([*texts, render_lines(self.wizard.configuration, self._variables())])
+
+    def preparations(self) -> list[Preparation]:
+        """What people do on the nodes before, with the commands for these values."""
+        filled = [
+            replace(each, commands=render_commands(each.commands, self._variables()).strip())
+            for each in self.wizard.preparations
+        ]
+        return [each for each in filled if each.commands]
+
+    def doubts(self) -> list[str]:
+        """A sentence for each usual part that was left out."""
+        left_out = [part for part in self.wizard.includes if not any(self._parts[part.wizard].values())]
+        return [part.if_missing for part in left_out if part.if_missing]
+
+    def _variables(self) -> dict[str, Value | Values]:
+        return {**self._own, **{name.replace("-", "_"): values for name, values in self._parts.items()}}
+
+
+def is_wanted(slot: NamedParameter, given: Mapping[str, str]) -> bool:
+    """Whether the part of the wizard that the parameter belongs to is made at all."""
+    part = slot.part
+    return part is None or part.required or any(name.startswith(f"{part.wizard}:") for name in given)
+
+
+def example_of(slot: NamedParameter) -> str:
+    """`, as NAME=VALUE`, for what a person is told."""
+    return f", as {slot.name}={slot.parameter.example}" if slot.parameter.example else ""
+
+
+def problem_of(slot: NamedParameter, text: str, nodes: Sequence[str]) -> str:
+    """What is wrong with the value of a parameter; empty: nothing."""
+    kind = slot.parameter.kind
+    if not is_valid(kind, text):
+        return f"{slot.name}={text}: expected {KINDS[kind].expected}{example_of(slot)}"
+    if kind == "node" and nodes and text not in nodes:
+        return f"{slot.name}={text}: there is no such node; nodes: {', '.join(nodes)}"
+    return ""
+
+
+def _missing(slot: NamedParameter) -> str:
+    if not slot.required:
+        return ""
+    expected = KINDS[slot.parameter.kind].expected
+    return f"{slot.name} is missing: {slot.parameter.summary} ({expected}){example_of(slot)}"
+
+
+def fill(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str] = ()) -> Filled:
+    """Check what was given and complete it by the defaults. Raises WizardError with everything that is wrong.
+
+    `nodes`: the cluster's, where they are known.
+    """
+    all_slots = slots(wizard)
+    known = [slot.name for slot in all_slots]
+    problems = [
+        f"{name}: {wizard.name} has no such parameter{did_you_mean(name, known)}" for name in given if name not in known
+    ]
+    given = {name: text for name, text in given.items() if text}
+    texts: dict[str, str] = {}
+    own: Values = {}
+    parts: dict[str, Values] = {include.wizard: {} for include in wizard.includes}
+    for slot in all_slots:
+        values = own if slot.part is None else parts[slot.part.wizard]
+        text = ""
+        if is_wanted(slot, given):
+            text = given.get(slot.name, "")
+            if not text and not problems:
+                # Where something is missing already, a default that is made of it would only be wrong too.
+                text = render_value(slot.default, own)
+            problem = problem_of(slot, text, nodes) if text else _missing(slot)
+            problems += [problem] if problem else []
+        if text:
+            texts[slot.name] = text
+        values[slot.parameter.name] = is_true(text) if text and slot.parameter.kind == "boolean" else text
+    if problems:
+        raise WizardError(problems)
+    return Filled(wizard, texts, own, parts)

@@ -1,0 +1,75 @@
+"""What a wizard need not ask for, since it can be found on this machine."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from pathlib import Path
+
+from manage.actions.sbd import patience_of_disks
+
+ROOT = Path("/")
+_SETTING = re.compile(r"^\s*(\w+)\s*=?\s*(?:'([^']*)'|([^\s#]+))", re.MULTILINE)
+"""Source: PostgreSQL's manual, "Parameter Interaction via the Configuration File"."""
+_VERSION = re.compile(r"/postgresql/(\d[\d.]*)/")
+
+
+def with_found(wizard: str, given: Mapping[str, str]) -> dict[str, str]:
+    """What was given, and what this machine says of the rest."""
+    told = {name: text for name, text in given.items() if text}
+    found: dict[str, str] = {}
+    if wizard == "sbd" and "power_timeout" not in told:
+        found = {"power_timeout": str(patience_of_disks(told.get("devices", "").split(",")))}
+    elif wizard == "postgresql" and told.get("pgdata", "").startswith("/"):
+        found = _of_postgresql(told)
+    return {**given, **{name: text for name, text in found.items() if text and name not in told}}
+
+
+def _of_postgresql(told: Mapping[str, str]) -> dict[str, str]:
+    """Debian has programs, settings, socket and log where the agent does not look."""
+    data = Path(told["pgdata"])
+    config = told.get("config") or _debian_config(data)
+    settings = _settings(config or str(data / "postgresql.conf"))
+    pgctl = told.get("pgctl") or _debian_pgctl(data, config)
+    is_debian = pgctl.startswith("/usr/lib/postgresql/") or config.startswith("/etc/postgresql/")
+    sockets = settings.get("unix_socket_directories", "").split(",")[0].strip(' "')
+    name = "-".join(Path(config).parts[3:5]) if config.startswith("/etc/postgresql/") else data.name
+    return {
+        "config": config,
+        "pgctl": pgctl,
+        "pgport": settings.get("port", ""),
+        "socketdir": sockets if sockets.startswith("/") else "/var/run/postgresql" if is_debian else "",
+        "logfile": f"/var/log/postgresql/postgresql-{name}.log" if is_debian else "",
+    }
+
+
+def _debian_config(data: Path) -> str:
+    """The settings of the cluster with these data, as pg_createcluster has put them."""
+    for file in sorted(ROOT.glob("etc/postgresql/*/*/postgresql.conf")):
+        name = f"/{file.relative_to(ROOT)}"
+        if Path(_settings(name).get("data_directory", "")) == data:
+            return name
+    return ""
+
+
+def _debian_pgctl(data: Path, config: str) -> str:
+    """That of the data's version, or the newest where their disk is elsewhere and no path tells it."""
+    programs = ROOT.glob("usr/lib/postgresql/[0-9]*/bin/pg_ctl")
+    installed = sorted((each.parts[-3] for each in programs), key=lambda text: list(map(int, re.findall(r"\d+", text))))
+    named = _VERSION.search(f"{config} {data}/")
+    version = _text(str(data / "PG_VERSION")).strip() or (named[1] if named else "")
+    if not installed and (not named or (ROOT / "usr/bin/pg_ctl").exists()):
+        return ""
+    return f"/usr/lib/postgresql/{version or installed[-1]}/bin/pg_ctl"
+
+
+def _settings(file: str) -> dict[str, str]:
+    return {name.lower(): quoted or plain for name, quoted, plain in _SETTING.findall(_text(file))}
+
+
+def _text(file: str) -> str:
+    path = ROOT / file.lstrip("/")
+    try:
+        return path.read_text(encoding="utf-8", errors="replace") if path.is_file() else ""
+    except (OSError, ValueError):
+        return ""

@@ -1,0 +1,48 @@
+"""The objects of a wizard come into a working copy, under ids that are free."""
+
+from __future__ import annotations
+
+from manage.configuration.many_objects import load_objects
+from manage.configuration.sections import a_kind
+from manage.configuration.working_copy import WorkingCopy
+from manage.language.objects import Colocation, ConfigurationObject, Container, Location, Order, Primitive
+from manage.language.parse import parse_line
+from manage.language.script import logical_lines
+from manage.wizards.filling import Filled, WizardError
+
+Named = Primitive | Container | Location | Colocation | Order
+
+
+def objects_of(filled: Filled) -> list[ConfigurationObject]:
+    """What the wizard makes, in its order."""
+    return [parse_line(line) for _, line in logical_lines(filled.lines())]
+
+
+def place(copy: WorkingCopy, filled: Filled) -> None:
+    """Add the wizard's objects, all or none. Raises WizardError where an id is taken, LanguageError."""
+    things = objects_of(filled)
+    problems: list[str] = []
+    made: set[str] = set()
+    for thing in things:
+        if not isinstance(thing, Named):
+            continue
+        there = copy.find(thing.id)
+        if thing.id in made:
+            problems.append(f"{_cause(filled, thing.id)}: two of the new objects would have the id '{thing.id}'")
+        elif there is not None:
+            problems.append(
+                f"{_cause(filled, thing.id)}: the id '{thing.id}' is in use by {a_kind(there)}: choose another"
+            )
+        made.add(thing.id)
+    if problems:
+        raise WizardError(problems)
+    load_objects(copy, things, "update")
+
+
+def _cause(filled: Filled, identifier: str) -> str:
+    """The parameter that an id is made of, with its value: the one that holds most of it."""
+    ids = [
+        (slot, text) for slot, text in filled.texts.items() if slot.rpartition(":")[2] == "id" and text in identifier
+    ]
+    name, text = max(ids, key=lambda item: len(item[1]))
+    return f"{name}={text}"

@@ -1,0 +1,67 @@
+"""Templates of wizards: the only module that knows jinja2.
+
+What is put into a line of the configuration or a command is quoted where it has to be, so that a value stays one word.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Mapping
+from functools import cache
+from typing import Any
+
+from jinja2 import Environment, StrictUndefined, pass_context
+from jinja2.runtime import Context
+
+from manage.language.words import quote
+
+
+class _Words(str):
+    """Words that are quoted already."""
+
+    __slots__ = ()
+
+
+def _quoted(value: object) -> str:
+    text = str(value)
+    return text if isinstance(value, _Words) or not text else quote(text)
+
+
+def _for_shell(value: object) -> str:
+    return shlex.quote(str(value))
+
+
+@pass_context
+def _given(context: Context, *names: str) -> _Words:
+    """`a=1 b=2`: those of the parameters that have a value."""
+    return _Words(" ".join(f"{name}={_quoted(context[name])}" for name in names if context[name] != ""))
+
+
+@cache
+def _environment(finalize: Callable[[object], str] | None) -> Environment:
+    # The output is configuration text, not HTML.
+    environment = Environment(
+        undefined=StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+        keep_trailing_newline=True,
+        autoescape=False,
+        finalize=finalize,
+    )
+    environment.globals["given"] = _given
+    return environment
+
+
+def render_lines(template: str, values: Mapping[str, Any]) -> str:
+    """Lines of the configuration."""
+    return _environment(_quoted).from_string(template).render(values)
+
+
+def render_commands(template: str, values: Mapping[str, Any]) -> str:
+    """Lines for a shell."""
+    return _environment(_for_shell).from_string(template).render(values)
+
+
+def render_value(template: str, values: Mapping[str, Any]) -> str:
+    """The value of one parameter, made of others."""
+    return _environment(None).from_string(template).render(values) if "{" in template else template

@@ -1,0 +1,84 @@
+"""Who comes through the gate: both sides prove themselves, over real TLS on the loopback."""
+
+from __future__ import annotations
+
+import socket
+import threading
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from host.joining import listener
+from host.joining.connection import NotTrusted, RefusedThere, connect, server_side
+from host.joining.invitation import TRIES, Invitation
+from host.joining.messages import PROTOCOL, Knock, LetIn, Machine, Welcome
+from host.joining.token import FINGERPRINT_BYTES, SECRET_BYTES, JoinToken
+from ipc.directories import NodeDirectories
+
+SECRET = bytes(SECRET_BYTES)
+NEW = Machine("n2", "1", 0, ())
+
+
+class Open:
+    """An open gate, and how it ended."""
+
+    def __init__(self, invitation: Invitation) -> None:
+        context, fingerprint = server_side("n1")
+        self.token = JoinToken(fingerprint, SECRET)
+        self._listener = socket.create_server(("127.0.0.1", 0))
+        self.port = self._listener.getsockname()[1]
+        self.reason = ""
+        nowhere = Path("/nonexistent")
+        waiting = listener.JoinListener(NodeDirectories(nowhere, nowhere, nowhere, nowhere), invitation, context)
+        self._thread = threading.Thread(target=lambda: setattr(self, "reason", waiting.run(self._listener)))
+        self._thread.start()
+
+    def knock(self, secret: bytes) -> Welcome:
+        with connect("127.0.0.1", self.port, self.token) as host:
+            return host.ask(Knock(PROTOCOL, secret, NEW), Welcome)
+
+    def end(self) -> str:
+        self._thread.join()
+        self._listener.close()
+        return self.reason
+
+
+@pytest.fixture
+def opened() -> Iterator[Open]:
+    invitation = Invitation(SECRET, time.monotonic() + 3600)
+    found = Open(invitation)
+    yield found
+    invitation.withdraw()
+    found.end()
+
+
+def test_a_new_machine_says_nothing_to_another_node_than_the_one_that_invited(opened: Open) -> None:
+    with pytest.raises(NotTrusted):
+        connect("127.0.0.1", opened.port, JoinToken(bytes(FINGERPRINT_BYTES), SECRET))
+
+
+def test_guessing_ends_the_gate(opened: Open) -> None:
+    for _ in range(TRIES):
+        with pytest.raises(RefusedThere, match="the token is wrong"):
+            opened.knock(b"a guess")
+    assert "wrong tokens" in opened.end()
+
+
+def test_the_right_secret_comes_through_to_the_cluster(opened: Open) -> None:
+    with pytest.raises(RefusedThere, match="cannot reach the cluster"):  # there is none here
+        opened.knock(SECRET)
+
+
+def test_what_is_no_message_harms_nobody(opened: Open) -> None:
+    with socket.create_connection(("127.0.0.1", opened.port)) as plain:
+        plain.sendall(b"GET / HTTP/1.0\r\n\r\n")
+    with connect("127.0.0.1", opened.port, opened.token) as host:
+        host.send(LetIn(()))  # before it has said who it is
+    with pytest.raises(RefusedThere, match="the token is wrong"):
+        opened.knock(b"a guess")
+
+
+def test_a_gate_whose_time_is_over_closes() -> None:
+    assert Open(Invitation(SECRET, time.monotonic())).end() == "its time is over"

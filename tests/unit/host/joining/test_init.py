@@ -1,0 +1,99 @@
+"""What `crm cluster init` asks, what it takes from its options, and where it refuses."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+import pytest
+
+from crmsh.levels import cluster_init
+from crmsh.levels.dispatch import run_line
+from crmsh.levels.framework import ShellSession
+from crmsh.levels.root import LEVEL
+from host.joining.messages import Interface
+from manage.backend import FileBackend
+
+ROOM, CABLE = Interface("eth0", "10.0.0.1", 24, 1500), Interface("eth1", "10.1.0.1", 16, 1500)
+
+
+class Here(FileBackend):
+    """A machine whose cluster does not run."""
+
+    live = True
+
+
+Init = Callable[..., tuple[list[object], str]]
+
+
+@pytest.fixture
+def init(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Init:
+    """Enter the command on a machine in two networks; nothing is started."""
+    for name in ("CONFIG", "STATE", "RUN", "LOG"):
+        monkeypatch.setenv(f"PACEKEEPER_{name}_DIR", str(tmp_path / name))
+    begun: list[object] = []
+
+    def begin(_backend: object, _entrance: object, links: Sequence[Interface], name: str) -> None:
+        begun.append((name, [link.device for link in links]))
+
+    monkeypatch.setattr(cluster_init, "begin", begin)
+    monkeypatch.setattr(cluster_init, "interfaces", lambda: iter((ROOM, CABLE)))
+    monkeypatch.setattr(cluster_init, "other_software", lambda: ())
+    monkeypatch.setattr(cluster_init, "about_name", lambda name: ())
+    monkeypatch.setattr(cluster_init, "finish", lambda *_: None)
+    monkeypatch.setattr(cluster_init, "print_invitation", lambda *_: None)
+
+    def entered(options: str = "", answers: Sequence[str] | None = None) -> tuple[list[object], str]:
+        begun.clear()
+        said = io.StringIO()
+        session = ShellSession(Here("/nonexistent"), display="plain", out_stream=said, err_stream=said)
+        given = iter(answers or ())
+        if answers is not None:
+            session.ask = lambda question: next(given)
+        else:
+            session.line_number = 1  # as in a file: nobody answers
+        session.path = [LEVEL]
+        run_line(session, f"cluster init {options}")
+        assert next(given, None) is None, "every answer was wanted"
+        return list(begun), said.getvalue()
+
+    return entered
+
+
+def test_a_person_is_asked_for_what_the_machine_does_not_tell(init: Init) -> None:
+    begun, said = init(answers=["10.1.0.0", "eth0", "shop"])
+    assert begun == [("shop", ["eth1", "eth0"])]
+    assert "eth0: 10.0.0.1, network 10.0.0.0/24" in said
+    assert init(answers=["", "", ""])[0] == [("hacluster", ["eth0"])]
+
+
+def test_options_answer_everything(init: Init) -> None:
+    assert init("-y -n shop -i eth0 --interface=10.1.0.1")[0] == [("shop", ["eth0", "eth1"])]
+
+
+@pytest.mark.parametrize(
+    ("options", "why"),
+    [
+        ("-y", "say which one the nodes share"),
+        ("-y -i eth7", "there is no network 'eth7' here"),
+        ("-y -i eth0 -i 10.0.0.1", "named twice"),
+        ("-y -i eth0 -n a/b", "can't be the name of a cluster"),
+        ("-y -i", "-i needs a value"),
+        ("-y --valid 0", "expected a whole number from 1 to 1440 minutes"),
+        ("everything", "unknown option 'everything'"),
+    ],
+)
+def test_what_can_not_be_meant_begins_nothing(init: Init, options: str, why: str) -> None:
+    begun, said = init(options)
+    assert begun == []
+    assert why in said
+
+
+def test_a_cluster_that_is_there_is_begun_anew_only_when_that_is_said(init: Init, tmp_path: Path) -> None:
+    (tmp_path / "CONFIG").mkdir()
+    (tmp_path / "CONFIG/ha.cf").touch()
+    begun, said = init("-y -i eth0")
+    assert begun == []
+    assert "-F puts its files away and begins anew" in said
+    assert init("-F -i eth0")[0] == [("hacluster", ["eth0"])]

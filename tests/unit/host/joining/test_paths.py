@@ -1,0 +1,54 @@
+"""Whether datagrams get through between two machines, small and whole ones, each way."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from host.joining.messages import Heard
+from host.joining.paths import HEADERS_BYTES, MARKER_BYTES, PathTest
+
+MARKER = bytes(range(MARKER_BYTES))
+MTU = 1500
+
+
+def play(to_first: Callable[[bytes], bool], to_second: Callable[[bytes], bool]) -> tuple[PathTest, PathTest]:
+    """Let two sides talk, over a network that lets through what the functions say."""
+    first, second = PathTest(MARKER, 0, [MTU]), PathTest(MARKER, 1, [MTU])
+    for _ in range(10):
+        for sender, receiver, passes in ((first, second, to_second), (second, first, to_first)):
+            for _link, data in sender.round():
+                assert len(data) <= MTU - HEADERS_BYTES
+                sender.take(data)  # a broadcast comes back, and is no answer
+                if passes(data):
+                    receiver.take(data)
+    return first, second
+
+
+def everything(_data: bytes) -> bool:
+    return True
+
+
+def test_both_sides_know_when_all_was_heard() -> None:
+    sides = play(everything, everything)
+    assert all(side.is_over for side in sides)
+    assert [side.result([True]) for side in sides] == [(Heard(small=True, whole=True, stream=True),)] * 2
+
+
+def test_one_way_that_is_closed_is_told_from_the_other() -> None:
+    first, second = play(lambda data: False, everything)
+    assert first.result([False]) == (Heard(small=False, whole=False, stream=False),)
+    assert second.result([True]) == (Heard(small=True, whole=True, stream=True),)
+    assert not first.is_over
+    assert not second.is_over
+
+
+def test_a_network_that_carries_only_small_packets_is_found() -> None:
+    first, _ = play(lambda data: len(data) < MTU // 2, everything)
+    assert first.result([True]) == (Heard(small=True, whole=False, stream=True),)
+
+
+def test_what_is_not_of_this_test_changes_nothing() -> None:
+    test = PathTest(MARKER, 0, [MTU])
+    for data in (b"", b"PK\x01", bytes(MARKER_BYTES) + bytes(9), MARKER + b"\x01", MARKER + b"\x01\x09\x03\x03"):
+        test.take(data)
+    assert test.result([False]) == (Heard(small=False, whole=False, stream=False),)

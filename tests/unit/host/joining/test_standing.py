@@ -1,0 +1,114 @@
+"""Whether the nodes of a running cluster still suit each other."""
+
+from __future__ import annotations
+
+import msgspec
+
+from crmd.messages import NodeFiles
+from heartbeat.file_changes import Death, FilesTaken, Keys, KeyShown, LinkNow, NodeNow, RefusedSender
+from host.joining.compatibility import compare, refused_nodes
+
+KEYS = Keys(1, (KeyShown(1, "aes256-gcm", b"one"),), b"")
+
+
+def member(name: str, other: str) -> NodeFiles:
+    """One of two nodes of which all is right."""
+    addresses = {"n1": "10.0.0.1", "n2": "10.0.0.2"}
+    link = LinkNow("ucast eth0", addresses[name], (other,), (other,), (addresses[other],))
+    return NodeFiles(name, FilesTaken(0, True, keys=KEYS, now=NodeNow("1", 1_000_000, ("n1", "n2"), (link,))))
+
+
+ONE, TWO = member("n1", "n2"), member("n2", "n1")
+
+
+def told(*members: NodeFiles, off: tuple[str, ...] = ()) -> list[str]:
+    return [finding.text for subject in compare(members, off, 10) for finding in subject.findings]
+
+
+def changed(node: NodeFiles, **values: object) -> NodeFiles:
+    return msgspec.structs.replace(node, taken=msgspec.structs.replace(node.taken, **values))
+
+
+def now(node: NodeFiles, **values: object) -> NodeFiles:
+    assert node.taken.now is not None
+    return changed(node, now=msgspec.structs.replace(node.taken.now, **values))
+
+
+def link(node: NodeFiles, **values: object) -> NodeFiles:
+    assert node.taken.now is not None
+    return now(node, links=(msgspec.structs.replace(node.taken.now.links[0], **values),))
+
+
+def test_a_cluster_that_is_well_has_no_findings() -> None:
+    assert told(ONE, TWO) == []
+    assert told(ONE, changed(TWO, problems=("ha.cf:3: info: crm has no effect",))) == []
+
+
+def test_each_thing_that_is_not_as_it_should_be_is_named_with_its_node() -> None:
+    other_keys = Keys(1, (KeyShown(1, "aes256-gcm", b"two"),), b"")
+    for two, text in (
+        (changed(TWO, problems=("ha.cf:3: warning: x",)), "n2: ha.cf:3: warning: x"),
+        (
+            changed(TWO, changes=("node added: n3",)),
+            "n2: its files were changed, and it goes on without that: node added",
+        ),
+        (changed(TWO, later=("keepalive: 1s",)), "n2: keepalive: 1s"),
+        (changed(TWO, keys=other_keys), "authkeys has other keys on n2"),
+        (now(TWO, nodes=("n2",)), "n2: its /etc/ha.d/ha.cf does not name n1"),
+        (now(TWO, clock_ms=1_090_000), "the clocks of n1 and n2 differ by 1 min 30 s"),
+        (now(TWO, version="2"), "n1 has 1, n2 has 2"),
+        (link(TWO, heard=()), "n2 does not hear n1 on its link ucast eth0 (10.0.0.2)"),
+        (link(TWO, address="10.0.0.9"), "n2 has the address 10.0.0.9, which ha.cf on n1 does not name"),
+        (changed(TWO, now=None), "n2 told nothing of itself"),
+    ):
+        (found,) = told(ONE, two)
+        assert found.startswith(text)
+    assert told(link(ONE, connected=()), TWO) == ["n1 and n2 hear each other on ucast eth0, but have no TCP connection"]
+    assert told(ONE, TWO, off=("n3",)) == ["n3 is not in the cluster now"]
+
+
+def test_a_link_that_one_node_has_lost_is_one_line() -> None:
+    assert told(link(ONE, heard=()), link(TWO, heard=())) == ["n1 and n2 do not hear each other on link ucast eth0"]
+    nodes = ("n1", "n2", "n3")
+    links = {"n1": (), "n2": ("n3",), "n3": ("n2",)}
+    three = [
+        NodeFiles(
+            name,
+            FilesTaken(0, True, now=NodeNow("1", 0, nodes, (LinkNow("bcast eth1", "", links[name], links[name]),))),
+        )
+        for name in nodes
+    ]
+    assert told(*three) == ["n1 and the other nodes do not hear each other on link bcast eth1"]
+
+
+def test_a_disk_that_takes_nothing_more_is_told_with_its_node() -> None:
+    assert told(ONE, now(TWO, disk="its disk is full")) == [
+        "n2 can't keep changes of the configuration on its disk: its disk is full"
+    ]
+
+
+def test_of_three_clocks_the_one_that_is_wrong_is_named() -> None:
+    three = [now(msgspec.structs.replace(ONE, node=name), links=()) for name in ("n1", "n2", "n3")]
+    three[2] = now(three[2], clock_ms=1_300_000)
+    assert told(*three) == ["the clock of n3 is 5 min ahead"]
+    three[0] = now(three[0], clock_ms=700_000)
+    assert told(*three) == ["the clocks of n1 and n3 differ by 10 min"], "nobody can say which is right"
+
+
+def test_a_daemon_that_died_is_told_for_a_day() -> None:
+    death = Death("crmd", "signal KILL", 900)
+    assert told(ONE, now(TWO, deaths=(death,))) == [
+        "crmd on n2 ended 1 min 40 s ago (signal KILL), and was started again"
+    ]
+    assert told(now(ONE, clock_ms=90_000_000), now(TWO, clock_ms=90_000_000, deaths=(death,))) == []
+
+
+def test_a_node_with_another_key_runs_and_is_not_let_in() -> None:
+    refused = (RefusedSender("10.0.0.3", "wrong digest"), RefusedSender("10.9.9.9", "another cluster's"))
+    members = [now(ONE, refused=refused), now(TWO, refused=refused)]
+    addresses = {"n3": ("10.0.0.3",), "n4": ("10.0.0.4",)}
+    found = refused_nodes(members, list(addresses), addresses.__getitem__)
+    assert {node: finding.text for node, finding in found.items()} == {
+        "n3": "n3 runs, but n1, n2 refuse what it sends: wrong digest"
+    }
+    assert refused_nodes([ONE, TWO], ["n3"], {}.__getitem__) == {}, "no name is looked up for nothing"

@@ -1,0 +1,30 @@
+"""What is typed on a new machine."""
+
+from __future__ import annotations
+
+import pytest
+
+from host.joining.token import FINGERPRINT_BYTES, SECRET_BYTES, JoinToken, NoToken
+
+TOKEN = JoinToken(bytes(range(FINGERPRINT_BYTES)), bytes(range(100, 100 + SECRET_BYTES)))
+
+
+def test_a_token_can_be_typed_as_people_type() -> None:
+    assert JoinToken.parse(TOKEN.text) == TOKEN
+    assert JoinToken.parse(f" {TOKEN.text.upper().replace('-', ' ')}\n") == TOKEN
+
+
+def test_a_slip_is_told_before_anything_is_sent() -> None:
+    for text, why in (
+        (TOKEN.text[:-1], "47 letters"),
+        (TOKEN.text[:-1] + ("a" if TOKEN.text[-1] != "a" else "b"), "a slip"),
+        (TOKEN.text[:-1] + "!", "characters that are in no token"),
+        ("", "0 letters"),
+    ):
+        with pytest.raises(NoToken, match=why):
+            JoinToken.parse(text)
+
+
+def test_an_error_does_not_show_the_secret() -> None:
+    assert TOKEN.secret.hex() not in repr(TOKEN)
+    assert str(TOKEN.secret) not in repr(TOKEN)

@@ -1,0 +1,119 @@
+"""What a member does for a machine with a token, and what it takes back when the machine goes away."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+
+import pytest
+
+from host.joining.messages import (
+    Admitted,
+    FromInviting,
+    FromNew,
+    Joined,
+    LetIn,
+    LinkOffer,
+    Machine,
+    Running,
+    TryPaths,
+    Welcome,
+)
+from host.joining.visit import Visit
+from manage.ground.failure import Failure
+
+NEW = Machine("n2", "1", 0, ())
+LINK = LinkOffer("ucast", "eth0", "10.0.0.1", 24, 1500, 694, 694)
+ADDRESSES = ("10.0.0.2",)
+
+
+class Cluster:
+    """Notes what is done to it."""
+
+    def __init__(self, *, knows: bool = False, comes: bool = True) -> None:
+        self.done: list[str] = []
+        self._knows, self._comes = knows, comes
+
+    def welcome(self, new: Machine, marker: bytes) -> Welcome:
+        return Welcome(NEW, "shop", (), (LINK,), marker, replaceable=self._knows)
+
+    def __getattr__(self, name: str) -> Callable[..., None]:
+        return lambda *arguments: self.done.append(f"{name} {arguments[0]}")
+
+    def files(self) -> tuple[()]:
+        return ()
+
+    def is_member(self, name: str) -> bool:
+        return self._comes
+
+
+class Stranger:
+    """Says these things, whatever is answered, and leaves."""
+
+    def __init__(self, *messages: FromNew) -> None:
+        self._messages: Iterator[FromNew] = iter(messages)
+        self.heard: list[FromInviting] = []
+
+    def hear(self, timeout_s: float) -> FromNew:
+        message = next(self._messages, None)
+        if message is None:
+            raise ConnectionError("it left")
+        return message
+
+    def answer(self, message: FromInviting) -> None:
+        self.heard.append(message)
+
+    def has_left(self, wait_s: float) -> bool:
+        return True
+
+
+def visited(cluster: Cluster, *messages: FromNew) -> tuple[Visit, Stranger]:
+    stranger = Stranger(*messages)
+    visit = Visit(cluster, stranger, NEW, lambda: cluster.done.append("admit"))  # type: ignore[arg-type]
+    with suppress(ConnectionError):
+        visit.run()
+    if not visit.is_member:
+        visit.take_back()
+    return visit, stranger
+
+
+def test_a_machine_gets_its_vote_when_it_is_there() -> None:
+    cluster = Cluster()
+    visit, stranger = visited(cluster, LetIn(ADDRESSES), Running())
+    assert visit.is_member
+    assert cluster.done == ["admit", "enlist n2", "give_vote n2"]
+    assert [type(message) for message in stranger.heard] == [Welcome, Admitted, Joined]
+
+
+@pytest.mark.parametrize("messages", [(LetIn(ADDRESSES),), (LetIn(ADDRESSES), Running())])
+def test_one_that_goes_away_is_forgotten(messages: tuple[FromNew, ...]) -> None:
+    cluster = Cluster(comes=False)
+    visit, _ = visited(cluster, *messages)
+    assert not visit.is_member
+    assert cluster.done == ["admit", "enlist n2", "strike n2"]
+
+
+def test_who_only_looked_leaves_no_trace() -> None:
+    cluster = Cluster()
+    visited(cluster)
+    assert cluster.done == []
+
+
+def test_a_dead_node_is_replaced_only_on_somebodys_word() -> None:
+    cluster = Cluster(knows=True, comes=False)
+    with pytest.raises(Failure, match="not to be replaced"):
+        visited(cluster, LetIn(ADDRESSES))
+    assert cluster.done == []
+    visited(cluster, LetIn(ADDRESSES, replaces=True))
+    assert cluster.done == ["bury n2", "admit", "enlist n2"]  # it stays a node that is off, as before
+
+
+def test_nothing_is_given_out_of_turn() -> None:
+    cluster = Cluster()
+    with pytest.raises(Failure, match="did not ask"):
+        visited(cluster, Running())
+    with pytest.raises(ValueError, match="zip"):
+        visited(cluster, TryPaths(()))
+    with pytest.raises(ValueError, match="zip"):
+        visited(cluster, LetIn(()))
+    assert "give_vote n2" not in cluster.done

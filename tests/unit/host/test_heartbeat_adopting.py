@@ -1,0 +1,108 @@
+"""Which node of a classic Heartbeat may come over now, and what it begins with."""
+
+import os
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from cib.configuration import cluster_options, nodes
+from cib.document import Document
+from cib.values.other_manager_mark import OTHER_MANAGER
+from crmd.classic.files import read_plan
+from heartbeat.ha_cf import parse_ha_cf
+from host.adopting import from_heartbeat, heartbeat_here
+from host.adopting.from_heartbeat import Classic, against, first_cib
+from ipc.directories import NodeDirectories
+from manage.configuration.verify import verify_cib
+from manage.ground.failure import Failure
+
+HERE = os.uname().nodename
+HA_CF = "keepalive 1\ndeadtime 9\nbcast lo\n{}node " + HERE + " other\n"
+
+
+def classic(directory: Path, lines: str, held: str, active: tuple[str, ...] = ("other",), extra: str = "") -> Classic:
+    (directory / "haresources").write_text(lines.replace("HERE", HERE))
+    config = parse_ha_cf(HA_CF.format(extra).encode(), directory / "ha.cf", HERE).config
+    plan = read_plan(directory, config.for_import())
+    return Classic(config, False, plan, held, active, False)
+
+
+@pytest.mark.parametrize(
+    ("lines", "held", "why"),
+    [
+        ("other 10.0.0.80\n", "local", ""),  # it answers for its own lines, and has none
+        ("HERE 10.0.0.80\n", "foreign", ""),
+        ("HERE 10.0.0.80\n", "none", ""),
+        ("HERE 10.0.0.80\n", "local", "other would take them over"),
+        ("other 10.0.0.80\n", "all", "other would take them over"),
+        ("HERE 10.0.0.80\nother 10.0.0.81\n", "local", "both run services"),
+        ("HERE 10.0.0.80\nother 10.0.0.81\n", "all", "other would take them over"),
+        ("HERE 10.0.0.80\nother 10.0.0.81\n", "transition", "starting or moving"),
+    ],
+)
+def test_the_node_that_runs_nothing_goes_first(tmp_path, lines, held, why):
+    found = [finding.text for finding in against(classic(tmp_path, lines, held))]
+    assert [why in text for text in found] == ([True] if why else [])
+
+
+def test_the_last_node_goes_with_its_services(tmp_path):
+    assert list(against(classic(tmp_path, "HERE 10.0.0.80\n", "all", active=()))) == []
+
+
+def test_a_watchdog_is_in_the_way(tmp_path):
+    (found,) = against(classic(tmp_path, "other 10.0.0.80\n", "local", extra="watchdog /dev/watchdog\n"))
+    assert "resets this machine when Heartbeat ends" in found.text
+
+
+def test_the_first_node_begins_in_maintenance_with_all_nodes_marked(tmp_path):
+    data = first_cib(classic(tmp_path, "HERE 10.0.0.80\n", "all").plan)
+    document = Document.from_bytes(data)
+    assert cluster_options(document).values["maintenance-mode"] == "true"
+    assert [(node.id, node.uname, OTHER_MANAGER in node.attributes) for node in nodes(document)] == [
+        ("1", HERE, True),
+        ("2", "other", True),
+    ]
+    assert [report for report in verify_cib(data) if report.code.startswith("schema.")] == []
+
+
+def test_where_ours_does_not_start_heartbeat_runs_again_with_its_files(tmp_path, monkeypatch):
+    done = []
+
+    def note(name: str) -> Callable[..., None]:
+        return lambda *words, **named: done.append((name, *words, *named.values()))
+
+    def fail() -> None:
+        raise Failure(1, "there is no room")
+
+    for name in ("end", "start"):
+        monkeypatch.setattr(heartbeat_here, name, note(name))
+    monkeypatch.setattr(heartbeat_here, "starts_at_boot", lambda: True)
+    monkeypatch.setattr(from_heartbeat.machine, "claim", fail)
+    monkeypatch.setattr(from_heartbeat.machine, "release", note("release"))
+    monkeypatch.setattr(from_heartbeat.service, "stop", note("stop"))
+    monkeypatch.setattr(from_heartbeat.service, "enable", note("enable"))
+    directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
+    directories.config.mkdir()
+    (directories.config / "ha.cf").write_text("as it was")
+    with pytest.raises(Failure, match="no room"):
+        from_heartbeat.adopt(classic(tmp_path, f"{HERE} 10.0.0.80\n", "all", ()), directories, lambda _: None)
+    assert (directories.config / "ha.cf").read_text() == "as it was"
+    assert not (directories.state / "cib").exists()
+    assert not from_heartbeat.is_adopted(directories)
+    # Only once `heartbeat` is the name of our unit may that be stopped.
+    assert done == [("end", True), ("stop",), ("enable", False), ("release",), ("start", True)]
+
+
+@pytest.mark.parametrize("stonith", ["", "stonith_host * ssh other\n"])
+def test_the_way_back_leads_to_fencing_where_ha_cf_has_it(tmp_path, monkeypatch, stonith):
+    for module, name in ((heartbeat_here, "end"), (from_heartbeat.machine, "claim")):
+        monkeypatch.setattr(module, name, lambda **_: None)
+    for name in ("enable", "start"):
+        monkeypatch.setattr(from_heartbeat.service, name, lambda: None)
+    monkeypatch.setattr(heartbeat_here, "starts_at_boot", lambda: True)
+    directories = NodeDirectories(*(tmp_path / name for name in ("config", "state", "run", "log")))
+    directories.config.mkdir()
+    (directories.config / "ha.cf").write_text(HA_CF.format(stonith))
+    from_heartbeat.adopt(classic(tmp_path, f"{HERE} 10.0.0.80\n", "all", ()), directories, lambda _: None)
+    assert from_heartbeat.will_fence(directories) == bool(stonith)

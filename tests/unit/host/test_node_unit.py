@@ -1,0 +1,66 @@
+"""Our unit beside a classic Heartbeat's, and what comes with it."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from host.placing import node_unit, system_files
+from lrmd.commands import provide_commands
+
+
+@pytest.fixture
+def places(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Path, Path, Path]:
+    """Of our unit, of the classic one, which is there, and of the link that enables either."""
+    ours, theirs, link = (tmp_path / name / "heartbeat.service" for name in ("etc", "lib", "etc/default.target.wants"))
+    link.parent.mkdir(parents=True)
+    theirs.parent.mkdir()
+    theirs.write_text("[Unit]\nDescription=Heartbeat\n")
+    monkeypatch.setattr(node_unit, "_PLACE", ours)
+    monkeypatch.setattr(node_unit, "_OTHERS", (theirs,))
+    return ours, theirs, link
+
+
+def test_an_update_renews_our_unit_only_where_it_is_in_force(places):
+    ours, _, _ = places
+    node_unit.offer()
+    assert not ours.exists()
+    ours.write_text("[Unit]\nDescription=Pacekeeper cluster node\n")
+    node_unit.offer()
+    assert "StateDirectoryMode=0750" in ours.read_text()
+
+
+def test_an_update_leaves_it_masked(places):
+    ours, theirs, _ = places
+    theirs.unlink()
+    ours.symlink_to(os.devnull)
+    node_unit.offer()
+    assert ours.is_symlink()
+
+
+def test_a_link_that_was_made_for_one_never_starts_the_other(places):
+    ours, theirs, link = places
+    node_unit.place()
+    link.symlink_to(ours)
+    node_unit.take_back()
+    assert not link.is_symlink()
+
+    link.symlink_to(theirs)
+    node_unit.withdraw()
+    assert link.is_symlink()
+    theirs.unlink()
+    node_unit.offer()
+    assert (ours.exists(), link.is_symlink()) == (True, False)
+
+
+def test_the_target_for_what_agents_need_is_made_where_all_others_go_before_it(tmp_path):
+    for path, text in system_files.units(tmp_path / "system", Path("/usr/sbin")).items():
+        system_files.write(path, text)
+    subprocess.run([tmp_path / "system-generators/pacekeeper", "normal", "early", tmp_path], check=True)
+    assert (tmp_path / "resource-agents-deps.target").read_text().splitlines()[0] == "[Unit]"
+
+
+def test_alerts_may_enter_the_directory_of_our_commands(tmp_path):
+    (tmp_path / "commands").mkdir(mode=0o750)
+    assert provide_commands(tmp_path / "commands", []).stat().st_mode & 0o777 == 0o755

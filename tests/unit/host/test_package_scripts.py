@@ -1,0 +1,75 @@
+"""The filter between scripts of packages and the programs by which they start, stop and enable units."""
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from host.placing import package_scripts, stand_ins
+from host.placing.diversions import Diversions
+from tests.unit.host.test_placing import interruptions, state
+
+pytestmark = pytest.mark.skipif(shutil.which("dpkg-divert") is None, reason="there is no dpkg-divert")
+
+PLACES = {program.name: program.relative_to("/") for program in package_scripts.PROGRAMS}
+
+
+@pytest.fixture
+def root(tmp_path: Path) -> Path:
+    """A machine whose programs say what they were given; `pacemaker` and `corosync` are ours, `heartbeat` is not."""
+    (tmp_path / "var/lib/dpkg").mkdir(parents=True)
+    for place in PLACES.values():
+        (tmp_path / place).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / place).write_text('#!/bin/sh\nprintf "%s|" "$@"; exit 5\n')
+        (tmp_path / place).chmod(0o755)
+    stand_ins.place(tmp_path)
+    return tmp_path
+
+
+def called(root: Path, name: str, *words: str, package: str = "pacemaker") -> tuple[str, int]:
+    environment = {"PATH": os.environ["PATH"], "DPKG_MAINTSCRIPT_PACKAGE": package}
+    done = subprocess.run([root / PLACES[name], *words], env=environment, capture_output=True, text=True, check=False)
+    return done.stdout, done.returncode
+
+
+@pytest.mark.parametrize(
+    ("line", "given"),
+    [
+        ("invoke-rc.d --skip-systemd-native corosync restart", ""),
+        ("deb-systemd-invoke stop pacemaker.service", ""),
+        ("deb-systemd-helper purge pacemaker.service corosync.service", ""),
+        ("deb-systemd-invoke restart corosync.service corosync-notifyd.service", "restart|corosync-notifyd.service|"),
+        ("deb-systemd-invoke stop heartbeat.service", "stop|heartbeat.service|"),
+        ("deb-systemd-helper --quiet was-enabled pacemaker.service", "--quiet|was-enabled|pacemaker.service|"),
+        ("invoke-rc.d pacemaker status", "pacemaker|status|"),
+        ("invoke-rc.d nginx restart", "nginx|restart|"),
+    ],
+)
+def test_a_package_reaches_all_units_but_ours(root, line, given):
+    package_scripts.place(root)
+    assert called(root, *line.split()) == (given, 5 if given else 0)
+
+
+def test_what_people_type_arrives_as_it_is(root):
+    package_scripts.place(root)
+    assert called(root, "invoke-rc.d", "pacemaker", "stop", package="") == ("pacemaker|stop|", 5)
+    assert called(root, "invoke-rc.d", "a b", "*", "") == ("a b|*||", 5)
+
+
+def test_the_programs_work_after_a_power_cut_at_any_point_and_come_back(root, monkeypatch):
+    before = state(root)
+    for _ in interruptions(monkeypatch, lambda: package_scripts.place(root)):
+        assert {called(root, name, "nginx") for name in PLACES} == {("nginx|", 5)}
+        package_scripts.take_back(root)
+        assert state(root) == before
+
+
+def test_a_program_that_an_administrator_has_diverted_stays_his(root):
+    program = package_scripts.PROGRAMS[0]
+    subprocess.run(["dpkg-divert", "--root", root, "--local", "--no-rename", program], capture_output=True, check=True)
+    package_scripts.place(root)
+    assert called(root, program.name, "pacemaker", "stop") == ("pacemaker|stop|", 5)
+    package_scripts.take_back(root)
+    assert list(Diversions(root).listed()) == [program]

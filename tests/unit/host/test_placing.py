@@ -1,0 +1,162 @@
+"""The tools' names on a machine: whose they are after each step, and after an interruption at any point."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from host.placing import names, other_stack
+from host.placing.errors import PlacingError
+
+pytestmark = pytest.mark.skipif(shutil.which("dpkg-divert") is None, reason="there is no dpkg-divert")
+
+TAKEN, FREE = Path("/usr/sbin/crm_mon"), Path("/usr/sbin/crm")
+OURS = Path("/opt/pacekeeper/bin")
+
+
+class PowerCutError(BaseException):
+    """Whatever was under way has ended here."""
+
+
+@pytest.fixture
+def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A machine on which another package has `crm_mon`, and nobody `crm`."""
+    monkeypatch.setattr(names, "programs", lambda: {path: OURS / path.name for path in (TAKEN, FREE)})
+    monkeypatch.setattr(names, "grammars", dict)
+    monkeypatch.setattr(names, "own_program", lambda: OURS / "pacekeeper")
+    monkeypatch.setattr(other_stack, "running", list)
+    for directory in ("usr/sbin", "var/lib/dpkg"):
+        (tmp_path / directory).mkdir(parents=True)
+    (tmp_path / "usr/sbin/crm_mon").write_text("theirs")
+    return tmp_path
+
+
+def state(root: Path) -> dict[str, str]:
+    """Every file and what it is; dpkg's own list as dpkg shows it."""
+    found = {
+        str(path.relative_to(root)): str(path.readlink()) if path.is_symlink() else path.read_text()
+        for path in root.rglob("*")
+        if not path.is_dir() or path.is_symlink()
+        if "var/lib/dpkg" not in str(path)
+    }
+    shown = subprocess.run(["dpkg-divert", "--root", root, "--list"], capture_output=True, text=True, check=True)
+    return found | ({"diverted": shown.stdout} if shown.stdout else {})
+
+
+def interruptions(monkeypatch: pytest.MonkeyPatch, work: Callable[[], object]) -> Iterator[None]:
+    """Do `work` with a power cut before its first change, then before its second, … until it ends by itself."""
+    left = 0
+
+    def cut_before(change: Callable[..., object]) -> Callable[..., object]:
+        def changed(*arguments: object, **named: object) -> object:
+            nonlocal left
+            if left == 0:
+                raise PowerCutError
+            left -= 1
+            return change(*arguments, **named)
+
+        return changed
+
+    for allowed in range(100):
+        left = allowed
+        with monkeypatch.context() as patched:
+            for where, name in ((os, "link"), (os, "replace"), (Path, "unlink"), (Path, "touch"), (Path, "symlink_to")):
+                patched.setattr(where, name, cut_before(getattr(where, name)))
+            for name in ("add", "remove"):
+                patched.setattr(names.Diversions, name, cut_before(getattr(names.Diversions, name)))
+            try:
+                work()
+            except PowerCutError:
+                pass
+            else:
+                return
+        yield
+    raise AssertionError("it never ends")
+
+
+def test_all_names_are_ours_until_they_are_taken_back(root: Path) -> None:
+    before = state(root)
+    assert names.place(root) == [TAKEN]
+    placed = state(root)
+    assert placed["usr/sbin/crm_mon"] == str(OURS / "crm_mon")
+    assert placed["usr/sbin/crm_mon.distrib"] == "theirs"
+    assert placed["usr/sbin/crm"] == str(OURS / "crm")
+    assert names.is_placed(root)
+    assert names.place(root) == [TAKEN]
+    assert state(root) == placed
+    assert names.take_back(root) == [TAKEN]
+    assert state(root) == before
+    assert names.take_back(root) == []
+    assert state(root) == before
+
+
+def test_where_only_installed_the_free_names_are_ours(root: Path) -> None:
+    before = state(root)
+    names.offer(root)
+    offered = state(root)
+    assert offered.keys() - before.keys() == {"usr/sbin/crm", "usr/sbin/pacekeeper"}
+    names.place(root)
+    names.take_back(root)
+    assert state(root) == offered
+    names.place(root)
+    names.withdraw(root)
+    assert state(root) == before
+
+
+@pytest.mark.parametrize("is_resumed", [True, False])
+@pytest.mark.parametrize("change", [names.place, names.take_back])
+def test_an_interrupted_change_is_finished_or_undone_by_the_next(
+    root: Path, monkeypatch: pytest.MonkeyPatch, change: Callable[[Path], object], is_resumed: bool
+) -> None:
+    undo = names.take_back if change is names.place else names.place
+    undo(root)
+    before = state(root)
+    for _ in interruptions(monkeypatch, lambda: change(root)):
+        assert os.path.lexists(root / "usr/sbin/crm_mon")
+        if is_resumed:
+            change(root)
+        undo(root)
+        assert state(root) == before
+
+
+def test_what_a_package_puts_aside_meanwhile_is_what_comes_back(root: Path) -> None:
+    names.place(root)
+    (root / "usr/sbin/crm_mon.distrib").write_text("theirs, newer")
+    (root / "usr/sbin/crm.distrib").write_text("a package that came later")
+    assert names.take_back(root) == [FREE, TAKEN]
+    assert (root / "usr/sbin/crm_mon").read_text() == "theirs, newer"
+    assert (root / "usr/sbin/crm").read_text() == "a package that came later"
+
+
+def test_what_stands_in_the_way_is_named_and_nothing_is_changed(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    aside = root / "usr/sbin/crm_mon.distrib"
+    aside.write_text("somebody's")
+    before = state(root)
+    with pytest.raises(PlacingError, match=r"/usr/sbin/crm_mon\.distrib is there already"):
+        names.place(root)
+    assert state(root) == before
+    aside.unlink()
+    subprocess.run(["dpkg-divert", "--quiet", "--root", root, "--no-rename", "--add", FREE], check=True)
+    before = state(root)
+    with pytest.raises(PlacingError, match="/usr/sbin/crm is diverted by the administrator"):
+        names.place(root)
+    assert state(root) == before
+    monkeypatch.setattr(other_stack, "running", lambda: ["corosync", "pacemakerd"])
+    with pytest.raises(PlacingError, match="corosync, pacemakerd still run here"):
+        names.place(root)
+    assert state(root) == before
+
+
+def test_without_dpkg_only_free_names_can_be_ours(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(shutil, "which", lambda _program: None)
+    with pytest.raises(PlacingError, match="/usr/sbin/crm_mon belongs to another package"):
+        names.place(root)
+    (root / "usr/sbin/crm_mon").unlink()
+    assert names.place(root) == []
+    names.take_back(root)
+    assert not list((root / "usr/sbin").iterdir())

@@ -1,0 +1,59 @@
+"""Units by the names of another cluster manager: whose they are, and what they were before."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from host.placing import stand_ins
+
+pytestmark = pytest.mark.skipif(shutil.which("systemctl") is None, reason="there is no systemctl")
+
+THEIRS = "[Service]\nExecStart=/usr/sbin/pacemakerd\n[Install]\nWantedBy=multi-user.target\n"
+
+
+@pytest.fixture
+def root(tmp_path: Path) -> Path:
+    """A machine with Pacemaker's unit, which starts at boot."""
+    units = tmp_path / "usr/lib/systemd/system"
+    units.mkdir(parents=True)
+    (units / "pacemaker.service").write_text(THEIRS)
+    (tmp_path / "etc/systemd/system/multi-user.target.wants").mkdir(parents=True)
+    (tmp_path / "etc/systemd/system/multi-user.target.wants/pacemaker.service").symlink_to(
+        "/usr/lib/systemd/system/pacemaker.service"
+    )
+    return tmp_path
+
+
+def state(root: Path) -> dict[str, str]:
+    return {
+        str(path.relative_to(root)): str(path.readlink()) if path.is_symlink() else path.read_text()
+        for path in (root / "etc").rglob("*")
+        if path.is_symlink() or path.is_file()
+    }
+
+
+def test_they_are_ours_and_then_as_before(root: Path) -> None:
+    before = state(root)
+    stand_ins.place(root)
+    stand_ins.place(root)
+    placed = state(root)
+    assert "heartbeat.service" in placed["etc/systemd/system/pacemaker.service"]
+    assert "etc/systemd/system/multi-user.target.wants/pacemaker.service" not in placed, "nobody has enabled our node"
+    assert stand_ins.are_placed(root)
+    stand_ins.take_back(root)
+    assert state(root) == before
+    assert not stand_ins.are_placed(root)
+    stand_ins.take_back(root)
+    assert state(root) == before
+
+
+def test_what_an_administrator_has_written_comes_back(root: Path) -> None:
+    own = root / "etc/systemd/system/pacemaker.service"
+    own.write_text(THEIRS + "# with more memory\n")
+    stand_ins.place(root)
+    assert own.read_text() != THEIRS
+    stand_ins.take_back(root)
+    assert own.read_text() == THEIRS + "# with more memory\n"

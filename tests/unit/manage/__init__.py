@@ -1,0 +1,1 @@
+"""Tests of the library of shell, tools and console."""

@@ -1,0 +1,63 @@
+"""Asking agents past the cluster."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from lrmd.messages import AgentName, Operation, OperationStatus
+from manage.agents import agent_process
+from manage.agents.agent_process import ask_agent
+
+SLEEPER = """#!/bin/sh
+sleep 99 &
+echo $! >"$OCF_RESKEY_file"
+wait
+"""
+
+
+@pytest.fixture
+def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    directory = tmp_path / "resource.d" / "test"
+    directory.mkdir(parents=True)
+    (directory / "Sleeper").write_text(SLEEPER)
+    (directory / "Sleeper").chmod(0o755)
+    monkeypatch.setenv("OCF_ROOT", str(tmp_path))
+    agent_process.finder.cache_clear()
+    yield tmp_path
+    agent_process.finder.cache_clear()
+
+
+def test_an_agent_that_takes_too_long_is_ended_with_its_children(root: Path) -> None:
+    file = root / "child"
+    agent = AgentName("ocf", "test", "Sleeper")
+    for limit_ms in (500, 5000, 50_000):  # a slow machine may need more to begin at all
+        answered = ask_agent(Operation("x", agent, "validate-all", 0, limit_ms, {"file": str(file)}))
+        assert answered.status == OperationStatus.TIMEOUT
+        assert answered.reason == f"it did not end within {limit_ms} ms"
+        if file.exists() and file.read_text():
+            break
+    child = int(file.read_text())
+    for _ in range(3000):
+        if not Path(f"/proc/{child}").exists() or "Z" in Path(f"/proc/{child}/stat").read_text().split()[2]:
+            return
+        time.sleep(0.02)
+    os.kill(child, 9)
+    raise AssertionError("the agent's child goes on")
+
+
+def test_an_agent_that_is_not_there_is_told_as_the_executor_would(root: Path) -> None:
+    answered = ask_agent(Operation("x", AgentName("ocf", "test", "Nobody"), "validate-all", 0, 500, {}))
+    assert answered.code
+    assert "Nobody" in answered.reason
+
+
+def test_an_agent_has_ended_though_its_daemon_keeps_the_output_open(root: Path) -> None:
+    (root / "resource.d/test/Sleeper").write_text('#!/bin/sh\nsleep 99 &\necho $!\necho "mode $(cat)" >/dev/stderr\n')
+    ran = ask_agent(Operation("x", AgentName("ocf", "test", "Sleeper"), "start", 0, 60_000, {}))
+    os.kill(int(ran.out), 9)
+    assert (ran.code, ran.status, ran.err) == (0, OperationStatus.DONE, "mode \n")

@@ -1,0 +1,256 @@
+"""Agents that are not there, and parameters that they need or don't know, are told before they are written."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from crmd.client import ClientError
+from lrmd.systemd import drop_in
+from manage.agents import agent_process, metadata
+from manage.agents.metadata import agent_types, providers_of, read_metadata
+from manage.configuration.agents_check import check_agents
+from manage.configuration.working_copy import WorkingCopy
+from tests.unit.crmsh.samples import EMPTY, TWO_NODES
+
+AGENT = """\
+#!/bin/sh
+echo '<resource-agent name="Own" version="1"><parameters><parameter name="disk" required="1"><shortdesc>The disk'
+echo '</shortdesc><content type="string"/></parameter></parameters></resource-agent>'
+"""
+
+
+class NobodyKnows:
+    """An executor that has no other agents than this process finds."""
+
+    def metadata(self, agent: str) -> bytes:
+        raise ClientError(1, f"no agent {agent}")
+
+
+class KnowsDumy:
+    """An executor with other directories than this process."""
+
+    def metadata(self, agent: str) -> bytes:
+        assert agent == "ocf:heartbeat:Dumy"
+        return b"<resource-agent name='Dumy'/>"
+
+
+@pytest.fixture(autouse=True)
+def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """A node with one installed agent, ocf:own:Own."""
+    script = tmp_path / "ocf/resource.d/own/Own"
+    script.parent.mkdir(parents=True)
+    script.write_text(AGENT)
+    script.chmod(0o755)
+    monkeypatch.setenv("OCF_ROOT", str(tmp_path / "ocf"))
+    monkeypatch.setenv("PACEKEEPER_RUN_DIR", str(tmp_path / "run"))
+    for cached in (agent_process.finder, metadata.read_metadata):
+        cached.cache_clear()
+    yield
+    for cached in (agent_process.finder, metadata.read_metadata):
+        cached.cache_clear()
+
+
+def sentences(*lines: str, base: str = EMPTY) -> list[str]:
+    copy = WorkingCopy.from_bytes(base.encode())
+    for line in lines:
+        copy.enter(line)
+    return [f"{report.severity}: {report.sentence()}" for report in check_agents(copy, NobodyKnows())]
+
+
+def test_installed_and_shipped_agents_are_listed_together() -> None:
+    assert {"heartbeat", "own"} <= set(providers_of("ocf"))
+    assert agent_types("ocf", "own") == ["Own"]
+    assert "IPaddr2" in agent_types("ocf", "pacekeeper")
+
+
+def test_a_shipped_agent_tells_its_parameters_without_a_process() -> None:
+    found = read_metadata("ocf", "heartbeat", "IPaddr2")
+    assert found is not None
+    assert "ip" in {parameter.name for parameter in found.parameters}
+
+
+def test_a_misspelt_agent_is_an_error_with_the_nearest_name() -> None:
+    assert sentences("primitive y ocf:heartbeat:Dumy") == [
+        "error: primitive 'y': there is no agent 'Dumy' on this node; did you mean 'Dummy'?"
+    ]
+
+
+def test_what_must_be_unique_is_refused_a_second_time() -> None:
+    address, mount = "IPaddr2 params ip=192.0.2.10", "Filesystem params directory=/srv fstype=ext4 device=/dev/"
+    stop = "op stop timeout=100s"
+    assert sentences(f"primitive vip2 ocf:pacekeeper:{address} {stop}", base=TWO_NODES) == [
+        "error: primitive 'vip2': ip=192.0.2.10 is that of vip as well: 'ip' must be unique"
+    ]
+    [told] = sentences(*(f"primitive {name} ocf:pacekeeper:{mount}{name} {stop}" for name in ("sda", "sdb")))
+    assert told == "warning: primitive 'sdb': directory=/srv is that of sda as well: no node may run both"
+
+
+def test_a_value_that_was_no_more_unique_before_is_only_warned_of() -> None:
+    copy = WorkingCopy.from_bytes(EMPTY.encode())
+    for name in ("one", "two"):
+        copy.enter(f"primitive {name} ocf:pacekeeper:IPaddr2 params ip=192.0.2.10 nic=eth0 op stop timeout=100s")
+    copy = WorkingCopy.from_bytes(copy.text.encode())
+    copy.set_value("one.nic", "eth1")
+    assert [report.severity for report in check_agents(copy, None)] == ["warning"]
+
+
+def test_an_agent_that_only_the_executor_finds_is_none() -> None:
+    copy = WorkingCopy.from_bytes(EMPTY.encode())
+    copy.enter("primitive y ocf:heartbeat:Dumy")
+    assert check_agents(copy, KnowsDumy()) == []
+
+
+def test_a_misspelt_provider_and_a_class_that_nothing_runs_are_errors() -> None:
+    provider, standard = sentences("primitive a ocf:heartbeet:Dummy", "primitive b upstart:nginx")
+    assert "there is no provider 'heartbeet' on this node; did you mean 'heartbeat'?" in provider
+    assert "the class 'upstart' is not supported" in standard
+
+
+def test_a_unit_that_systemd_starts_at_boot_is_warned_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SYSTEMD_UNIT_PATH", str(tmp_path))
+    for name in ("web", "db"):
+        (tmp_path / f"{name}.service").write_text("[Service]\n")
+    (tmp_path / "multi-user.target.wants").mkdir()
+    (tmp_path / "multi-user.target.wants/web.service").symlink_to(tmp_path / "web.service")
+    assert sentences(*(f"primitive {unit} op stop timeout=100s" for unit in ("a systemd:web", "b systemd:db"))) == [
+        "warning: primitive 'a': systemd starts web with multi-user.target, whatever the cluster does: "
+        "`systemctl disable web` on every node"
+    ]
+
+
+def test_a_unit_that_goes_with_another_is_disabled_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """As Debian's PostgreSQL: a generator ties each database to postgresql.service, which runs nothing."""
+    own, generated = tmp_path / "system", tmp_path / "generator"
+    monkeypatch.setenv("SYSTEMD_UNIT_PATH", f"{own}:{generated}")
+    for place in (own / "multi-user.target.wants", generated / "db.service.wants"):
+        place.mkdir(parents=True)
+    (own / "db.service").write_text("[Service]\nType=oneshot\nExecStart=/bin/true\nRemainAfterExit=on\n")
+    (own / "db@.service").write_text("[Service]\nExecStart=/usr/bin/db %i\n")
+    (generated / "db.service.wants/db@main.service").symlink_to(own / "db@.service")
+    timely = "op stop timeout=100s"
+    assert sentences(f"primitive a systemd:db@main {timely}") == []
+    (own / "multi-user.target.wants/db.service").symlink_to(own / "db.service")
+    disable = "with multi-user.target, whatever the cluster does: `systemctl disable db` on every node"
+    assert sentences(f"primitive a systemd:db@main {timely}", f"primitive b systemd:db {timely}") == [
+        f"warning: primitive 'a': systemd starts db@main {disable}",
+        f"warning: primitive 'b': systemd starts db {disable}",
+        "warning: primitive 'b': db runs nothing itself, so that a failure is not noticed; what runs is db@main",
+    ]
+    (own / "db@.service").write_text("[Unit]\nPartOf=db.service\n[Service]\nExecStart=/usr/bin/db %i\n")
+    assert sentences(f"primitive b systemd:db {timely}") == [f"warning: primitive 'b': systemd starts db {disable}"]
+
+
+def with_units(directory: Path, monkeypatch: pytest.MonkeyPatch, units: dict[str, str]) -> None:
+    """A node that systemd runs; what begins with `->` is a link."""
+    monkeypatch.setenv("SYSTEMD_UNIT_PATH", str(directory))
+    monkeypatch.setattr(drop_in, "UNITS", directory)
+    for name, text in units.items():
+        (directory / name).parent.mkdir(exist_ok=True)
+        if text.startswith("->"):
+            (directory / name).symlink_to(directory / text.removeprefix("->"))
+        else:
+            (directory / name).write_text(text)
+
+
+WEB = {"web.service": "[Service]\n"}
+ENABLED = {"multi-user.target.wants/web.service": "->web.service"}
+SOCKET = {"web.socket": "[Socket]\n", "sockets.target.wants/web.socket": "->web.socket"}
+TIMER = {"daily.timer": "[Timer]\nUnit=www.service\n", "timers.target.wants/daily.timer": "->daily.timer"}
+APP = {"app.service": "[Service]\n", "multi-user.target.wants/app.service": "->app.service"}
+
+
+@pytest.mark.parametrize(
+    ("units", "name", "told"),
+    [
+        ({**WEB, **ENABLED, "www.service": "->web.service"}, "www", ["`systemctl disable web`"]),
+        (
+            {"web.service": "[Install]\nAlias=www.service\n", "www.service": "->web.service"},
+            "www",
+            ["only while it is enabled: configure systemd:web"],
+        ),
+        ({**WEB, **SOCKET}, "web", ["`systemctl disable --now web.socket`"]),
+        ({**WEB, **SOCKET, "web.socket": "[Socket]\nAccept=yes\n"}, "web", []),
+        ({**WEB, **SOCKET, "web.socket": "[Socket]\nService=other.service\n"}, "web", []),
+        ({**WEB, "web.socket": "[Socket]\n"}, "web", []),
+        ({**WEB, **TIMER, "www.service": "->web.service"}, "web", ["`systemctl disable --now daily.timer`"]),
+        ({**WEB, "web.path": "[Path]\n", "paths.target.wants/web.path": "->web.path"}, "web", ["web.path starts web"]),
+        (
+            {"web.service": "[Unit]\nRequires=web.socket\n", "web.socket": "[Socket]\n"},
+            "web",
+            ["put systemd:web.socket before it"],
+        ),
+        ({**WEB, **APP, "app.service.d/more.conf": "[Unit]\nWants=a.service web.service\n"}, "web", ["disable app`"]),
+        ({"web.service": "[Unit]\nWants=app.service\n", "app.service": "[Unit]\nWants=web.service\n"}, "web", []),
+    ],
+)
+def test_other_names_and_other_starters_of_a_unit_are_seen(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, units: dict[str, str], name: str, told: list[str]
+) -> None:
+    with_units(tmp_path, monkeypatch, units)
+    found = sentences(f"primitive a systemd:{name} op stop timeout=100s")
+    assert len(found) == len(told)
+    assert all(part in sentence for part, sentence in zip(told, found, strict=True))
+
+
+def test_the_enabled_unit_of_an_agent_s_package_is_warned_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    line = "primitive a ocf:pacekeeper:nginx op stop timeout=100s"
+    with_units(tmp_path, monkeypatch, {"nginx.service": "[Service]\n"})
+    assert sentences(line) == []
+    with_units(tmp_path, monkeypatch, {"multi-user.target.wants/nginx.service": "->nginx.service"})
+    assert sentences(line) == [
+        "warning: primitive 'a': systemd starts nginx with multi-user.target, beside the server that this agent runs: "
+        "`systemctl disable --now nginx` on every node"
+    ]
+
+
+def test_a_stop_that_would_have_the_node_fenced_too_early_is_warned_of(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SYSTEMD_UNIT_PATH", str(tmp_path))
+    (tmp_path / "web.service").write_text("[Service]\n")
+    assert sentences("primitive a systemd:web") == [
+        "warning: primitive 'a': a stop that takes more than 20s has failed, for which the node is fenced; "
+        "the agent advises 100s: `crm configure default-timeouts a`"
+    ]
+    assert sentences("primitive a systemd:web op stop timeout=30s") == []
+    assert sentences("op_defaults timeout=2min", "primitive a systemd:web") == []
+
+
+def test_a_missing_parameter_is_an_error_and_an_unknown_one_a_warning() -> None:
+    assert sentences("primitive d ocf:own:Own params dsk=/dev/sdb trace_ra=1") == [
+        "error: primitive 'd': the agent needs the parameter 'disk' (The disk)",
+        "warning: primitive 'd': the agent does not know the parameter 'dsk'; did you mean 'disk'?",
+    ]
+
+
+BOTH_NAMES = """\
+#!/bin/sh
+echo '<resource-agent name="Own" version="1"><parameters>'
+echo '<parameter name="ip" required="1" obsoletes="ipaddr"><content type="string"/></parameter>'
+echo '<parameter name="ipaddr" required="1" deprecated="1"><content type="string"/></parameter>'
+echo '<parameter name="size" required="1"><content type="string"/></parameter>'
+echo '<parameter name="length" required="1"><deprecated><replaced-with name="size"/></deprecated></parameter>'
+echo '</parameters></resource-agent>'
+"""
+"""As the agents of Debian's fence-agents tell the present and the older name of a parameter, and as OCF 1.1 does."""
+
+
+@pytest.mark.parametrize("given", ["ip=192.0.2.1 size=1", "ipaddr=192.0.2.1 length=1"])
+def test_of_two_names_of_one_parameter_one_is_enough(tmp_path: Path, given: str) -> None:
+    (tmp_path / "ocf/resource.d/own/Own").write_text(BOTH_NAMES)
+    assert sentences(f"primitive d ocf:own:Own params {given}") == []
+    assert sentences("primitive d ocf:own:Own params ip=192.0.2.1") == [
+        "error: primitive 'd': the agent needs the parameter 'size' (string)"
+    ]
+
+
+def test_parameters_may_come_from_the_template() -> None:
+    assert sentences("rsc_template t ocf:own:Own params disk=/dev/sdb", "primitive d @t") == []
+
+
+def test_what_was_there_before_is_left_in_peace() -> None:
+    base = TWO_NODES.replace('type="Dummy"', 'type="Gone"')
+    assert sentences("property no-quorum-policy=stop", base=base) == []

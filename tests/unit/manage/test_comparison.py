@@ -1,0 +1,31 @@
+"""Two texts, or the configurations of two documents, side by side."""
+
+from __future__ import annotations
+
+from manage.comparison import configuration_differences, differences, word_differences
+
+BEFORE = """<cib><configuration><crm_config/><nodes/><resources><primitive id="db" class="ocf" provider="heartbeat"
+ type="Dummy"><instance_attributes id="db-p"><nvpair id="db-p-password" name="password" value="old"/>
+</instance_attributes></primitive></resources><constraints/></configuration></cib>"""
+
+
+def test_a_changed_secret_is_seen_but_not_shown() -> None:
+    after = BEFORE.replace('value="old"', 'value="new"')
+    lines = configuration_differences(BEFORE.encode(), after.encode(), ("now", "then"))
+    assert lines[2:] == [
+        "@@ -1,2 +1,2 @@",
+        " primitive db Dummy \\",
+        '-\tparams password="******"',
+        '+\tparams password="******"',
+    ]
+
+
+def test_configurations_that_say_the_same_have_no_differences() -> None:
+    after = BEFORE.replace("<constraints/>", "<constraints></constraints>")
+    assert configuration_differences(BEFORE.encode(), after.encode(), ("now", "then")) == []
+
+
+def test_lines_and_words_that_differ_are_marked() -> None:
+    old, new = "one\ntwo three\nfour\n", "one\ntwo 3\nfour\n"
+    assert differences(old, new, ("a", "b"), context=0) == ["--- a", "+++ b", "@@ -2 +2 @@", "-two three", "+two 3"]
+    assert word_differences(old, new) == "two [-three-]{+3+}"

@@ -1,0 +1,46 @@
+"""Failed attempts at a node are one line, and no trouble any more once it was fenced."""
+
+from __future__ import annotations
+
+from manage.status.event_text import fencing_blocks
+from manage.status.fencing_attempts import failed_attempts
+from manage.status.finding import WRONG
+from manage.status.health import findings
+from manage.status.model import FencingView
+from manage.status.options import ShowOptions
+from manage.status.reader import read_status
+from stonith.messages import FencingState
+
+CIB = b"""<cib><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"""
+
+
+def action(state: str, when: int, target: str = "beta", kind: str = "reboot") -> FencingView:
+    return FencingView(target, kind, FencingState(state), "alpha", "alpha", "crmd", "ipmi", "", when)
+
+
+def told(*records: FencingView) -> tuple[list[str], list[str]]:
+    """The lines of the status, and what health says is wrong with fencing."""
+    status = read_status(CIB)
+    status.fencing = list(records)
+    blocks = fencing_blocks(status, ShowOptions())
+    wrong = [each.text for each in findings(status, [], []) if each.level == WRONG and "fencing of" in each.text]
+    return [item.text for block in blocks for item in block.items], wrong
+
+
+def test_attempts_that_failed_are_one_line_and_one_finding() -> None:
+    lines, wrong = told(action("failed", 30), action("failed", 20, "Beta"), action("failed", 10))
+    assert len(lines) == 1
+    assert "reboot of beta failed" in lines[0]
+    assert "(3 times since '" in lines[0]
+    assert wrong == ["fencing of beta has failed 3 times (no reason was told)"]
+
+
+def test_a_node_that_was_fenced_at_last_is_no_trouble_any_more() -> None:
+    lines, wrong = told(action("success", 40, kind="off"), action("failed", 30), action("failed", 10, "gamma"))
+    assert lines[0].endswith("(a later attempt succeeded)")
+    assert wrong == ["fencing of gamma has failed (no reason was told)"]
+
+
+def test_a_failure_after_a_success_counts_and_switching_on_is_no_fencing() -> None:
+    records = [action("success", 40, kind="on"), action("failed", 30), action("success", 20)]
+    assert [attempts.overcome for attempts in failed_attempts(records)] == [False]

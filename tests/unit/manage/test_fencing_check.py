@@ -1,0 +1,171 @@
+"""Nodes that nothing can fence are told before they are lost."""
+
+from __future__ import annotations
+
+import pytest
+
+from cib.tree.xml import parse_xml
+from manage.agents.metadata import parse_metadata
+from manage.configuration import agents_check
+from manage.configuration.agents_check import check_installed_agents
+from manage.configuration.verify import verify_cib
+from manage.status.finding import RISK
+from manage.status.health import FENCED, findings
+from manage.status.reader import read_status
+
+CIB = """<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config>
+<cluster_property_set id="o"><nvpair id="o1" name="stonith-enabled" value="{enabled}"/></cluster_property_set>
+</crm_config><nodes><node id="1" uname="node1"/><node id="2" uname="Node2"/></nodes><resources>{devices}</resources>
+<constraints/>{levels}</configuration><status/></cib>"""
+
+
+def device(name: str, **parameters: str) -> str:
+    pairs = "".join(f'<nvpair id="{name}-{n}" name="{n}" value="{value}"/>' for n, value in parameters.items())
+    attributes = f'<instance_attributes id="{name}-i">{pairs}</instance_attributes>'
+    return f'<primitive id="{name}" class="stonith" type="fence_lab">{attributes}</primitive>'
+
+
+def level(target: str, devices: str) -> str:
+    return f'<fencing-topology><fencing-level id="l" index="1" {target} devices="{devices}"/></fencing-topology>'
+
+
+def cib(devices: str, levels: str = "", enabled: str = "true") -> bytes:
+    return CIB.format(devices=devices, levels=levels, enabled=enabled).encode()
+
+
+def told(devices: str, levels: str = "", enabled: str = "true") -> list[str]:
+    return [report.sentence() for report in verify_cib(cib(devices, levels, enabled))]
+
+
+BOTH = device("a", pcmk_host_list="NODE1 node2")
+
+
+@pytest.mark.parametrize(
+    ("devices", "levels"),
+    [
+        (BOTH, ""),
+        (device("a"), ""),
+        (device("a", pcmk_host_check="dynamic-list", pcmk_host_map="node1:x;other:y"), ""),
+        (BOTH, level('target-pattern="^[Nn]ode[[:digit:]]$"', "a")),
+        (BOTH, level('target="node2"', "a")),
+    ],
+)
+def test_where_all_can_be_fenced_nothing_is_said(devices: str, levels: str) -> None:
+    assert told(devices, levels) == []
+
+
+def test_a_node_that_no_device_names_is_told_and_so_is_the_name_that_no_node_has() -> None:
+    quoted = told(device("power", pcmk_host_list='"node1 node2"'.replace('"', "&quot;")))
+    assert len(quoted) == 5, "one quote too many: two names that are none, a useless device, two nodes without one"
+    (name, node) = told(device("power", pcmk_host_map="node1:1;node3:2"))
+    assert "it is to fence 'node3', but no node has this name" in name
+    assert "node 'Node2': no fencing device names it" in node
+
+
+def test_levels_that_cannot_work_are_told() -> None:
+    (stopped,) = told(BOTH + device("b", pcmk_host_list="node1"), level('target="node2"', "a,b"))
+    assert "each of its fencing levels has a device that" in stopped
+    (unused,) = told(BOTH, level('target-pattern="^web"', "a"))
+    assert "no node has a name that matches '^web'" in unused
+    (broken,) = told(BOTH, level('target-pattern="node[2"', "a"))
+    assert "is no POSIX extended regular expression: the '[' at character 5 is not closed" in broken
+
+
+def test_without_fencing_there_is_nothing_to_tell() -> None:
+    assert told(device("a", pcmk_host_list="nobody"), enabled="false") == []
+
+
+def test_health_does_not_say_that_lost_nodes_are_fenced_where_one_cannot_be() -> None:
+    data = cib(device("power", pcmk_host_list="node1"))
+    found = findings(read_status(data), verify_cib(data), [])
+    assert FENCED not in [finding.text for finding in found]
+    assert any(finding.level == RISK and "no fencing device names it" in finding.text for finding in found)
+
+
+BOARD = ('<parameter name="plug" required="0"/>', '<action name="on" automatic="0"/><action name="status"/>')
+OUTLETS = ('<parameter name="plug" required="1"/>', '<action name="status"/><action name="list"/>')
+KEYS = (
+    '<parameter name="plug" required="0"/>',
+    '<action name="on" on_target="1" automatic="1"/><action name="status"/>',
+)
+
+
+@pytest.mark.parametrize(
+    ("agent", "parameters", "warned"),
+    [
+        (BOARD, {}, ["fencing.anybody"]),
+        (BOARD, {"plug": "1"}, ["fencing.anybody"]),
+        (BOARD, {"pcmk_host_list": "node1"}, []),
+        (OUTLETS, {}, []),
+        (KEYS, {}, ["fencing.provides"]),
+    ],
+    ids=["fence_ipmilan", "with a plug", "with its node", "fence_apc", "fence_mpath"],
+)
+def test_a_management_board_without_its_node_would_fence_anybody(
+    agent: tuple[str, str], parameters: dict[str, str], warned: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It answers `status` whatever node is asked for. The metadata is what Debian's agents declare."""
+    declared = "<resource-agent><parameters>{}</parameters><actions>{}</actions></resource-agent>".format(*agent)
+    monkeypatch.setattr(agents_check, "read_metadata", lambda *_: parse_metadata(declared.encode()))
+    reports = check_installed_agents(parse_xml(cib(device("board", **parameters))))
+    assert [report.code for report in reports] == warned
+
+
+def test_a_device_that_provides_unfencing_is_not_told(monkeypatch: pytest.MonkeyPatch) -> None:
+    declared = "<resource-agent><parameters>{}</parameters><actions>{}</actions></resource-agent>".format(*KEYS)
+    monkeypatch.setattr(agents_check, "read_metadata", lambda *_: parse_metadata(declared.encode()))
+    meta = '<meta_attributes id="m"><nvpair id="m1" name="provides" value="unfencing"/></meta_attributes></primitive>'
+    provided = device("scsi").replace("</primitive>", meta)
+    assert check_installed_agents(parse_xml(cib(provided))) == []
+
+
+@pytest.mark.parametrize(
+    ("agent", "levels", "warning"),
+    [
+        ("null", "", "switches nothing"),
+        ("fence_heuristics_ping", "", "switches nothing"),
+        ("fence_heuristics_ping", level('target-pattern="."', "odd,a"), ""),
+        ("external/ssh", "", "has the node reset itself"),
+    ],
+)
+def test_a_device_that_does_not_fence_is_told(agent: str, levels: str, warning: str) -> None:
+    odd = device("odd", pcmk_host_list="node1 node2", hostlist="node1 node2:VM").replace("fence_lab", agent)
+    reports = told(BOTH + odd, levels)
+    assert len(reports) == bool(warning), reports
+    assert warning in "".join(reports)
+
+
+def test_names_that_a_classic_plugin_would_not_find_are_told() -> None:
+    (report,) = told(device("host", hostlist="node1 Node2:VM").replace("fence_lab", "external/libvirt"))
+    assert "told names in small letters" in report
+
+
+def test_a_device_that_answers_for_nobody_is_told() -> None:
+    stranger = device("spare", pcmk_host_list="node7")
+    assert "primitive 'spare': it fences none of the nodes" in told(BOTH + stranger)
+    both = '<fencing-topology><fencing-level id="l1" index="1" target="node1" devices="a"/>'
+    both += '<fencing-level id="l2" index="1" target="node2" devices="a"/></fencing-topology>'
+    (unused,) = told(BOTH + device("b", pcmk_host_list="node1"), both)
+    assert unused == "primitive 'b': it is never used: the levels of node1 do not name it"
+
+
+def counting_on_watchdogs(nodes: int, devices: str = "", levels: str = "", value: str = "-1") -> list[str]:
+    """What is said of a cluster of two or three nodes with fencing-watchdog-timeout."""
+    document = cib(devices, levels).decode()
+    option = f'<nvpair id="o2" name="fencing-watchdog-timeout" value="{value}"/></cluster_property_set>'
+    document = document.replace("</cluster_property_set>", option)
+    third = '<node id="3" uname="node3"/></nodes>' if nodes > 2 else "</nodes>"
+    return [report.sentence() for report in verify_cib(document.replace("</nodes>", third).encode())]
+
+
+def test_nodes_that_reset_themselves_need_no_device() -> None:
+    told = counting_on_watchdogs(3, device("power", pcmk_host_list="node1"))
+    assert not [text for text in told if "no fencing device names it" in text]
+    named = device("watchdog", pcmk_host_list="node1 node2").replace("fence_lab", "fence_watchdog")
+    (third,) = counting_on_watchdogs(3, named + device("power", pcmk_host_list="node1"))
+    assert "node 'node3': no fencing device names it" in third
+
+
+def test_two_nodes_can_not_rely_on_their_watchdogs() -> None:
+    (text,) = counting_on_watchdogs(2, BOTH)
+    assert "no effect with fewer than three nodes" in text

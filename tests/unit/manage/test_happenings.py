@@ -1,0 +1,158 @@
+"""A log told as what happened, and read no further than a page needs."""
+
+from __future__ import annotations
+
+import gzip
+import os
+from pathlib import Path
+
+import pytest
+
+from crmd.asker import Asker
+from crmd.messages import Done, Failed
+from crmd.serving.audit import ended
+from ipc.exit_codes import NO_PERMISSION
+from ipc.note import Note, render
+from manage.history.kept_file import KeptFile, kept_at
+from manage.history.log_entry import LogEntry
+from manage.history.log_files import with_rotated
+from manage.history.log_window import newest
+from manage.history.narration import tell
+from manage.history.timeline import Happening, joined
+from manage.history.transition_words import Orders
+from pengine.local_zone import local_zone
+from tests.unit.crmsh.past import BEGAN
+
+UTC = local_zone("UTC")
+
+
+@pytest.mark.parametrize(
+    ("orders", "words"),
+    [
+        ("web_start_0 on n1", "Started web on n1"),
+        ("web_stop_0 on n1|web_start_0 on n2", "Moved web from n1 to n2"),
+        ("web_stop_0 on n1|web_start_0 on n1", "Restarted web on n1"),
+        ("web_stop_0 on n1|db_stop_0 on n1", "Stopped web and db on n1"),
+        ("db:0_demote_0 on n1|db:1_promote_0 on n2", "Demoted db:0 on n1. Promoted db:1 on n2"),
+        ("vm_migrate_to_0 on n1|vm_migrate_from_0 on n2|vm_stop_0 on n1", "Moved while running vm from n1 to n2"),
+        ("a_b_start_0 on n1|c_start_0 on n1|d_start_0 on n1|e_start_0 on n1|f_start_0 on n1",
+         "Started a_b, c, d, e and 1 more on n1"),
+        ("web_monitor_0 on n1|web_monitor_0 on n2", "Looked what runs on n1 and n2"),
+        ("web_monitor_10000 on n1|nonsense", ""),
+    ],
+)  # fmt: skip
+def test_orders_are_told_as_deeds(orders: str, words: str) -> None:
+    told = Orders()
+    for order in orders.split("|"):
+        told.take(order)
+    assert told.words() == words
+
+
+def entry(second: float, note: Note, node: str = "n1") -> LogEntry:
+    """A note as it is read from a log."""
+    fields = {name: str(value) for name, value in note.fields.items()}
+    return LogEntry(BEGAN + second, node, render(note), note.level, note.text, "crmd", note.event, fields)
+
+
+def test_a_transition_ends_where_its_end_is_though_that_comes_later() -> None:
+    begun = [entry(0, Note("notice", "transition.begins", "transition 7: 1 actions", {"transition": 7}))]
+    later = [
+        entry(1, Note("notice", "order", "web_start_0 on n1", {"transition": 7})),
+        entry(2, Note("notice", "order", "db_start_0 on n1", {"transition": 8})),
+        entry(3, Note("notice", "transition.over", "transition 7 is over (aborted: why (not)), 2 actions not done",
+                      {"transition": 7, "unfinished": 2})),
+        entry(4, Note("notice", "order", "too_late_start_0 on n1", {"transition": 7})),
+    ]  # fmt: skip
+    (one,) = tell("n1", begun, lambda: later)
+    assert (one.text, one.duration_s, one.level) == ("Started web on n1", 3, "risk")
+    assert one.outcome == "aborted: why (not), 2 actions were not done"
+    assert tell("n1", begun, lambda: ())[0].outcome == "its end is not in the log"
+
+
+def test_nodes_that_tell_of_the_same_are_heard_once() -> None:
+    lost = [
+        Happening(second, "node", "n3 was lost", "wrong", (name,))
+        for second, name in ((5, "n1"), (6, "n2"), (60, "n1"))
+    ]
+    found = joined([lost[:1], lost[1:2], lost[2:]])
+    assert [(one.at, one.told_by) for one in found] == [(5, ("n1", "n2")), (60, ("n1",))]
+
+
+BOB = Asker("root", 0, "console", 7, acts_for="bob")
+FENCED = {"target": "n2", "action": "off", "device": "ipmi", "by": "n1"}
+
+
+@pytest.mark.parametrize(
+    ("note", "kind", "text", "level", "user"),
+    [
+        (ended("clean up failures of web on all nodes", Done(0), BOB, "n1", lasting=True),
+         "change", "Clean up failures of web on all nodes", "", "bob"),
+        (ended("change the CIB: create primitive web, delete rsc_order[@id='o']", Done(0), BOB, "n1", lasting=True),
+         "change", "New: primitive web, removed rsc_order o", "", "bob"),
+        (ended("change the CIB: create primitive web", Failed(0, NO_PERMISSION, "the lists"), BOB, "n1", lasting=True),
+         "change", "Refused: change the CIB: create primitive web: the lists", "risk", "bob"),
+        (Note("notice", "fence.done", "n2 was fenced", FENCED), "fencing", "n2 was fenced by ipmi from n1", "risk", ""),
+        (Note("error", "fence.done", "n2 could not be fenced: why", {**FENCED, "device": "", "by": ""}),
+         "fencing", "n2 could not be fenced: why", "wrong", ""),
+        (Note("warning", "result.failed", "web_monitor_9 on n1 returned 7", {"node": "n1", "resource": "web"}),
+         "failure", "Monitor of web on n1 returned 7", "risk", ""),
+    ],
+)  # fmt: skip
+def test_deeds_failures_and_fencing_are_told_with_who_and_how(
+    note: Note, kind: str, text: str, level: str, user: str
+) -> None:
+    (one,) = tell("n1", [entry(0, note)], lambda: ())
+    assert (one.kind, one.text, one.level, one.user) == (kind, text, level, user)
+
+
+def lines(first: int, last: int) -> str:
+    """One a second, as of a program that has much to say."""
+    return "".join(
+        f"2026-03-01 {10 + each // 3600}:{each // 60 % 60:02}:{each % 60:02} n1 x[1] error: fault {each} {'.' * 900}\n"
+        for each in range(first, last)
+    )
+
+
+class Counted:
+    """A file that counts what is read of it."""
+
+    def __init__(self, path: Path) -> None:
+        self.file, self.count = path.open("rb"), 0
+        self.seek, self.tell = self.file.seek, self.file.tell
+
+    def readline(self, most: int = -1) -> bytes:
+        """See `IO`."""
+        data = self.file.readline(most)
+        self.count += len(data)
+        return data
+
+    def __enter__(self) -> Counted:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.file.close()
+
+
+def test_of_a_long_log_only_the_newest_part_of_the_time_is_read(tmp_path: Path) -> None:
+    log = tmp_path / "ha-log"
+    log.write_text(lines(0, 7200))
+    os.utime(log, (BEGAN + 7200, BEGAN + 7200))
+    counted = Counted(log)
+    file = KeptFile("ha-log", log.stat().st_size, log.stat().st_mtime, lambda: counted)  # type: ignore[arg-type, return-value]
+    found = newest([file], "n1", BEGAN, BEGAN + 3600, UTC, most=100_000)
+    assert found.entries[-1].at == BEGAN + 3599
+    assert found.since == found.entries[0].at > BEGAN + 3400
+    assert counted.count < 400_000 < log.stat().st_size
+
+
+def test_rotated_logs_belong_to_it_packed_or_not(tmp_path: Path) -> None:
+    (tmp_path / "ha-log").write_text(lines(200, 300))
+    (tmp_path / "ha-log.1").write_text(lines(100, 200))
+    (tmp_path / "ha-log.2.gz").write_bytes(gzip.compress(lines(0, 100).encode()))
+    for name, last in (("ha-log", 300), ("ha-log.1", 200), ("ha-log.2.gz", 100)):
+        os.utime(tmp_path / name, (BEGAN + last, BEGAN + last))
+    files = [kept_at(path) for path in with_rotated(tmp_path / "ha-log")]
+    found = newest(files, "n1", BEGAN + 50, BEGAN + 250, UTC)
+    assert [one.at - BEGAN for one in found.entries] == list(range(50, 250))
+    assert (found.since, found.begins) == (BEGAN + 50, None)
+    assert newest(files, "n1", BEGAN - 500, BEGAN + 250, UTC).begins == BEGAN

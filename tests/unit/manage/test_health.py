@@ -1,0 +1,199 @@
+"""`crm cluster health` names a trouble by its cause, with what mends it."""
+
+from __future__ import annotations
+
+import time
+
+from manage.configuration.plan import standstills_of
+from manage.status.finding import REMEMBERED_S, WELL, WRONG
+from manage.status.health import findings
+from manage.status.idle_resources import names_to_explain
+from manage.status.live_parts import LiveParts
+from manage.status.model import FencingView
+from manage.status.reader import read_status
+from stonith.messages import FencingState
+from tests.unit.crmsh.samples import TWO_NODES
+
+STATE = """<cib><configuration><crm_config/><nodes><node id="1" uname="alpha"/></nodes><resources>
+<primitive id="db" class="ocf" provider="heartbeat" type="Dummy"/><primitive id="f" class="stonith" type="fence_x"/>
+</resources><constraints/></configuration><status><node_state id="1" uname="alpha" in_ccm="{up}" crmd="{crmd}"
+ join="{join}" expected="member"><lrm id="1"><lrm_resources><lrm_resource id="db" class="ocf" provider="heartbeat"
+ type="Dummy"><lrm_rsc_op id="db_last_0" operation="stop" interval="0" call-id="2" rc-code="1" op-status="0"
+ transition-key="1:1:0:u" transition-magic="0:1;1:1:0:u"/></lrm_resource></lrm_resources></lrm></node_state></status>
+</cib>"""
+
+
+def wrong(up: str, crmd: str, join: str) -> list[str]:
+    status = read_status(STATE.format(up=up, crmd=crmd, join=join).encode())
+    return [f"{each.text}: {each.remedy}" for each in findings(status, [], []) if each.level == WRONG]
+
+
+def test_a_node_that_is_heard_and_has_to_be_fenced_is_not_called_lost() -> None:
+    told = wrong("true", "online", "member")
+    assert "node alpha has to be fenced: db could not be stopped there: 'crm node fence alpha'" in told
+
+
+def test_a_node_that_fell_silent_is_lost() -> None:
+    assert "node alpha is lost and not fenced yet: if it is off, 'crm node clearstate' says so" in wrong(
+        "false", "offline", "down"
+    )
+
+
+def told(document: str, *fencings: FencingView, without: str = WELL) -> list[str]:
+    """All that health says of a document that is not well, and of what the cluster has fenced."""
+    data = document.encode()
+    status = read_status(data)
+    status.fencing = list(fencings)
+    found = findings(status, [], [], why=standstills_of(data, names_to_explain(status)))
+    return [f"{each.level}: {each.text}: {each.remedy}" for each in found if each.level != without]
+
+
+FAILED_START = """<lrm_resource id="db" class="ocf" provider="heartbeat" type="Dummy">
+<lrm_rsc_op id="db_last_0" operation_key="db_stop_0" operation="stop" call-id="11" rc-code="0" op-status="0"
+ interval="0" transition-key="3:1:0:x" transition-magic="0:0;3:1:0:x" last-rc-change="1767600101"/>
+<lrm_rsc_op id="db_last_failure_0" operation_key="db_start_0" operation="start" call-id="10" rc-code="1" op-status="0"
+ interval="0" transition-key="2:1:0:x" transition-magic="0:1;2:1:0:x" last-rc-change="1767600100"
+ exit-reason="port 5432 is taken"/></lrm_resource>"""
+DB_FAILED = (
+    TWO_NODES.replace("<lrm_resources>", f"<lrm_resources>{FAILED_START}", 1)
+    .replace('<instance_attributes id="status-alpha">', '<instance_attributes id="status-alpha">'
+             '<nvpair id="fc" name="fail-count-db#start_0" value="INFINITY"/>', 1)
+)  # fmt: skip
+NOTHING_RUNS = DB_FAILED.replace('operation="start" call-id="5"', 'operation="stop" call-id="5"').replace(
+    'operation="start" call-id="7"', 'operation="stop" call-id="7"'
+)
+
+
+def test_a_cause_is_one_line_with_the_agents_words_and_what_waits_for_it() -> None:
+    (line,) = [each for each in told(NOTHING_RUNS) if " nowhere" in each]
+    assert line.startswith("wrong: db runs nowhere, and web waits for it: ")
+    assert "its start failed on alpha: port 5432 is taken" in line
+
+
+def test_want_of_quorum_is_told_once_with_all_that_it_stops() -> None:
+    lines = told(NOTHING_RUNS.replace('have-quorum="1"', 'have-quorum="0"').replace("INFINITY", "0"))
+    assert [line for line in lines if "web" in line or "db" in line or "quorum" in line] == [
+        "wrong: there is no quorum (no-quorum-policy stop), so web and db can't run: None"
+    ]
+
+
+def test_nothing_is_said_to_be_well_that_is_not() -> None:
+    well = told(NOTHING_RUNS, without="")
+    assert not [line for line in well if "every resource that should run does" in line or "nothing has failed" in line]
+
+
+def fenced(when: int, why: str = "stop of db failed there: it hangs") -> FencingView:
+    return FencingView("alpha", "reboot", FencingState.SUCCESS, "beta", "beta", "crmd", "ipmi", "", when, why=why)
+
+
+def test_why_a_node_was_fenced_is_told_for_a_day_after_it_is_back() -> None:
+    now = read_status(TWO_NODES.encode()).summary.updated
+
+    def about(record: FencingView) -> list[str]:
+        return [line for line in told(TWO_NODES, record) if "fenced" in line and "alpha" in line]
+
+    (line,) = about(fenced(now - 180))
+    assert line.startswith("risk: node alpha was fenced 3 min ")
+    assert line.endswith("ago: stop of db failed there: it hangs: 'stonith_admin --cleanup -H alpha' forgets it")
+    assert about(fenced(now - REMEMBERED_S - 60)) == []
+    assert about(fenced(now, why="")) == [], "somebody wanted it so"
+
+
+def test_a_fence_device_may_be_known_on_the_node_that_was_lost_and_on_the_next() -> None:
+    lost = TWO_NODES.replace('in_ccm="true" crmd="online" join="member"', 'in_ccm="false" crmd="offline" join="down"')
+    assert not [line for line in told(lost.replace('"false"/>', '"true"/>', 1)) if "once is meant" in line]
+
+
+def test_a_finding_says_what_it_is_about_for_programs_too() -> None:
+    found = findings(read_status(STATE.format(up="true", crmd="online", join="member").encode()), [], [])
+    assert {(each.resources, each.node) for each in found if each.level == WRONG} >= {(("f",), ""), ((), "alpha")}
+
+
+def test_what_is_waited_for_is_told_with_what_can_t_start_before() -> None:
+    data = TWO_NODES.encode()
+    status = read_status(data)
+    status.activity = ["alpha: stopping vip (20 s, at most 1 min)"]
+    found = findings(status, [], [], why=standstills_of(data, names_to_explain(status)))
+    (line,) = [each.text for each in found if each.text.startswith("db ")]
+    assert line == "db runs nowhere: it is to be started on alpha; first: alpha: stopping vip (20 s, at most 1 min)"
+
+
+def test_a_cluster_that_has_no_dc_yet_has_not_lost_all_its_nodes() -> None:
+    status = read_status(STATE.format(up="false", crmd="offline", join="down").encode())
+    LiveParts(["Waiting for the controller of alpha."], []).complete(status)
+    sentences = [each.text for each in findings(status, [], [])]
+    assert sentences[0] == "there is no DC: nothing is decided, and what runs is not known yet"
+    assert "Waiting for the controller of alpha." in sentences
+    assert not [text for text in sentences if "lost" in text or "nowhere" in text]
+
+
+def test_what_could_not_be_stopped_is_one_line_also_where_it_was_to_be_stopped() -> None:
+    stop = (
+        '<lrm_rsc_op id="vip_last_failure_0" operation_key="vip_stop_0" operation="stop" call-id="9" rc-code="1" '
+        'op-status="0" interval="0" transition-key="5:1:0:x" transition-magic="0:1;5:1:0:x" '
+        'last-rc-change="1767600200" exit-reason="it hangs"/>'
+    )
+    start = TWO_NODES.index('<lrm_rsc_op id="vip_last_failure_0"')
+    document = TWO_NODES[:start] + stop + TWO_NODES[TWO_NODES.index("/>", start) + 2 :]
+    for text in (document, document.replace('<group id="site">', '<group id="site">' + STOPPED)):
+        lines = [line for line in told(text) if "vip" in line or "web" in line]
+        assert lines == [
+            "wrong: vip is blocked: its stop failed on alpha: it hangs: "
+            "make sure by hand that it does not run there, then 'crm resource cleanup vip'"
+        ]
+
+
+STOPPED = '<meta_attributes id="site-m"><nvpair id="site-r" name="target-role" value="Stopped"/></meta_attributes>'
+
+
+def test_what_fails_every_few_seconds_needs_somebody_now() -> None:
+    now = int(time.time())
+    often = TWO_NODES.replace(
+        'name="fail-count-vip#monitor_10000" value="1"', 'name="fail-count-vip#monitor_10000" value="7"'
+    )
+    last = '<nvpair id="last" name="last-failure-vip#monitor_10000" value="{}"/><nvpair id="status-alpha-pingd"'
+    for failed, line in (
+        (now, "wrong: vip fails again and again, 7 times on alpha (monitor: the address is gone)"),
+        (now - 3600, "risk: vip has failed 7 times on alpha (monitor: the address is gone)"),
+    ):
+        document = often.replace('<nvpair id="status-alpha-pingd"', last.format(failed))
+        assert f"{line}: 'crm resource failures vip'" in told(document)
+
+
+def test_nothing_is_called_well_that_nobody_watches() -> None:
+    off = '<nvpair id="mm" name="maintenance-mode" value="true"/><nvpair id="o2"'
+    lines = told(TWO_NODES.replace('<nvpair id="o2"', off), without="")
+    assert not [line for line in lines if "nothing has failed" in line or "every resource" in line]
+
+
+def test_a_resource_in_maintenance_is_not_called_unmanaged() -> None:
+    web = '<primitive id="web" class="ocf" provider="heartbeat" type="Dummy"'
+    meta = '<meta_attributes id="web-m"><nvpair id="web-mm" name="maintenance" value="true"/></meta_attributes>'
+    lines = told(TWO_NODES.replace(f"{web}/>", f"{web}>{meta}</primitive>"))
+    assert "risk: web is in maintenance: it is not watched: 'crm maintenance off web'" in lines
+
+
+def test_a_group_that_is_left_alone_is_one_line() -> None:
+    for name, value, line in (
+        ("maintenance", "true", "site is in maintenance: it is not watched: 'crm maintenance off site'"),
+        ("is-managed", "false", "site is unmanaged: it is not recovered: 'crm resource manage site'"),
+    ):
+        meta = f'<meta_attributes id="site-m"><nvpair id="site-mm" name="{name}" value="{value}"/></meta_attributes>'
+        lines = told(TWO_NODES.replace('<group id="site">', f'<group id="site">{meta}'))
+        assert [each for each in lines if "not watched" in each or "unmanaged" in each] == [f"risk: {line}"]
+
+
+def test_an_agent_that_is_missing_on_all_other_nodes_is_told_before_it_is_needed() -> None:
+    probe = (
+        '<node_state id="beta" uname="beta" in_ccm="true" crmd="online" join="member" expected="member"><lrm id="beta">'
+        '<lrm_resources><lrm_resource id="web" class="ocf" provider="heartbeat" type="Dummy">'
+        '<lrm_rsc_op id="web_last_failure_0" operation_key="web_monitor_0" operation="monitor" call-id="3" rc-code="5" '
+        'op-status="0" interval="0" transition-key="3:1:7:x" transition-magic="0:5;3:1:7:x" '
+        'last-rc-change="1767600000" exit-reason="no such agent"/></lrm_resource></lrm_resources></lrm></node_state>'
+    )
+    document = TWO_NODES[: TWO_NODES.index('<node_state id="beta"')] + probe + "</status></cib>"
+    (line,) = [line for line in told(document) if " alone" in line]
+    assert line == "risk: web can run on alpha alone; beta: Not installed: 'crm explain web' says what is missing there"
+    ban = '<rsc_location id="not-there" rsc="site" node="beta" score="-INFINITY"/></constraints>'
+    wanted = document.replace("</constraints>", ban)
+    assert not [line for line in told(wanted) if " alone" in line]

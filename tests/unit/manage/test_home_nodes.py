@@ -1,0 +1,81 @@
+"""The classic shares of a node: what prefers it, and what does not."""
+
+from __future__ import annotations
+
+import pytest
+
+from manage.actions.editing import ActionError
+from manage.actions.home_nodes import Share, give_away, held, take_over
+from manage.configuration.working_copy import WorkingCopy
+
+
+def cluster(places: dict[str, str], *, standby: str = "", off: str = "") -> WorkingCopy:
+    """Nodes n1, n2 and n3; `mail` prefers n1, `files` n2; where each runs."""
+    resources = "".join(f'<primitive id="{name}" class="ocf" provider="heartbeat" type="Dummy"/>' for name in places)
+    nodes, states = "", ""
+    for node in ("n1", "n2", "n3"):
+        history = "".join(
+            f'<lrm_resource id="{name}" class="ocf" provider="heartbeat" type="Dummy"><lrm_rsc_op id="{name}_last_0" '
+            f'operation_key="{name}_start_0" operation="start" call-id="5" rc-code="0" op-status="0" interval="0" '
+            'transition-key="1:1:0:x" transition-magic="0:0;1:1:0:x"/></lrm_resource>'
+            for name, place in places.items()
+            if place == node
+        )
+        pair = '<instance_attributes id="s"><nvpair id="s-1" name="standby" value="on"/></instance_attributes>'
+        nodes += f'<node id="{node}" uname="{node}">{pair if node == standby else ""}</node>'
+        state = (
+            'in_ccm="false" crmd="offline" join="down"'
+            if node == off
+            else 'in_ccm="true" crmd="online" join="member" expected="member"'
+        )
+        states += (
+            f'<node_state id="{node}" uname="{node}" {state}><lrm id="{node}"><lrm_resources>{history}'
+            "</lrm_resources></lrm></node_state>"
+        )
+    return WorkingCopy.from_bytes(
+        f"""<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config/>
+        <nodes>{nodes}</nodes><resources>{resources}</resources><constraints>
+        <rsc_location id="l1" rsc="mail" node="n1" score="100"/>
+        <rsc_location id="l2" rsc="files" node="n2" score="100"/>
+        <rsc_location id="cli-prefer-files" rsc="files" node="n1" score="INFINITY"/>
+        </constraints></configuration><status>{states}</status></cib>""".encode()
+    )
+
+
+def preferred(copy: WorkingCopy) -> dict[str, str]:
+    """Where moves lead."""
+    found = (element for element in copy.objects() if element.get("id", "").startswith("cli-prefer-"))
+    return {element.get("rsc", ""): element.get("node", "") for element in found}
+
+
+@pytest.mark.parametrize(
+    ("share", "moved"),
+    [("all", {"mail": "n2", "files": "n2"}), ("local", {"mail": "n2", "files": "n1"}), ("foreign", {"files": "n2"})],
+)
+def test_a_node_gives_away_what_is_its_own_or_what_is_not(share: Share, moved: dict[str, str]) -> None:
+    copy = cluster({"mail": "n1", "files": "n1"})
+    give_away(copy, share, "n1")
+    assert preferred(copy) == moved
+
+
+def test_what_has_no_home_elsewhere_goes_to_the_next_node_that_can_run_it() -> None:
+    copy = cluster({"mail": "n1"}, standby="n2")
+    assert give_away(copy, "all", "n1") == ["mail"]
+    assert preferred(copy)["mail"] == "n3"
+
+
+def test_a_node_takes_back_what_runs_away_from_home() -> None:
+    copy = cluster({"mail": "n2", "files": "n2"})
+    assert take_over(copy, "foreign", "n1") == ["mail"]
+    assert take_over(cluster({"mail": "n2", "files": "n2"}), "all", "n1") == ["mail", "files"]
+    with pytest.raises(ActionError, match="n1 is not online or in standby"):
+        take_over(cluster({"mail": "n2"}, standby="n1"), "all", "n1")
+
+
+def test_which_share_a_node_has() -> None:
+    at_home = {"mail": "n1", "files": "n2"}
+    assert [held(cluster(at_home), node) for node in ("n1", "n2")] == ["local", "local"]
+    both = cluster({"mail": "n1", "files": "n1"}, off="n2")
+    assert [held(both, node) for node in ("n1", "n2")] == ["all", "none"]
+    away = cluster({"mail": "n2", "files": "n1"})
+    assert held(away, "n1") == "foreign"

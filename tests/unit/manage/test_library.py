@@ -1,0 +1,55 @@
+"""What is below the shell and the tools can be used by a program that is neither, such as a web console.
+
+So it takes nothing from the process that a caller could not give otherwise: no arguments, no environment, no standard
+streams. What is the same for a whole process is asked of those who know it: its time zone (`pengine.local_zone`), the
+node's directories and limits (`ipc`).
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[3]
+OF_THE_CALLER = {
+    "sys": {"argv", "stdin", "stdout", "stderr", "exit"},
+    "os": {"environ", "environb", "getenv", "getenvb", "putenv", "unsetenv", "get_terminal_size"},
+    "shutil": {"get_terminal_size"},
+    "contextlib": {"redirect_stdout", "redirect_stderr"},
+}
+BUILT_IN = {"print", "input", "exit", "quit"}
+GIVEN_ON = {"manage/agents/agent_process.py: os.environ"}
+"""A program that is started inherits the environment; nothing else of ours reads this one."""
+
+
+def library() -> list[Path]:
+    return sorted(path for package in ("manage", "host") for path in (ROOT / package).rglob("*.py"))
+
+
+def taken(tree: ast.AST) -> Iterator[str]:
+    """What a module takes from its caller's process."""
+    for node in ast.walk(tree):
+        match node:
+            case ast.Attribute(value=ast.Name(id=module), attr=name) if name in OF_THE_CALLER.get(module, ()):
+                yield f"{module}.{name}"
+            case ast.ImportFrom(module=str(module), names=names):
+                yield from (f"{module}.{each.name}" for each in names if each.name in OF_THE_CALLER.get(module, ()))
+            case ast.Call(func=ast.Name(id=name)) if name in BUILT_IN:
+                yield name
+
+
+def test_the_library_takes_nothing_from_the_process_of_its_caller() -> None:
+    found = {
+        f"{path.relative_to(ROOT)}: {what}"
+        for path in library()
+        for what in taken(ast.parse(path.read_text(encoding="utf-8")))
+    }
+    assert found == GIVEN_ON
+
+
+@pytest.mark.parametrize("line", ["sys.stdout.write(x)", "from os import environ", "print(x)", "os.getenv(x)"])
+def test_each_way_to_take_something_is_seen(line: str) -> None:
+    assert list(taken(ast.parse(line)))

@@ -1,0 +1,93 @@
+"""What people hear of a change before anybody has read the status again."""
+
+from __future__ import annotations
+
+import pytest
+
+from cib.document import Document
+from cib.patchset import diff
+from manage.status.news import News
+from manage.status.recent_news import LASTS_S, RecentNews
+from tests.unit.console.clusters import SICK, WELL
+
+WEB = '<primitive id="web" class="ocf" provider="heartbeat" type="Dummy"'
+JOB = '<primitive id="job" class="ocf" provider="heartbeat" type="Dummy"/>'
+BY_BOB = '<cib update-user="bob" update-client="crm" '
+
+
+def patch_to(document: str) -> tuple[bytes, Document]:
+    """What leads from the cluster that is well to another one, and that."""
+    after = Document.from_bytes(document.encode())
+    return diff(Document.from_bytes(WELL.encode()), after).to_xml(), after
+
+
+def told(document: str) -> list[News]:
+    recent = RecentNews()
+    patch, recent.names = patch_to(document)
+    recent.take(patch, 7)
+    return recent.since(0)
+
+
+def with_attribute(name: str, value: str) -> str:
+    """Bob gives the web server a meta attribute."""
+    inside = f'<meta_attributes id="web-m"><nvpair id="web-m-{name}" name="{name}" value="{value}"/></meta_attributes>'
+    return WELL.replace("<cib ", BY_BOB).replace(f"{WEB}/>", f"{WEB}>{inside}</primitive>")
+
+
+def test_a_failure_is_told_once_with_the_words_of_its_agent() -> None:
+    first, second = told(SICK)
+    assert first.text == "start of web failed on n1: can't mount /dev/vg/web: no such device"
+    assert (first.level, first.resource, first.node, first.at, second.node) == ("wrong", "web", "n1", 7, "n2")
+
+
+@pytest.mark.parametrize(
+    ("document", "text"),
+    [
+        (with_attribute("target-role", "Stopped"), "stop of web"),
+        (with_attribute("target-role", "Started"), "start of web"),
+        (with_attribute("is-managed", "false"), "web left alone"),
+        (with_attribute("priority", "5"), "web"),
+        (WELL.replace("<cib ", BY_BOB).replace(JOB, ""), "removed: job"),
+        (
+            WELL.replace("<cib ", BY_BOB).replace(
+                '<node id="2" uname="n2"/>',
+                '<node id="2" uname="n2"><instance_attributes id="nodes-2">'
+                '<nvpair id="nodes-2-standby" name="standby" value="on"/></instance_attributes></node>',
+            ),
+            "standby of n2",
+        ),
+        (
+            WELL.replace("<cib ", BY_BOB).replace(
+                "<constraints>",
+                '<constraints><rsc_location id="cli-ban-web-on-n1" rsc="web" node="n1" score="-INFINITY"/>',
+            ),
+            "move of web",
+        ),
+    ],
+)
+def test_what_somebody_did_is_told_with_his_name(document: str, text: str) -> None:
+    assert [(each.user, each.text) for each in told(document)] == [("bob", text)]
+
+
+def test_what_the_cluster_writes_by_itself_is_no_news() -> None:
+    assert told(with_attribute("priority", "5").replace('"crm"', '"crmd"')) == []
+
+
+def test_a_node_that_is_lost_is_another_thing_than_one_that_has_left() -> None:
+    lost = WELL.replace('uname="n2" in_ccm="true"', 'uname="n2" in_ccm="false"')
+    assert [(each.text, each.level) for each in told(lost)] == [("n2 is lost", "wrong")]
+    left = WELL.replace('uname="n2" in_ccm="true" crmd="online" join="member" expected="member"',
+                        'uname="n2" in_ccm="0" crmd="online" join="member" expected="down"')  # fmt: skip
+    assert [(each.text, each.level) for each in told(left)] == [("n2 has left", "risk")]
+
+
+def test_news_go_on_where_a_reader_was_and_are_old_after_a_while() -> None:
+    recent = RecentNews()
+    patch, recent.names = patch_to(SICK)
+    recent.take(patch, 7)
+    seen = recent.count
+    recent.take(patch, 8)
+    recent.take(b"<diff", 9)
+    assert [each.at for each in recent.since(seen)] == [8, 8]
+    assert [each.at for each in recent.latest(8)] == [8, 8, 7, 7]
+    assert recent.latest(8 + LASTS_S) == ()

@@ -1,0 +1,26 @@
+"""Logs of Pacemaker, as its reports have them."""
+
+from __future__ import annotations
+
+import pytest
+
+from manage.history.log_entry import read_entry
+from manage.history.narration import tell
+
+FAILED = "Result of start operation for web on n2: error (no disk) | graph action confirmed"
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        f"Mar 01 10:00:01.123 n2 pacemaker-controld  [1234] (log_executor_event) \terror: {FAILED}",
+        f"Mar 01 10:00:01 n2 pacemaker-controld  [1234] (log_executor_event@controld_execd.c:2) \terror: {FAILED}",
+        f"Mar  1 10:00:01 n2 pacemaker-controld[1234]:  error: {FAILED}",
+        f"2026-03-01T10:00:01.123456+01:00 n2 pacemaker-controld[1234]:  error: {FAILED}",
+    ],
+)
+def test_a_failure_is_told_with_its_resource(line: str) -> None:
+    entry = read_entry(5, "n2", line)
+    assert (entry.process, entry.level, entry.text) == ("pacemaker-controld", "error", FAILED)
+    (one,) = tell("n2", [entry], lambda: ())
+    assert (one.kind, one.level, one.resources, one.nodes) == ("failure", "wrong", ("web",), ("n2",))

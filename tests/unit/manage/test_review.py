@@ -1,0 +1,51 @@
+"""Before a commit any face can ask what is wrong, what would be stopped, and what would follow."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from manage.configuration.review import consequences, problems, stopped_by
+from manage.configuration.working_copy import WorkingCopy
+from tests.unit.crmsh.samples import TWO_NODES
+from tests.unit.manage.test_restarting import Cluster
+
+
+@pytest.fixture
+def copy() -> WorkingCopy:
+    return WorkingCopy.from_bytes(TWO_NODES.encode())
+
+
+def test_what_runs_and_is_left_out_is_named_and_interrupts(copy: WorkingCopy, tmp_path: Path) -> None:
+    path = tmp_path / "cib.xml"
+    path.write_text(TWO_NODES)
+    assert stopped_by(copy, Cluster(path)) == []
+    copy.delete(["vip"], False)
+    assert stopped_by(copy, Cluster(path)) == ["vip"]
+    assert any("vip" in sentence for sentence in consequences(copy).interruptions)
+
+
+def test_only_what_the_changes_brought_is_an_error(copy: WorkingCopy) -> None:
+    copy.enter("order o Mandatory: db nowhere")
+    new = [report.severity for report in problems(copy, since_base=True)]
+    assert "error" in new
+    old = WorkingCopy(copy.cib)
+    assert "error" not in [report.severity for report in problems(old, since_base=True)]
+    assert "error" in [report.severity for report in problems(old)]
+
+
+@pytest.mark.parametrize(
+    ("line", "name"),
+    [
+        ("property load-threshold=50%", "load-threshold"),
+        ("primitive x ocf:pacekeeper:Dummy meta remote-port=3122", "remote-port"),
+        ("op_defaults enabled=false", "enabled"),
+    ],
+)
+def test_who_sets_something_without_effect_is_told_once(copy: WorkingCopy, line: str, name: str) -> None:
+    copy.enter(line)
+    (report,) = problems(copy, since_base=True)
+    assert report.severity == "warning"
+    assert f"{name} is accepted, and without effect here: " in report.text
+    assert problems(WorkingCopy(copy.cib), since_base=True) == []

@@ -1,0 +1,52 @@
+"""What keeps a change from being taken back is named as people know it."""
+
+from __future__ import annotations
+
+import pytest
+
+from manage.actions.taking_back import changed_secrets, contested, in_the_way, with_today_s_secrets
+from manage.language.secret_values import MASK
+from tests.unit.crmsh.samples import TWO_NODES
+
+BETA = '<node id="beta" uname="beta"/>'
+
+
+def standby(value: str) -> str:
+    """The second node with that."""
+    pair = f'<nvpair id="nodes-beta-standby" name="standby" value="{value}"/>'
+    return BETA.replace("/>", f'><instance_attributes id="nodes-beta">{pair}</instance_attributes></node>')
+
+
+def changed(old: str, new: str) -> str:
+    """The two nodes with another text in the place of one."""
+    assert old in TWO_NODES
+    return TWO_NODES.replace(old, new)
+
+
+@pytest.mark.parametrize(
+    ("old", "first", "then", "name"),
+    [
+        ('value="192.0.2.10"', 'value="192.0.2.11"', 'value="192.0.2.12"', "vip"),
+        ('name="stonith-enabled" value="false"', 'name="stonith-enabled" value="true"',
+         'name="stonith-enabled" value="0"', "stonith-enabled"),
+        ('node="beta" score="100"', 'node="beta" score="200"', 'node="beta" score="300"', "db-on-beta"),
+        (BETA, standby("on"), standby("off"), "beta"),
+        ('<primitive id="db" class="ocf" provider="heartbeat" type="Dummy"/>', "",
+         '<primitive id="db" class="ocf" provider="heartbeat" type="Stateful"/>', "db"),
+    ],
+)  # fmt: skip
+def test_what_was_changed_twice_has_its_name(old: str, first: str, then: str, name: str) -> None:
+    before, after, now = TWO_NODES.encode(), changed(old, first).encode(), changed(old, then).encode()
+    assert in_the_way(after, before, after) == []
+    assert [each for clash in in_the_way(now, before, after) for each in contested(clash)] == [name]
+
+
+def test_masks_get_the_secrets_that_are_in_force() -> None:
+    secret = changed('name="ip" value="192.0.2.10"', 'name="password" value="old"')
+    other = secret.replace('value="old"', 'value="new"')
+    masked = secret.replace('value="old"', f'value="{MASK}"')
+    assert 'value="new"' in with_today_s_secrets(masked.encode(), other.encode()).decode()
+    assert MASK in with_today_s_secrets(masked.encode(), TWO_NODES.encode()).decode()
+    assert changed_secrets(secret.encode(), other.encode()) == ["vip"]
+    assert changed_secrets(TWO_NODES.encode(), secret.encode()) == ["vip"]
+    assert changed_secrets(secret.encode(), secret.replace('score="100"', 'score="9"').encode()) == []

@@ -1,0 +1,113 @@
+"""What is named as a cause is one, and an attempt is not told as a deed."""
+
+import socket
+
+import pytest
+
+from cib.document import Document
+from heartbeat.messages import unheard
+from ipc.complaint import complaint
+from ipc.note import Note
+from ipc.system_log import SystemLog
+from manage.agents.metadata import parse_metadata
+from manage.configuration.verify import verify_cib
+from manage.history.log_entry import LogEntry
+from manage.history.narration import tell
+from pengine.explain.obstacles import left_alone
+from pengine.status.cluster import read_cluster
+from pengine.unpack import unpack
+from stonith.coverage import of_no_use
+from stonith.messages import DeviceAnswer
+from tests.unit.crmsh.samples import TWO_NODES
+
+AT = "2026-03-01 10:00:00,123"
+
+
+@pytest.mark.parametrize(
+    ("output", "said"),
+    [
+        (f"{AT} ERROR: Connection refused\n\n{AT} ERROR: Please use '-h' for usage\n\n", "Connection refused"),
+        (
+            f"{AT} DEBUG: sent password\n{AT} ERROR: No route\n{AT} ERROR: No route\nFailed: no status",
+            "No route; Failed: no status",
+        ),
+        ('Traceback (most recent call last):\n  File "x", line 1\nKeyError: 1\n', "KeyError: 1"),
+        ("Please use '-h' for usage", "Please use '-h' for usage"),
+        ("", ""),
+        (
+            "/usr/sbin/fence_ipmilan:5: DeprecationWarning: 'pipes' is deprecated\n  from pipes import quote\n"
+            "2026-12-26 06:08:33,788 ERROR: Failed: Unable to obtain correct plug status or plug is not available\n",
+            "Failed: Unable to obtain correct plug status or plug is not available"
+            " (wrong user, password, address or plug?)",
+        ),
+    ],
+)
+def test_a_device_is_heard_out(output, said):
+    assert complaint(output) == said
+
+
+def test_who_did_not_hear_whom():
+    assert unheard("n3", [("n3", "n1"), ("n3", "n2"), ("n4", "n5")]) == "n3 did not hear n1 and n2"
+    assert unheard("n3", []) == ""
+
+
+def test_a_device_is_not_called_useless_because_those_who_would_use_it_have_restarted():
+    answers = {"n1": [DeviceAnswer("fence-n1", "", True, "", 1)]}
+    assert of_no_use(["n1", "n2"], answers) == []
+    assert of_no_use(["n1", "n2"], {**answers, "n2": answers["n1"]}) == ["fence-n1"]
+
+
+@pytest.mark.parametrize(
+    ("inside", "is_costly"),
+    [
+        ('<actions><action name="monitor" timeout="60s"/><action name="start" timeout="5m"/></actions>', False),
+        ('<actions><action name="monitor" timeout="2m"/></actions>', True),
+        ('<special tag="monitor-cost">high</special>', True),
+    ],
+)
+def test_an_agent_may_call_its_monitor_costly(inside, is_costly):
+    assert parse_metadata(f"<resource-agent>{inside}</resource-agent>".encode()).has_costly_monitor == is_costly
+
+
+def test_history_calls_an_attempt_an_attempt():
+    one = {"transition": "7"}
+    lines = [
+        ("transition.begins", "transition 7: 4 actions", one),
+        ("fence.ordered", "fencing n3 (reboot)", {**one, "target": "n3"}),
+        ("order", "db_start_0 on n1", one),
+        ("order", "web_start_0 on n2", one),
+        ("result.failed", "web_start_0 on n2 can't open index.html", {}),
+        ("transition.over", "transition 7 is over (aborted), 0 actions not done", one),
+    ]
+    entries = [
+        LogEntry(at=n, node="n1", process="crmd", level="warning", text=text, event=event, fields=fields, line="")
+        for n, (event, text, fields) in enumerate(lines)
+    ]
+    (run,) = (each for each in tell("n1", entries, list) if each.kind == "transition")
+    assert run.text == "Waited for the fencing of n3. Started db on n1. Tried to start web on n2: can't open index.html"
+    assert (run.outcome, run.level) == ("failed", "risk")
+
+
+def test_a_line_of_the_system_log_names_process_event_and_node(tmp_path):
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as journal:
+        journal.bind(str(tmp_path / "log"))
+        SystemLog("crmd", "daemon", str(tmp_path / "log")).send("n1", Note("warning", "peer.lost", "n2 is lost"))
+        line = journal.recv(1000).decode()
+    assert line.startswith("<28>crmd[")
+    assert line.endswith("n2 is lost [peer.lost on=n1]")
+
+
+def test_a_member_of_an_unmanaged_group_is_managed_again_with_its_group():
+    meta = '<meta_attributes id="m"><nvpair id="m1" name="is-managed" value="false"/></meta_attributes>'
+    data = TWO_NODES.replace('<group id="site">', f'<group id="site">{meta}')
+    cluster = read_cluster(unpack(Document.from_bytes(data.encode())), 1767600200)
+    assert left_alone(cluster.by_id["web"]) == "site"
+
+
+def test_where_watchdogs_fence_no_device_is_missed():
+    def codes(option):
+        data = TWO_NODES.replace('name="stonith-enabled" value="false"', option)
+        return {each.code for each in verify_cib(data.encode())}
+
+    assert "fencing.none" in codes('name="stonith-enabled" value="true"')
+    assert "fencing.none" not in codes('name="fencing-watchdog-timeout" value="-1"')

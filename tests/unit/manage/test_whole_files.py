@@ -1,0 +1,73 @@
+"""Files are there whole or not at all."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+
+from manage.ground.failure import Failure
+from manage.ground.whole_files import rewrite, write_whole
+
+
+def test_a_new_file_has_its_permissions_and_an_earlier_one_keeps_them(tmp_path: Path) -> None:
+    path = tmp_path / "a"
+    write_whole(path, b"1", 0o600)
+    assert path.stat().st_mode & 0o777 == 0o600
+    path.chmod(0o640)
+    write_whole(path, b"2", 0o600)
+    assert (path.read_bytes(), path.stat().st_mode & 0o777) == (b"2", 0o640)
+
+
+def test_a_link_stays_one_and_a_device_is_written_to(tmp_path: Path) -> None:
+    (tmp_path / "target").write_bytes(b"old")
+    link = tmp_path / "link"
+    link.symlink_to("target")
+    write_whole(link, b"new")
+    assert link.is_symlink()
+    assert (tmp_path / "target").read_bytes() == b"new"
+    write_whole("/dev/null", b"nothing")
+
+
+def test_what_fails_leaves_the_earlier_file_and_nothing_beside_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path = tmp_path / "a"
+    path.write_bytes(b"old")
+
+    def full(descriptor: int) -> None:
+        raise OSError(28, "No space left on device")
+
+    monkeypatch.setattr(os, "fsync", full)
+    with pytest.raises(Failure, match=r"cannot write .*/a: No space left on device"):
+        write_whole(path, b"new")
+    assert [each.name for each in tmp_path.iterdir()] == ["a"]
+    assert path.read_bytes() == b"old"
+
+
+def test_a_file_that_others_hold_open_stays_the_same_one(tmp_path: Path) -> None:
+    path = tmp_path / "a"
+    path.write_bytes(b"a long old content")
+    path.chmod(0o640)
+    with path.open("rb") as held:
+        for content in (b"new", b"one that is longer than what was there"):
+            rewrite(path, content)
+            held.seek(0)
+            assert held.read() == content
+    assert path.stat().st_mode & 0o777 == 0o640
+    assert [each.name for each in tmp_path.iterdir()] == ["a"]
+
+
+def test_without_room_for_all_of_it_a_file_stays_as_it_was(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    path = tmp_path / "a"
+    path.write_bytes(b"old")
+
+    def full(descriptor: int, offset: int, length: int) -> None:
+        raise OSError(28, "No space left on device")
+
+    monkeypatch.setattr(os, "posix_fallocate", full)
+    with pytest.raises(Failure, match="No space left on device"):
+        rewrite(path, b"something new")
+    assert [each.name for each in tmp_path.iterdir()] == ["a"]
+    assert path.read_bytes() == b"old"

@@ -1,0 +1,22 @@
+"""Directories for what is worked on, where others clear up at the same time."""
+
+import tempfile
+
+from manage.ground.working_directory import WorkingDirectory, clear_up
+
+
+def test_a_directory_that_is_cleared_up_before_it_is_locked_is_made_again(tmp_path, monkeypatch):
+    make, made = tempfile.mkdtemp, []
+
+    def make_while_another_clears_up(**where):
+        made.append(make(**where))
+        if len(made) == 1:
+            clear_up(tmp_path, "work-")
+        return made[-1]
+
+    monkeypatch.setattr(tempfile, "mkdtemp", make_while_another_clears_up)
+    with WorkingDirectory(tmp_path, "work-") as path:
+        assert [str(path)] == made[1:]
+        clear_up(tmp_path, "work-")
+        assert path.is_dir()
+    assert not list(tmp_path.iterdir())
