@@ -1,10 +1,10 @@
 """How this node sees the others at this moment, for a comparison of all nodes."""
 
+import os
 import time
 from collections.abc import Iterable
 from pathlib import Path
 
-from heartbeat.disk_room import disk_trouble
 from heartbeat.file_changes import Death, LinkNow, NodeNow, RefusedSender
 from heartbeat.ha_cf import HaConfig
 from heartbeat.links import UdpLink
@@ -36,3 +36,25 @@ def node_now(
         if not link.retired
     )
     return NodeNow(VERSION, time.time_ns() // 1_000_000, config.nodes, found, disk_trouble(state), refused, deaths)
+
+
+# Whether what a node has to remember still fits on its disk.
+
+
+ROOM_MIN = 1024 * 1024
+"""With less, a configuration or a log may not fit any more."""
+
+
+def disk_trouble(directory: Path) -> str:
+    """Why nothing more can be kept in a directory; empty where there is room."""
+    try:
+        disk = os.statvfs(directory)
+    except OSError as error:
+        return error.strerror or str(error)
+    if disk.f_flag & os.ST_RDONLY:
+        return "its file system is read-only"
+    if disk.f_bfree * disk.f_frsize < ROOM_MIN:
+        return "its disk is full"
+    if disk.f_files and not disk.f_ffree:
+        return "its file system has no inode left"
+    return ""

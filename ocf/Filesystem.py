@@ -4,19 +4,23 @@ Parameters and meta-data are those of the agent of the same name in resource-age
 unchanged.
 """
 
+import errno
+import mmap
 import os
+import socket
+import stat
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from ocf import agent, patience
-from ocf.agent import Action, Agent, Call, Exit, fail
+from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.devices import path_of
-from ocf.Filesystem_checks import check_by_file, check_by_reading
-from ocf.Filesystem_parameters import PARAMETERS
 from ocf.mount_identity import WantedMount, is_surely_other
-from ocf.mounts import mounted_at, mounted_below, read_mounts
+from ocf.mounts import Mount, mounted_at, mounted_below, read_mounts
 from ocf.unmounting import Deadlines, Unmounting, claim_of, last_line
 
 _NEEDS_FSCK = frozenset({"ext2", "msdos", "vfat", "minix"})
@@ -34,6 +38,124 @@ _FAST_STOP_S = 6.0
 _RESERVE_S = 2.0
 """What is left of a stop's time, but not more than a third, for finding out and telling why it failed."""
 _LOOK_S = 5.0
+
+
+# The parameters of Filesystem, as configurations in the field use them.
+
+
+PARAMETERS = (
+    Parameter(
+        "device",
+        "block device",
+        "The block device, an image file (option loop), an NFS export (server:/path), the directory of a bind mount,\n"
+        "or -U and -L with a UUID or label.",
+        required=True,
+    ),
+    Parameter("directory", "mount point", "The mount point; it is made where it does not exist.", required=True),
+    Parameter("fstype", "filesystem type", "The type of the filesystem; none for bind mounts.", required=True),
+    Parameter("options", "options", "Options for mount -o; bind and bind,ro work too.", default=""),
+    Parameter(
+        "statusfile_prefix",
+        "status file prefix",
+        "The name of the status file for monitors of depth 20 begins with this.",
+        default=".Filesystem_status/",
+    ),
+    Parameter(
+        "run_fsck",
+        "run_fsck",
+        "Whether to check the filesystem before it is mounted: auto (types without a journal), force, or no.",
+        default="auto",
+    ),
+    Parameter(
+        "fast_stop",
+        "fast stop",
+        "Give a stop up after six seconds; otherwise it is tried until the stop's time is nearly over.",
+        kind="boolean",
+        default="no",
+    ),
+    Parameter(
+        "force_clones",
+        "allow running as a clone, regardless of filesystem type",
+        "Allow clones of a local filesystem. Two nodes that mount the same device destroy it.",
+        kind="boolean",
+        default="false",
+    ),
+    Parameter(
+        "force_unmount",
+        "Kill processes before unmount",
+        "Whether processes that use the mount are killed at a stop: true, false, or safe. Processes are found without\n"
+        "touching the filesystem, so true is as safe as safe.",
+        default="true",
+    ),
+)
+
+
+# The deeper monitors of Filesystem: whether the disk under a mount still reads and writes, past every cache.
+
+
+_BLOCK = mmap.PAGESIZE
+"""Direct access wants address, offset and length in multiples of the device's block; none is larger than a page."""
+
+
+def check_by_reading(mount: Mount) -> None:
+    """Read the first block of the mounted filesystem's device. Raises AgentError; without a device nothing is read."""
+    # the device that is mounted, and not what its name means by now
+    device = mount.source
+    try:
+        if not stat.S_ISBLK(os.stat(device).st_mode):
+            return
+        with _opened(device, os.O_RDONLY, direct=True) as descriptor, mmap.mmap(-1, _BLOCK) as block:
+            if os.preadv(descriptor, [block], 0) != _BLOCK:
+                fail(Exit.GENERIC, f"{device} can't be read: it is shorter than {_BLOCK} bytes")
+    except OSError as error:
+        if device.startswith("/"):
+            fail(Exit.GENERIC, f"{device} can't be read: {error.strerror}")
+
+
+def check_by_file(call: Call, mount: Mount) -> None:
+    """Write a status file through to the disk and read it back from there. Raises AgentError."""
+    path = status_path(call, mount.directory)
+    content = f"{call.instance}\n".encode("utf-8", "surrogateescape")[:_BLOCK].ljust(_BLOCK, b"\0")
+    # a server may refuse direct access, and says so to others than the writer
+    direct = mount.source.startswith("/")
+    try:
+        os.makedirs(os.path.dirname(path), exist_ok=True)
+        with mmap.mmap(-1, _BLOCK) as block:
+            block[:] = content
+            with _opened(path, os.O_WRONLY | os.O_CREAT | os.O_SYNC, direct=direct) as descriptor:
+                if os.pwritev(descriptor, [block], 0) != _BLOCK:
+                    raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+                os.fsync(descriptor)
+            block[:] = bytes(_BLOCK)
+            with _opened(path, os.O_RDONLY, direct=direct) as descriptor:
+                if os.preadv(descriptor, [block], 0) != _BLOCK or block[:] != content:
+                    fail(Exit.GENERIC, f"{path} does not hold what was written to it")
+    except OSError as error:
+        fail(Exit.GENERIC, f"{path} can't be written and read: {error.strerror}")
+
+
+def status_path(call: Call, directory: str) -> str:
+    """The status file of this node's instance."""
+    prefix = call.text("statusfile_prefix") or ".Filesystem_status/"
+    return f"{directory}/{prefix}{call.instance}_{socket.gethostname()}"
+
+
+@contextmanager
+def _opened(path: str, flags: int, *, direct: bool) -> Iterator[int]:
+    """A descriptor without the page cache, or with it where the filesystem knows no direct access (EINVAL)."""
+    try:
+        descriptor = os.open(path, flags | (os.O_DIRECT if direct else 0), 0o644)
+    except OSError as error:
+        if not direct or error.errno != errno.EINVAL:
+            raise
+        descriptor = os.open(path, flags, 0o644)
+    try:
+        yield descriptor
+    finally:
+        os.close(descriptor)
+
+
+# ---
 
 
 def _directory(call: Call) -> str:

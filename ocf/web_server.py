@@ -8,10 +8,11 @@ import contextlib
 import os
 import re
 import signal
+import socket
 import stat
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from signal import SIGKILL, SIGTERM
@@ -19,7 +20,6 @@ from signal import SIGKILL, SIGTERM
 from ocf import processes
 from ocf.agent import AgentError, Call, Exit, fail
 from ocf.http_page import PageError, fetch
-from ocf.listeners import listeners
 from ocf.processes import Process
 from ocf.state_file import read_state, write_state
 from ocf.system_programs import run
@@ -237,3 +237,43 @@ def _noted(call: Call, server: Server) -> RunningServer | None:
     lines = (read_state(_state(call, server)) or "").splitlines()
     main = processes.read_process(lines[0]) if len(lines) == 4 else None
     return RunningServer(main, Path(lines[1]), lines[2], lines[3]) if main is not None else None
+
+
+# Where a process listens, as the kernel has it: no configuration has to be understood for that.
+
+
+_LISTENING = "0A"
+
+
+def listeners(pid: int) -> list[tuple[str, int]]:
+    """Address and port of each TCP socket that the process listens on, IPv4 first; none for a process that is gone.
+
+    Where it listens on all addresses, that is the loopback one.
+    """
+    try:
+        held = {os.readlink(f"/proc/{pid}/fd/{name}") for name in os.listdir(f"/proc/{pid}/fd")}
+        return [
+            (_address(words[1]), int(words[1].rpartition(":")[2], 16))
+            for table in ("tcp", "tcp6")
+            for words in _table(pid, table)
+            if words[3] == _LISTENING and f"socket:[{words[9]}]" in held
+        ]
+    except OSError:
+        return []
+
+
+def _table(pid: int, name: str) -> Iterator[list[str]]:
+    if os.path.exists(f"/proc/{pid}/net/{name}"):
+        with open(f"/proc/{pid}/net/{name}", encoding="ascii") as file:
+            next(file)
+            yield from (line.split() for line in file)
+
+
+def _address(text: str) -> str:
+    """From the kernel's words of 32 bits, each in this machine's order of bytes."""
+    digits = text.partition(":")[0]
+    words = [int(digits[start : start + 8], 16) for start in range(0, len(digits), 8)]
+    packed = b"".join(word.to_bytes(4, sys.byteorder) for word in words)
+    if len(packed) == 4:
+        return socket.inet_ntop(socket.AF_INET, packed) if any(packed) else "127.0.0.1"
+    return socket.inet_ntop(socket.AF_INET6, packed) if any(packed) else "::1"

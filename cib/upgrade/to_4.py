@@ -10,8 +10,6 @@ import copy
 
 from cib.catalogue.former_names import CLUSTER_NAMES_OF_3
 from cib.tree.xml import Element, elements, name_of, new_element, remove_element, replace_element
-from cib.upgrade.constraints import spell_out_locations
-from cib.upgrade.removals import remove_unsupported
 from cib.upgrade.reports import UpgradeReports
 from cib.values.reports import Report
 from cib.values.scalars import ValueFormatError, parse_score
@@ -211,3 +209,173 @@ def _repair_permissions(configuration: Element, told: UpgradeReports) -> None:
         told.lost(
             with_path[0], "things have changed their names and places: check what the paths of access lists match"
         )
+
+
+# From pacemaker-3.10 to 4.0: a location has one rule, and no constraint has a lifetime.
+
+
+def spell_out_locations(configuration: Element, prefix: str, told: UpgradeReports) -> None:
+    """Make a location of each rule, and a condition of each lifetime. `prefix` begins all new ids."""
+    section = configuration.find("constraints")
+    assert section is not None, "a valid document has them"
+    for constraint in list(elements(section)):
+        if constraint.tag != "rsc_location":
+            _drop_lifetime(constraint, told)
+            continue
+        parts = [constraint]
+        if len(constraint.findall("rule")) > 1:
+            parts = _split(constraint, prefix)
+            _follow(configuration, constraint.get("id", ""), [part.get("id", "") for part in parts])
+            for part in parts:
+                constraint.addprevious(part)
+            section.remove(constraint)
+        for part in parts:
+            _lifetime_as_rule(part, prefix)
+
+
+def _drop_lifetime(constraint: Element, told: UpgradeReports) -> None:
+    for lifetime in constraint.findall("lifetime"):
+        told.lost(constraint, "its lifetime is dropped, so that it always holds; only locations can depend on time")
+        constraint.remove(lifetime)
+
+
+def _split(location: Element, prefix: str) -> list[Element]:
+    """Return one location for each rule. What they share stands in the first, and the others refer to it."""
+    parts: list[Element] = []
+    for number, rule in enumerate(location.findall("rule"), 1):
+        part = new_element("rsc_location", **{str(name): str(value) for name, value in location.attrib.items()})
+        part.set("id", f"{prefix}{location.get('id', '')}-{number}")
+        shared = [*location.findall("resource_set"), *location.findall("lifetime")]
+        copies = [copy.deepcopy(each) for each in shared]
+        if number > 1:
+            copies = [_as_references(each) for each in copies]
+        sets = [each for each in copies if each.tag == "resource_set"]
+        part.extend([*sets, copy.deepcopy(rule), *(each for each in copies if each.tag == "lifetime")])
+        parts.append(part)
+    return parts
+
+
+def _as_references(element: Element) -> Element:
+    """Return what stands for an element: itself by its id, or, where it has none, the same with such children."""
+    name = str(element.tag)
+    if (identity := element.get("id") or element.get("id-ref")) is not None:
+        return new_element(name, **{"id-ref": identity})
+    holder = new_element(name)
+    holder.extend([_as_references(child) for child in elements(element)])
+    return holder
+
+
+def _follow(configuration: Element, old: str, new: list[str]) -> None:
+    """Permissions for a location hold for all that became of it."""
+    any_of_them = " or ".join([f"@id = '{name}'" for name in new])
+    for permission in configuration.iter("acl_permission"):
+        if permission.get("reference") == old:
+            del permission.attrib["reference"]
+            permission.set("xpath", f"//*[{any_of_them}]")
+
+
+def _lifetime_as_rule(location: Element, prefix: str) -> None:
+    """Let a location hold if its own condition and one of those of its lifetime do.
+
+    The score stands at the outer rule, where it counts.
+    """
+    lifetime = location.find("lifetime")
+    if lifetime is None:
+        return
+    identity = location.get("id", "").removeprefix(prefix)
+    condition = location.find("rule")
+    if condition is None:
+        condition = _node_rule(location, f"{prefix}{identity}-node-score-rule")
+    both = new_element("rule", **{"id": f"{prefix}{identity}-lifetime-and-rule", "boolean-op": "and"})
+    for name in ("score", "score-attribute", "role"):
+        if (value := _original(condition).get(name)) is not None:
+            both.set(name, value)
+    times = lifetime.findall("rule")
+    location.remove(lifetime)
+    both.append(condition)
+    if len(times) == 1:
+        both.append(times[0])
+    else:
+        either = new_element("rule", **{"id": f"{prefix}{identity}-lifetime-or-rule", "boolean-op": "or"})
+        either.extend(times)
+        both.append(either)
+    location.append(both)
+
+
+def _node_rule(location: Element, identity: str) -> Element:
+    rule = new_element("rule", id=identity, score=location.attrib.pop("score", "0"))
+    node = location.attrib.pop("node", "")
+    rule.append(new_element("expression", id=f"{identity}-expr", attribute="#uname", operation="eq", value=node))
+    return rule
+
+
+def _original(rule: Element) -> Element:
+    """Return the rule that this one stands for, or itself."""
+    wanted = rule.get("id-ref")
+    if wanted is None:
+        return rule
+    top = rule.getroottree().getroot()
+    return next((each for each in top.iter("rule") if each.get("id") == wanted), rule)
+
+
+# From pacemaker-3.10 to 4.0: resources of kinds that are gone are removed, with all that depends on them.
+
+
+_GONE_CLASSES = frozenset({"nagios", "upstart"})
+_REFERENCES = ("rsc", "with-rsc", "first", "then")
+
+
+def remove_unsupported(configuration: Element, told: UpgradeReports) -> None:
+    """Remove resources that no version from 4.0 on can run."""
+    gone: set[str] = set()
+    for resource in [*configuration.iter("template"), *configuration.iter("primitive")]:
+        standard = resource.get("class", "").lower()
+        if standard in _GONE_CLASSES:
+            told.lost(resource, f"it is dropped: there is no class {standard} any more; use systemd or ocf")
+            _remove(resource, gone)
+        elif resource.get("template") in gone:
+            told.lost(resource, f"it is dropped with its template '{resource.get('template')}'")
+            _remove(resource, gone)
+    for container in list(configuration.iter("rkt")):
+        bundle = container.getparent()
+        assert bundle is not None
+        told.lost(bundle, "it is dropped: there are no rkt containers any more; use podman or docker")
+        _remove(bundle, gone)
+    for group in [*configuration.iter("group"), *configuration.iter("clone")]:
+        if group.find("primitive") is None and group.find("group") is None:
+            told.lost(group, "it is dropped: nothing is left in it")
+            _remove(group, gone)
+    if gone:
+        _remove_constraints(configuration, gone)
+
+
+def _remove(element: Element, gone: set[str]) -> None:
+    gone |= {each.get("id", "") for each in element.iter("primitive", "template", "group", "clone", "bundle")}
+    remove_element(element)
+
+
+def _remove_constraints(configuration: Element, gone: set[str]) -> None:
+    """Remove constraints of what is gone; those with sets stay as long as anything is left in one."""
+    for reference in list(configuration.iter("resource_ref")):
+        if reference.get("id") in gone:
+            _drop(reference)
+    empty = {each.get("id", "") for each in configuration.iter("resource_set") if _is_empty(each)}
+    for holder in list(configuration.iter("resource_set")):
+        if _is_empty(holder) or holder.get("id-ref") in empty:
+            parent = holder.getparent()
+            _drop(holder)
+            if parent is not None and parent.find("resource_set") is None:
+                _drop(parent)
+    for constraint in list(configuration.iterfind("constraints/*")):
+        if any(constraint.get(name) in gone for name in _REFERENCES):
+            _drop(constraint)
+
+
+def _is_empty(holder: Element) -> bool:
+    return name_of(holder) == "resource_set" and holder.get("id-ref") is None and holder.find("resource_ref") is None
+
+
+def _drop(element: Element) -> None:
+    parent = element.getparent()
+    if parent is not None:
+        parent.remove(element)

@@ -12,18 +12,21 @@ from cib.tree.xml import parse_xml
 from console.actions.dry_run import MemoryBackend
 from console.actions.jobs import DONE, FAILED, Change, Job
 from console.actions.kinds import Order, OrderKind, rehearse
-from console.actions.outcome import missed
 from crmd.client import Client, ClientError
 from ipc import exit_codes
 from manage.actions.outcome import Before, outcome
 from manage.actions.waiting import StillToDo, wait_until_idle
 from manage.backend import Backend
 from manage.configuration.commit import touched_names
+from manage.configuration.plan import explanation_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import LanguageError
 from manage.ground.failure import Failure
 from manage.status.activity import active_nodes
+from manage.status.locating import find_views
+from manage.status.model import ClusterStatus, ResourceView
 from manage.status.readable_part import completed
+from manage.status.reader import read_status
 
 TAKING_BACK = "change.take-back"
 """The action whose name is that of a job."""
@@ -134,3 +137,48 @@ def _remember(job: Job, kind: OrderKind, before: bytes, keep: Callable[[Change],
     if touched_names(WorkingCopy.between(parse_xml(change.before), parse_xml(change.after))):
         keep(change)
         job.back = Order(TAKING_BACK, job.id)
+
+
+# Whether what was ordered has come to be, once the cluster has nothing left to do.
+
+
+_RUNS = ("resource.start", "resource.restart")
+_RESTS = ("resource.stop",)
+_PROMOTED = "Promoted"
+
+
+def missed(data: bytes, order: Order, *, with_reasons: bool) -> list[str]:
+    """A sentence with its reason for each thing that has not; `data` is the document by then."""
+    if order.action == "node.standby":
+        return _still_there(data, order.name)
+    if order.action not in (*_RUNS, *_RESTS, "resource.promote", "resource.ban"):
+        return []
+    status, found = read_status(data), []
+    for name in order.names:
+        is_so, words = _judged(status, order, name)
+        if not is_so:
+            found.append(f"{name} {words}" + (f": {explanation_of(data, name)[0]}" if with_reasons else ""))
+    return found
+
+
+def _judged(status: ClusterStatus, order: Order, name: str) -> tuple[bool, str]:
+    """Whether it is as it was wanted, and how it is where it is not."""
+    views = find_views(status.resources, name)
+    nodes = [node.name for view in views for node in view.running_on()]
+    if order.action in _RUNS:
+        return bool(nodes), "does not run"
+    if order.action in _RESTS:
+        return not nodes, f"still runs on {', '.join(nodes)}"
+    if order.action == "resource.promote":
+        return any(_is_promoted(view) for view in views), "is promoted nowhere"
+    return order.node not in nodes, f"still runs on {order.node}"
+
+
+def _is_promoted(view: ResourceView) -> bool:
+    return any(each.role == _PROMOTED and each.nodes for each in view.primitives())
+
+
+def _still_there(data: bytes, node: str) -> list[str]:
+    view = next((each for each in read_status(data).nodes if each.name == node), None)
+    names = [each.id for each in view.running if not each.internal] if view is not None else []
+    return [f"{', '.join(names)} still {'runs' if len(names) == 1 else 'run'} on {node}"] if names else []

@@ -12,11 +12,9 @@ are logged in.
 | `logins` | who may log in, and is still logged in |
 | `session_answers` | what is done for who is logged in |
 | `register` | who can get in and who is in, for who may read that |
-| `rights` | who may read the whole CIB |
 | `root_files` | the files that he may read then |
 | `journal` | what the console itself wrote |
 | `connections` | connections to the controller that act for a user, and end with his login |
-| `read_only` | the same for who only looks |
 | `certificate` | what browsers see |
 | `serving` | what the process without rights is started with |
 | `__main__` | the process |

@@ -19,15 +19,16 @@ from console.actions.kinds import Order
 from console.actions.order_queue import TAKING_BACK, WORKING, Job, OrderQueue, Shown
 from console.actions.orders import KINDS
 from console.answers.choices import for_resource
+from console.answers.fencing import Lost, fencing
+from console.answers.patching import BEGIN, EMPTY, MOVING, patching
+from console.answers.patching import Patching as Progress
 from console.answers.resources import row_of
 from console.engine import Engine
 from console.picture import Picture
 from console.web.bodies import body_of, form_of
 from console.web.confirming import PATIENCE_S, Confirming, NotConfirmed, needs_login
-from console.web.fencing import FencingRoutes
-from console.web.heads import Head as Head  # a part of this module for other screens
+from console.web.heads import Head
 from console.web.pages import address_of_order, render
-from console.web.patching import PatchingRoutes
 from console.web.problems import API, problem
 from console.web.request_context import RequestContext, context_of
 from ipc import exit_codes
@@ -227,3 +228,99 @@ async def _decoded(request: Request, kind: type[Result]) -> Result:
         return msgspec.json.decode(body, type=kind)
     except msgspec.MsgspecError as error:
         raise HTTPException(400, f"The request can't be read: {error}") from None
+
+
+# The addresses of the screen 'Fencing': who waits for it, what was tried, and the word that a node is off.
+
+
+PLACE = "/fencing"
+
+
+class FencingRoutes:
+    """Its page, and the same for programs."""
+
+    def __init__(self, engine: Engine, head: Head, order_queue: OrderQueue) -> None:
+        """`order_queue`: that of the other screens."""
+        self._engine, self._head, self._order_queue = engine, head, order_queue
+
+    def routes(self) -> list[Route]:
+        """For the application."""
+        return [Route(PLACE, self._show), Route(f"{API}v1{PLACE}", self._tell)]
+
+    async def _show(self, request: Request) -> Response:
+        visitor = context_of(request)
+
+        def make() -> str:
+            picture = visitor.watcher.picture()
+            found = fencing(picture)
+            shown = {lost.name: self._word(lost, visitor) for lost in found.lost}
+            login_is_old = any(one is not None and needs_login(visitor, one) for one in shown.values())
+            head = self._head(picture, request)
+            return render("fencing.html", place=PLACE, **head, fencing=found, shown=shown, login_is_old=login_is_old)
+
+        return HTMLResponse(await self._engine.run(make))
+
+    async def _tell(self, request: Request) -> Response:
+        found = await self._engine.run(lambda: msgspec.json.encode(fencing(context_of(request).watcher.picture())))
+        return Response(found, media_type="application/json")
+
+    def _word(self, lost: Lost, visitor: RequestContext) -> Shown | None:
+        """What somebody agrees to who says that a node is off. The page has shown him already what follows."""
+        order = Order("node.confirm-off", lost.name)
+        if all(choice.order != order for choice in lost.choices):
+            return None
+        return self._order_queue.unseen(order, visitor.user)
+
+
+# The address that leads through the patching of a node: out of the cluster's way, and back.
+
+
+_NEXT = {BEGIN: "node.standby", EMPTY: "node.online"}
+"""What is ordered in a step."""
+
+
+class PatchingRoutes:
+    """Its page. What it orders goes the way of all orders, and leads back here."""
+
+    def __init__(self, engine: Engine, head: Head, order_queue: OrderQueue) -> None:
+        """`order_queue`: that of the other screens."""
+        self._engine, self._head, self._order_queue = engine, head, order_queue
+        self._agreeing = Confirming(engine, self._order_queue)
+
+    def routes(self) -> list[Route]:
+        """For the application."""
+        return [Route("/patching/{name}", self._show)]
+
+    async def _show(self, request: Request) -> Response:
+        visitor, name = context_of(request), request.path_params["name"]
+        found = await self._engine.run(lambda: patching(visitor.watcher.picture(), name))
+        job = self._job(request, found)
+        is_back = job is not None and job.order.action == "node.online" and found.step == BEGIN
+        shown, refused = None, ""
+        if found.step in _NEXT and not is_back and (job is None or job.state != WORKING):
+            try:
+                shown = await self._next(request, Order(_NEXT[found.step], found.node))
+            except Failure as error:
+                refused = error.text
+
+        def make() -> str:
+            head = self._head(visitor.watcher.picture(), request)
+            values = {"it": found, "job": job, "is_back": is_back, "shown": shown, "refused": refused}
+            again = found.step == MOVING or (job is not None and job.state == WORKING)
+            return render("patching.html", place="/nodes", again=again, **head, **values)
+
+        return HTMLResponse(await self._engine.run(make))
+
+    async def _next(self, request: Request, order: Order) -> Shown:
+        """What the next step leads to; where that takes too long, it can be done without knowing."""
+        visitor = context_of(request)
+        shown = await self._agreeing.shown(visitor, order, PATIENCE_S)
+        return shown or self._order_queue.unseen(order, visitor.user)
+
+    def _job(self, request: Request, found: Progress) -> Job | None:
+        """The last order that was given here."""
+        try:
+            job = self._order_queue.job(request.query_params.get("job", ""), context_of(request).user)
+        except Failure:
+            return None
+        return job if job.order.name == found.node else None

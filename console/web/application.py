@@ -31,20 +31,55 @@ from console.picture import NEWEST, Picture
 from console.web.access import AccessRoutes
 from console.web.acting import Acting
 from console.web.clusters import Clusters
-from console.web.drafting import Drafting
+from console.web.configuration import Configuration
+from console.web.description import describe
+from console.web.draft_context import DraftContext
+from console.web.draft_editing import Editing
+from console.web.draft_pages import DraftPages
+from console.web.draft_programs import DraftPrograms
 from console.web.elsewhere import Elsewhere
-from console.web.help import Help
+from console.web.heads import Head
 from console.web.history_pages import Past
 from console.web.incidents import IncidentRoutes
 from console.web.pages import STATIC, render
-from console.web.problems import path_of, problem
+from console.web.problems import API, path_of, problem
 from console.web.request_context import context_of, place_of
 from console.web.stream import stream
 from console.web.what_if import Supposing
+from console.web.wizard_pages import WizardPages
 from ipc import exit_codes
 from manage.ground.failure import Failure
 from manage.simulation.explanation import text_lines
 from manage.simulation.plans import BLOCKED
+
+# What the console can't do, its keys, and how programs use it.
+
+
+class Help:
+    """The page for people, and the description for programs."""
+
+    def __init__(self, engine: Engine, head: Head) -> None:
+        self._engine, self._head = engine, head
+
+    def routes(self) -> list[Route]:
+        """For the application."""
+        return [Route("/help", self._show), Route(f"{API}v1/openapi.json", self._describe)]
+
+    async def _show(self, request: Request) -> Response:
+        def make() -> str:
+            picture = context_of(request).watcher.picture()
+            return render("help.html", place="/help", **self._head(picture, request))
+
+        return HTMLResponse(await self._engine.run(make))
+
+    async def _describe(self, request: Request) -> Response:
+        """This description."""
+        found = msgspec.json.encode(describe(request.app.routes))
+        return Response(found, media_type="application/json")
+
+
+# ---
+
 
 Answer = Callable[[Picture, Request], object]
 """Makes what is told of a request; of a page: the values of its template. Raises Failure."""
@@ -229,3 +264,22 @@ async def _broken(request: Request, error: Exception) -> Response:
     """A fault of ours; the terminal gets its details."""
     text = "This is a fault of the console, not of the cluster. 'crm status' and 'crm cluster health' say the same."
     return problem(path_of(request), 500, "This page could not be made", text)
+
+
+# The addresses of the screen 'Change': several changes as one: forms, text, wizards.
+
+
+class Drafting:
+    """Its pages, and the same for programs."""
+
+    def __init__(
+        self, engine: Engine, head: Head, drafts: Drafts | None = None, order_queue: OrderQueue | None = None
+    ) -> None:
+        """`order_queue`: the one that carries out all orders; it has to know those of `drafts`."""
+        drafts = drafts or Drafts()
+        room = DraftContext(engine, head, drafts, order_queue or OrderQueue({APPLY: drafts.kind}))
+        self._parts = (Editing(room), DraftPages(room), WizardPages(room), Configuration(room), DraftPrograms(room))
+
+    def routes(self) -> list[Route]:
+        """For the application."""
+        return [route for part in self._parts for route in part.routes()]

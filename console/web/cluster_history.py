@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from datetime import tzinfo
 from functools import partial
-from typing import Generic, TypeVar
+from typing import Generic, TypeVar, cast
 from urllib.parse import urlencode
 
 import msgspec
@@ -17,7 +17,6 @@ from starlette.requests import Request
 
 from console.engine import Engine
 from console.history.node_archive import Missing, NodeArchive, end_of, own_archive, shelves_of
-from console.web.answer_cache import AnswerCache
 from console.web.problems import API
 from console.web.request_context import RequestContext, context_of
 from ipc import exit_codes
@@ -189,3 +188,40 @@ def path_here(path: str, **given: object) -> str:
     """Where another console tells its own part."""
     asked = {name: value for name, value in given.items() if value not in ("", None)}
     return f"{API}v1/{path}?{urlencode({**asked, HERE: 1})}"
+
+
+# What took long to find out is told again for a while: pages that follow the cluster ask at each of its changes.
+
+
+Value = TypeVar("Value")
+RESTS = 10
+"""So many times as long as a processor was busy with it."""
+LONG_S = 0.1
+"""What took less is found out each time."""
+KEPT_MAX = 16
+
+
+class AnswerCache:
+    """It belongs to one thread."""
+
+    def __init__(
+        self, clock: Callable[[], float] = time.monotonic, busy: Callable[[], float] = time.thread_time
+    ) -> None:
+        """`busy`: how long this thread has used a processor."""
+        self._clock, self._busy = clock, busy
+        self._known: dict[Hashable, tuple[float, object]] = {}
+
+    def of(self, name: Hashable, find_out: Callable[[], Value]) -> Value:
+        """The value of this name, which may be as old as that."""
+        until, known = self._known.get(name, (0.0, None))
+        if self._clock() < until:
+            return cast("Value", known)
+        began = self._busy()
+        found = find_out()
+        took = self._busy() - began
+        self._known.pop(name, None)
+        if took >= LONG_S:
+            self._known[name] = self._clock() + RESTS * took, found
+            while len(self._known) > KEPT_MAX:
+                del self._known[next(iter(self._known))]
+        return found

@@ -3,6 +3,13 @@ address."""
 
 from __future__ import annotations
 
+import asyncio
+import base64
+import binascii
+import hmac
+import secrets
+import time
+from collections.abc import Coroutine
 from urllib.parse import quote, urlencode, urlsplit
 
 from msgspec.structs import replace
@@ -13,14 +20,14 @@ from starlette.responses import HTMLResponse, RedirectResponse, Response
 from console.privileged.client import PrivilegedClient
 from console.privileged.messages import LoggedIn, Refused
 from console.privileged.sessions import VALID_S
+from console.web.account import Revocation
 from console.web.bodies import form_of
-from console.web.logouts import ASKED, Logouts
 from console.web.own_login import ENTER, cookie_of
 from console.web.pages import render
 from console.web.problems import API, path_of, problem
-from console.web.programs import Programs
 from console.web.request_context import RequestContext, place_of
 from console.web.subjects import COOKIE, Subjects
+from ipc import exit_codes
 
 LOGIN, LOGOUT = "/login", "/logout"
 LOOK = "/look"
@@ -195,3 +202,93 @@ def _page_before(request: Request) -> str:
 def _own_path(to: str) -> str:
     """Where to go after the login: nowhere but to a page of ours."""
     return to if to.startswith("/") and not to.startswith(("//", "/\\")) and to.isprintable() else "/"
+
+
+# Programs, which say with each request who they are: by user and password, or by a token.
+
+
+REMEMBERED_MAX = 100
+"""So many of them need no new login with each request."""
+
+
+class Programs:
+    """Their sessions."""
+
+    def __init__(self, privileged: PrivilegedClient) -> None:
+        self._privileged = privileged
+        self._key = secrets.token_bytes(32)
+        self._sessions: dict[bytes, str] = {}
+        """By a digest of what they sent as Authorization."""
+
+    async def known(self, request: Request, address: str) -> LoggedIn | Refused | None:
+        """Who a request says that it is from, with his session; None: it does not say so in a way that there is."""
+        given = request.headers["authorization"]
+        key = hmac.digest(self._key, given.encode(), "sha256")
+        session = self._sessions.get(key, "")
+        found: LoggedIn | Refused | None = await self._privileged.check(session) if session else None
+        if isinstance(found, LoggedIn):
+            found = replace(found, token=found.token or session)
+        else:
+            found = await self._log_in(given, address)
+        if not isinstance(found, LoggedIn):
+            return found
+        self._sessions = dict([*self._sessions.items(), (key, found.token)][-REMEMBERED_MAX:])
+        # Who sends the password each time has just given it.
+        return found if found.is_program else replace(found, at=int(time.time()))
+
+    async def _log_in(self, given: str, address: str) -> LoggedIn | Refused | None:
+        kind, _, rest = given.partition(" ")
+        if kind.lower() == "bearer":
+            return await self._privileged.use_token(rest.strip(), address)
+        if kind.lower() != "basic":
+            return None
+        try:
+            user, _, password = base64.b64decode(rest, validate=True).decode().partition(":")
+        except (binascii.Error, UnicodeDecodeError):
+            return None
+        return await self._privileged.log_in(user, password, address)
+
+
+# Logins that end on one node end on all: those that are there are told, and who was away asks.
+#
+# Each node keeps in memory which sessions were ended before their time. One that it sees for the first time may have
+# been ended elsewhere while it was away, so it shows it to the others; whoever has it goes on meanwhile.
+
+
+ASKED = "/api/v1/access/login"
+"""Answers 410 where a login was ended."""
+SEEN_MAX = 10_000
+
+
+class Logouts:
+    """Of one console."""
+
+    def __init__(self, privileged: PrivilegedClient) -> None:
+        self._privileged = privileged
+        self._seen: dict[str, None] = {}
+        self._tasks: set[asyncio.Task[object]] = set()
+
+    def meet(self, known: LoggedIn, token: str, visitor: RequestContext) -> None:
+        """Somebody is in: ask the others, if he comes for the first time."""
+        if known.session in self._seen or visitor.account is None:
+            return
+        self._seen[known.session] = None
+        for old in list(self._seen)[:-SEEN_MAX]:
+            del self._seen[old]
+        self._do(self._ask(visitor, token))
+
+    def leave(self, known: LoggedIn, visitor: RequestContext) -> None:
+        """Somebody has logged out here: tell the others, and wait for nobody."""
+        if visitor.account is not None:
+            self._do(visitor.account.tell_others(Revocation("session", known.session)))
+
+    async def _ask(self, visitor: RequestContext, token: str) -> None:
+        assert visitor.account is not None
+        said = await visitor.account.ask_others(ASKED)
+        if any(error is not None and error.rc == exit_codes.EXPIRED for error in said.values()):
+            await self._privileged.log_out(token)
+
+    def _do(self, work: Coroutine[object, object, object]) -> None:
+        task = asyncio.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)

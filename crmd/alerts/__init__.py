@@ -4,7 +4,7 @@
     watching        which of it happened on this node, from what the controller hears and does
     configuration   who is to be told of what
     variables       what a program finds in its environment
-    telling         has them run, in a process beside the controller; says what was left out
+    dispatcher      has them run, in a process beside the controller; says what was left out
     worker          that process
     running         runs one program, and ends it with all that it started
 

@@ -4,7 +4,7 @@
     facts       what happened, from what the controller hears and does
     chronicle   puts facts together; whether a service is served it takes from `pengine.explain.services`
     files       what a node keeps of them
-    keeper      has the policy engine's process look, writes, and tells alerts of services
+    tracker     has the policy engine's process look, writes, and tells alerts of services
 
 Nothing here decides about the cluster, and the controller waits for none of it.
 """

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+import os
+import pwd
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 
 from cib.access.lists import EXEMPT, Subject
-from crmd.asker import NAME_MAX, Asker, one_line, program_name
+from crmd.asker import NAME_MAX, UNKNOWN_PROGRAM, Asker, one_line, program_name
 from crmd.messages import ActFor, CibApplied, ClientReply, Failed
-from crmd.serving.local_askers import name_of, program_at, trusted_accounts
 from crmd.serving.quotas import CONNECTIONS_MAX, SILENT_S, NoRoom, Seat, UserQuotas
 from crmd.serving.subscription import Subscription
-from crmd.serving.tool_connection import ToolConnection
-from crmd.wire import encode
+from crmd.wire import encode, number_of
 from ipc import exit_codes, unix
 from ipc.accounts import groups_of
 from ipc.counted_notes import CountedNotes
@@ -26,6 +27,62 @@ LARGE_BYTES = 256 * 1024
 """An answer of this length takes about 2 ms."""
 PATIENCE_MAX = 8
 """Refused connections of one user whose request is waited for, so that the refusal is its answer."""
+
+
+# A tool's connection as the controller reads it: the length of a request is known before room is made for it.
+
+
+REFUSAL_S = 2.0
+"""How long the request is waited for to which a refusal is the answer."""
+REFUSED_REQUEST_MAX = 64 * 1024
+"""A longer one is not read; then the refusal answers none."""
+_LENGTH_BYTES = 4
+
+
+class ToolConnection(unix.Connection):
+    """Reads one request at a time, in two steps."""
+
+    def __init__(self, accepted: unix.Connection) -> None:
+        """Take over a connection that was accepted and on which nothing was read or sent."""
+        super().__init__(accepted._reader, accepted._writer)  # noqa: SLF001 - both are one connection
+        self.who = accepted.who
+
+    async def announced(self) -> int | None:
+        """Wait for a request, and return how long it says that it is; None when the tool is gone."""
+        head = await self.body(_LENGTH_BYTES)
+        return None if head is None else int.from_bytes(head, "big")
+
+    async def body(self, length: int) -> bytes | None:
+        """Read the request that was announced; None when the tool is gone."""
+        try:
+            return await self._reader.readexactly(length)
+        except (ConnectionError, asyncio.IncompleteReadError):
+            return None
+
+    def abort(self) -> None:
+        """End the connection at once; what waits to be read is dropped."""
+        self._writer.transport.abort()
+
+    async def refuse(self, rc: int, text: str, *, patient: bool) -> None:
+        """Say why nothing is done here, as the answer to the first request; the caller closes the connection.
+
+        A tool has mostly sent its request by now, and waits for the answer of that number. Closed before that is read,
+        the connection would be reset, and the tool learn nothing. Without patience the answer has the number 0.
+        """
+        number = 0
+        if patient:
+            try:
+                async with asyncio.timeout(REFUSAL_S):
+                    length = await self.announced()
+                    request = await self.body(length) if length and length <= REFUSED_REQUEST_MAX else None
+                    number = number_of(request or b"")
+            except TimeoutError:
+                pass
+        self.send(encode(Failed(number, rc, text)))
+        self.close()
+
+
+# ---
 
 
 @dataclass(slots=True, eq=False)
@@ -187,3 +244,47 @@ async def subject_of(user: str) -> str:
         return ""
     # Names and groups may come from a directory service that is slow, or is away.
     return str(Subject(user, await asyncio.to_thread(groups_of, user)))
+
+
+# Who is at the other end of a connection on this machine, as the system tells it.
+
+
+CARRIERS = ("crmsh.warm", "pacekeeper")
+"""Programs that carry out the calls of tools; the name of their process is the tool's."""
+
+
+def program_at(pid: int) -> str:
+    """The name of a program on this machine."""
+    try:
+        name = program_of(Path(f"/proc/{pid}/cmdline").read_text(errors="replace").split("\0"))
+        if name in CARRIERS:
+            name = Path(f"/proc/{pid}/comm").read_text(errors="replace").rstrip("\n")
+    except OSError:
+        return UNKNOWN_PROGRAM
+    return program_name(name)
+
+
+def program_of(words: list[str]) -> str:
+    """The program that a command line names: the script, where it is that of an interpreter."""
+    names = [Path(word).name for word in words if word and not word.startswith("-")]
+    if len(names) > 1 and names[0].startswith("python"):
+        return names[1]
+    return names[0] if names else UNKNOWN_PROGRAM
+
+
+def name_of(uid: int) -> str:
+    """The name of an account. It may ask a directory service, and so take long."""
+    if uid == 0:
+        return "root"
+    try:
+        return pwd.getpwuid(uid).pw_name
+    except KeyError:
+        return f"uid{uid}"
+
+
+def trusted_accounts() -> frozenset[int]:
+    """Root, the cluster's own user by name, and the one as whom this process runs: access lists hold for none."""
+    try:
+        return frozenset((0, os.geteuid(), pwd.getpwnam("hacluster").pw_uid))
+    except KeyError:
+        return frozenset((0, os.geteuid()))

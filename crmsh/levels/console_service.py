@@ -2,33 +2,152 @@
 
 from __future__ import annotations
 
+import hashlib
+import os
 import re
+import secrets
 import socket
 import time
 from collections.abc import Callable, Mapping, Sequence
+from datetime import datetime
 from importlib.util import find_spec
 from ipaddress import ip_address
 from pathlib import Path
 
 import msgspec
 
-from crmsh.levels.console_certificate import certificate
-from crmsh.levels.console_nodes import enable_others
-from crmsh.levels.console_tokens import token
+from crmd.remote_access.users import RemoteUsers, StoredToken, read_users, with_token, without_token
 from crmsh.levels.console_words import names_and_options
 from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.remote import copy_to, keep_users, tell_rights, users_text
 from host.joining.service import run_program
 from host.placing.machine import prepare_console
 from host.placing.system_files import CONSOLE, CONSOLE_OPTIONS
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
+from manage.actions.other_nodes import is_here, known_nodes, run_on, why
+from manage.certificates import NotSigned, check_own
+from manage.ground.errors import did_you_mean
 from manage.ground.whole_files import write_whole
+from pengine.local_zone import zone_here
 
 START_S = 60.0
 ANSWER_S = 10.0
 _POLL_S = 0.1
 _USAGE = "console enable [PORT] [--all] [--behind ADDRESS [--at /PATH]]"
 _PATH = re.compile(r"(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+")
+
+
+# `crm console certificate`: what browsers see instead of the certificate that the cluster makes.
+
+
+OWN = "console.pem"
+"""Beside ha.cf, as `console.privileged.certificate` looks for it."""
+_CERTIFICATE_USAGE = "console certificate FILE | --remove"
+_EXPECTED = "expected: the private key without a password, the certificate, and those between it and its CA, as PEM"
+_SOON = "the console shows it within a minute"
+
+
+# `crm console token`: by which programs use the web console.
+
+
+PREFIX = "pk_"
+"""Tells people, and programs that look for secrets in files, what it is."""
+DAYS = 90
+DAYS_MAX = 3650
+_DAY_S = 86_400
+_ID = 8
+"""So many characters of the digest name a token."""
+_TOKEN_USAGE = "console token [USER [--days N] [--look]] | --revoke ID"
+
+
+def token(session: ShellSession, arguments: list[str]) -> None:
+    """List them, make one, or end one."""
+    names, options = names_and_options(arguments, ("--look",), ("--days", "--revoke"), _TOKEN_USAGE)
+    text = users_text()
+    users = read_users(text)
+    if "--revoke" in options and len(arguments) <= 2:
+        digest = _named(users, options["--revoke"])
+        keep_users(session, without_token(text, digest))
+    elif not arguments:
+        _show(session, users)
+    elif len(names) == 1 and "--revoke" not in options:
+        _make(session, text, users, names[0], _days(options.get("--days", str(DAYS))), looks_only="--look" in options)
+    else:
+        raise CommandError(f"usage: {_TOKEN_USAGE}")
+
+
+def _make(session: ShellSession, text: str, users: RemoteUsers, user: str, days: int, *, looks_only: bool) -> None:
+    if user not in users.names():
+        text = f"there is no remote user '{user}'{did_you_mean(user, users.names())}"
+        raise CommandError(text, (f"'crm cluster remote password {user}' makes one",))
+    secret, now = PREFIX + secrets.token_urlsafe(32), int(time.time())
+    made = StoredToken(user, now, now + days * _DAY_S, looks_only)
+    keep_users(session, with_token(text, hashlib.sha256(secret.encode()).hexdigest(), made))
+    session.out(secret)
+    session.info(f"it is shown this once, ends on {_day(made.ends)}, and is sent as 'Authorization: Bearer {PREFIX}…'")
+    if not looks_only:
+        tell_rights(session, user)
+
+
+def _show(session: ShellSession, users: RemoteUsers) -> None:
+    now = time.time()
+    for digest, known in sorted(users.tokens.items(), key=lambda each: (each[1].user, each[1].ends)):
+        rights = "looks only" if known.looks_only else "may do what its user may"
+        ended = known.ends <= now or known.user not in users.names()
+        when = f"{'ended' if ended else 'ends'} {_day(known.ends)}"
+        session.out(f"{digest[:_ID]}  {known.user}: {rights}, made {_day(known.made)}, {when}")
+
+
+def _named(users: RemoteUsers, name: str) -> str:
+    """The digest that an id stands for. Raises CommandError."""
+    found = [digest for digest in users.tokens if digest.startswith(name.lower())]
+    if len(found) != 1:
+        what = "more than one token begins" if found else "no token begins"
+        raise CommandError(f"{what} with '{name}': 'crm console token' lists them")
+    return found[0]
+
+
+def _days(text: str) -> int:
+    if not (text.isascii() and text.isdigit() and len(text) <= 4 and 0 < int(text) <= DAYS_MAX):
+        raise CommandError(f"--days: expected 1 to {DAYS_MAX}, found '{text}'")
+    return int(text)
+
+
+def _day(at: int) -> str:
+    return datetime.fromtimestamp(at, zone_here()).strftime("%Y-%m-%d")
+
+
+# ---
+
+
+def certificate(session: ShellSession, arguments: list[str]) -> None:
+    """Put one in place that can be used, or go back to that of the cluster."""
+    names, options = names_and_options(arguments, ("--remove",), (), _CERTIFICATE_USAGE)
+    place = NodeDirectories.from_environment().config / OWN
+    if len(names) + len(options) != 1:
+        raise CommandError(f"usage: {_CERTIFICATE_USAGE}")
+    if options:
+        if not place.exists():
+            raise CommandError("there is none of your own: browsers see that of the cluster")
+        place.unlink()
+        session.info(f"the cluster makes its own again: {_SOON}")
+        return
+    path = Path(names[0]).expanduser()
+    try:
+        pem = path.read_bytes()
+        found = check_own(pem, os.uname().nodename)
+    except OSError as error:
+        raise CommandError(f"cannot read {path}: {error.strerror}") from None
+    except NotSigned as error:
+        raise CommandError(f"{path} can't be used: {error}", (_EXPECTED,)) from None
+    write_whole(place, pem, 0o600)
+    for warning in found:
+        session.warning(warning)
+    session.info(f"{_SOON}; it is on this node only, and renewing it is up to you")
+
+
+# ---
 
 
 class RunningConsole(msgspec.Struct, frozen=True):
@@ -147,3 +266,28 @@ def _ask(word: str) -> RunningConsole:
 def carry_out(session: ShellSession, name: str, arguments: list[str]) -> None:
     """One of `COMMANDS`."""
     COMMANDS[name](session, arguments)
+
+
+# `crm console enable --all`: the other nodes.
+
+
+ENABLE_S = 120.0
+
+
+def enable_others(session: ShellSession, arguments: Sequence[str]) -> None:
+    """Have the console run on them as here, with the same users and logins. Raises CommandError for who is left out."""
+    others = [node for node in known_nodes(session.backend) if not is_here(node)]
+    if not others:
+        session.info("this is the only node")
+        return
+    # First the users and the key of the sessions: else each node would make its own.
+    failed = copy_to(session, others)
+    ready = [node for node in others if node not in failed]
+    for ran in run_on(ready, ["crm", "console", "enable", *arguments], ENABLE_S):
+        if ran.code:
+            failed.append(ran.node)
+            session.error(f"{ran.node}: {why(ran)}")
+        else:
+            session.out(ran.out)
+    if failed:
+        raise CommandError(f"the console does not run on {', '.join(failed)}; there: crm console enable")

@@ -10,9 +10,7 @@ from cib.errors import CibError
 from crmsh.levels.dry_run import acts_at_once, is_tried, refuse_in_trial, try_out
 from crmsh.levels.finding import EVERYWHERE, begun_keyword, meant_name
 from crmsh.levels.framework import ANSWERS, TRY_OUT, Command, CommandError, Level, Quit, ShellSession, level_below
-from crmsh.levels.other_ways import other_way
 from crmsh.levels.root import LEVEL as ROOT
-from crmsh.levels.skills import refuse_unskilled
 from ipc.on_demand import on_demand
 from manage.ground.errors import LanguageError, did_you_mean
 from manage.ground.failure import NO_TEXT, Failure, in_words, is_about_characters
@@ -248,3 +246,41 @@ def _move(session: ShellSession, target: list[Level]) -> None:
 def leave_all(session: ShellSession) -> None:
     """At the end of the session: leave every level, so that changes are written or asked about."""
     _guarded(session, "quit", lambda: _move(session, session.path[:1]))
+
+
+# Commands that people know from clusters with Corosync, and how the same is done here.
+
+
+OTHER_WAYS = {
+    "corosync": "links and nodes stand in ha.cf: 'crm cluster copy FILE' gives all nodes the same one",
+    "cluster.geo_init": "tickets are granted with 'crm site ticket grant TICKET', by a person or by booth",
+}
+_SAME = {"cluster.geo_join": "cluster.geo_init"}
+
+
+def other_way(name: str) -> str:
+    """What to do instead of `LEVEL.COMMAND`; empty where nothing is known."""
+    name = name.replace("-", "_")
+    return OTHER_WAYS.get(_SAME.get(name, name), "")
+
+
+# The option skill-level: which commands somebody wants to be kept from. It protects from oneself, not from others.
+
+
+_ADMINISTRATORS_LEVELS = frozenset({"configure", "cib", "cibstatus", "template", "site", "maintenance"})
+_ADMINISTRATORS_COMMANDS = {
+    "resource": frozenset({"move", "ban", "clear", "cleanup", "refresh", "param", "meta", "utilization", "secret"}),
+    "sbd": frozenset({"configure", "device", "purge"}),
+    "script": frozenset({"run", "json"}),
+}
+"""What an operator leaves to others: all that changes the configuration for good."""
+
+
+def refuse_unskilled(session: ShellSession, level: str, command: str) -> None:
+    """Raises CommandError where the session's skill level does not cover a command."""
+    if session.preferences.get("skill-level") != "operator":
+        return
+    if level in _ADMINISTRATORS_LEVELS or command in _ADMINISTRATORS_COMMANDS.get(level, ()):
+        raise CommandError(
+            f"{level}.{command}: this needs the skill level administrator ('options skill-level administrator' sets it)"
+        )

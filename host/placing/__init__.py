@@ -9,5 +9,4 @@
 - `stand_ins`: Pacemaker's and Corosync's units, which start and stop our node; `unit_ends` is what they run
 - `package_scripts`: how other packages are kept from stopping or disabling these units
 - `machine`: what an installation needs beside our own files; `system_files` has their text, `pages` the manual
-- `versions`: what an upgrade of the Debian package leaves until nobody uses it
 """

@@ -5,11 +5,12 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
+import msgspec
+
 from lab.console import is_installed
 from lab.demo.interrupts import Interrupts
-from lab.demo.report import as_json, as_text
 from lab.demo.stage import NamespaceStage
-from lab.demo.story import DemoSite, play
+from lab.demo.story import Demo, DemoSite, play, short
 from lab.loopback import LoopbackStage
 from lab.namespaces.lab import available
 from lab.namespaces.node import LabError
@@ -108,3 +109,37 @@ def _logs(stage: DemoSite) -> str:
         except OSError:
             continue
     return text
+
+
+# How the demo is told: for people as text, for programs as one JSON object.
+
+
+def as_text(story: Demo) -> str:
+    """The three moments as crm_mon shows them, then the measured moves."""
+    parts = []
+    for moment in story.moments:
+        parts.append(f"--- {moment.name} " + "-" * (72 - len(moment.name)))
+        parts.append(moment.snapshot.rstrip() + "\n")
+    parts.append(f"{'':16}{'from':>8}{'to':>8}{'outage':>10}{'declared dead':>16}{'address':>10}{'started':>10}")
+    parts += [
+        f"{move.cause:16}{short(move.from_node):>8}{short(move.to):>8}{_ms(move.outage_ms):>10}"
+        f"{_ms(move.declared_dead_ms):>16}{_ms(move.vip_ms):>10}{_ms(move.started_ms):>10}"
+        for move in story.moves
+    ]
+    parts.append("\noutage: as a client saw it that opens a new connection every 20 ms;")
+    parts.append("the other times count from the cause.")
+    return "\n".join(parts) + "\n"
+
+
+def as_json(story: Demo) -> str:
+    """One object: moves and moments."""
+    return msgspec.json.encode(
+        {
+            "moves": story.moves,
+            "moments": [{"name": moment.name, "resources": moment.resources} for moment in story.moments],
+        }
+    ).decode()
+
+
+def _ms(value: int | None) -> str:
+    return "-" if value is None else f"{value} ms"

@@ -1,7 +1,9 @@
 """One emulated machine. After a reset or a reboot it boots again by itself, with what was written to its disk."""
 
+import contextlib
 import itertools
 import re
+import socket
 import subprocess
 import threading
 import uuid
@@ -9,7 +11,6 @@ from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 
-from lab.emulated.hub import Hub
 from lab.emulated.system import QEMU, System
 from lab.namespaces.node import HANGS_S, LabError
 
@@ -30,6 +31,58 @@ _KERNEL_OPTIONS = (
     "console=ttyS0 quiet panic=1 mitigations=off init_on_alloc=0 apparmor=0 audit=0 no_timer_check cryptomgr.notests"
 )
 _LOGIN = "export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin HOME=/root LANG=C.UTF-8; cd"
+
+
+# The network of emulated machines: Ethernet frames as datagrams between unix sockets.
+
+
+_FRAME_MAX = 65536
+_FULL_S = 0.2
+"""A machine that takes no frame for so long loses it."""
+
+
+class Hub:
+    """Passes a frame on to the machine that has its address, or to all others."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self._socket.bind(str(path))
+        self._socket.settimeout(_FULL_S)
+        self._plugged: dict[str, bytes] = {}
+        self._closing = threading.Event()
+        self._thread = threading.Thread(target=self._serve, name="hub", daemon=True)
+        self._thread.start()
+
+    def plug(self, cable: Path, hardware_address: str) -> None:
+        """`cable`: the socket of a machine."""
+        self._plugged[str(cable)] = bytes.fromhex(hardware_address.replace(":", ""))
+
+    def unplug(self, cable: Path) -> None:
+        """Nothing comes from it or reaches it any more."""
+        self._plugged.pop(str(cable), None)
+
+    def close(self) -> None:
+        """End it."""
+        self._closing.set()
+        self._thread.join()
+        self._socket.close()
+
+    def _serve(self) -> None:
+        while not self._closing.is_set():
+            try:
+                frame, sender = self._socket.recvfrom(_FRAME_MAX)
+            except TimeoutError:
+                continue
+            others = dict(self._plugged)
+            if others.pop(sender, None) is None:
+                continue
+            for cable in [cable for cable, address in others.items() if address == frame[:6]] or others:
+                with contextlib.suppress(OSError):  # it is off
+                    self._socket.sendto(frame, cable)
+
+
+# ---
 
 
 class EmulatedMachine:

@@ -3,7 +3,7 @@
 `ipc.agent_classes` lists them, `lrmd.agents` asks them, and `agent_class` is what they have in common.
 
 - ocf: `<OCF_ROOT>/resource.d/<provider>/<type>`, and the agents that are shipped
-- lsb: init scripts, with `lsb_header` for what they say of themselves, and `handover` for those that are units
+- lsb: init scripts, with `handover` for those that are units
 - heartbeat: scripts of Heartbeat version 1
 - systemd: units, through `lrmd.systemd`
 - service: whichever of lsb and systemd has it

@@ -4,31 +4,28 @@ from __future__ import annotations
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY
 from pengine.placement.assigner import Assigner
-from pengine.placement.bundle_assignment import assign_bundle
-from pengine.placement.clone_assignment import assign_clone
-from pengine.placement.colocations import add_colocation
-from pengine.placement.group_assignment import assign_group
-from pengine.placement.instances import sort_by_number
+from pengine.placement.colocation_scores import add_dependent_preferences
+from pengine.placement.colocations import add_colocation, this_with_colocations, with_this_colocations
+from pengine.placement.instances import distribute_instances, sort_by_number, sort_instances
 from pengine.placement.node_choice import find_guests, find_usable_nodes
-from pengine.placement.primitive_assignment import assign_primitive
+from pengine.placement.primitive_assignment import assign_primitive, print_scores_below
+from pengine.placement.promotion import add_promotion_scores, choose_promoted, make_unpromoted
+from pengine.placement.unassignment import assign_nowhere
 from pengine.placement.utilization import sort_resources
+from pengine.run.leaving_instances import Departure
 from pengine.run.ledger import set_score
 from pengine.run.left_out import LeftOut
 from pengine.run.printed_text import ORIGINAL, REMAINING, FreeCapacity, say
-from pengine.run.relations import (
-    Colocation,
-)
-from pengine.run.working import (
-    Cluster,
-    Node,
-    Resource,
-)
+from pengine.run.relations import Colocation
+from pengine.run.working import BundleReplica, Cluster, Node, Resource
+from pengine.status.failcounts import reaches_threshold
 from pengine.vocabulary import (
     ABSENT,
     BUNDLE,
     CLONE,
     GROUP,
     PRIMITIVE,
+    PROMOTED,
 )
 
 _BUNDLE_CONNECTION = 10_000
@@ -172,3 +169,139 @@ def _ban_remote_nodes(cluster: Cluster, resource: Resource, source: str) -> None
     for node in cluster.nodes:
         if node.connection is not None and resource.placement.allowed.scores[node.index] != ABSENT:
             set_score(cluster, resource, node.index, MINUS_INFINITY, source, node.name)
+
+
+# Assigns groups: member by member, the first one deciding where a collocated group goes.
+
+
+def assign_group(
+    cluster: Cluster, assigner: Assigner, group: Resource, prefer: Node | None, stop_if_fail: bool
+) -> Node | None:
+    """Assign all members; return the first node that one of them got (for a collocated group)."""
+    if not group.placement.unassigned:
+        return group.placement.assigned
+    if group.placement.assigning:
+        return None
+    group.placement.assigning = True
+    group.found.orig_role = group.children[0].found.orig_role
+    print_scores_below(cluster, group, "group")
+    first: Node | None = None
+    for member in group.children:
+        node = assigner.assign(member, prefer, stop_if_fail)
+        if first is None:
+            first = node
+    group.placement.next_role = group.children[0].placement.next_role
+    group.placement.assigning = False
+    group.placement.unassigned = False
+    return first if group.settings.collocated else None
+
+
+# Assigns clones: gathers what others would like, distributes the instances, chooses who is promoted.
+
+
+def assign_clone(
+    cluster: Cluster, assigner: Assigner, clone: Resource, prefer: Node | None, stop_if_fail: bool
+) -> None:
+    """Assign all instances of a clone and give them their roles."""
+    if not clone.placement.unassigned or clone.placement.assigning:
+        return
+    departure = cluster.departures.get(clone.id)
+    if departure is not None:
+        _assign_departing(clone, departure)
+        return
+    clone.placement.assigning = True
+    if clone.settings.promotable:
+        add_promotion_scores(cluster, clone)
+    for colocation in this_with_colocations(clone):
+        assigner.assign(colocation.primary, prefer, stop_if_fail)
+    for colocation in with_this_colocations(clone):
+        add_dependent_preferences(cluster, clone, colocation)
+    print_scores_below(cluster, clone, "clone")
+    clone.children = sort_instances(cluster, clone.children)
+    clone.work.changes.count += 1
+    clone.placement.in_order = False
+    distribute_instances(
+        cluster, assigner, clone, clone.children, clone.settings.clone_max, clone.settings.clone_node_max
+    )
+    if clone.settings.promotable:
+        choose_promoted(cluster, clone)
+    clone.placement.unassigned = False
+    clone.placement.assigning = False
+
+
+def _assign_departing(clone: Resource, departure: Departure) -> None:
+    """Let instances go nowhere, as all other nodes have theirs, and those that inherit their role stay."""
+    if clone.settings.promotable:
+        make_unpromoted(clone)
+    for instance in clone.children:
+        node = instance.found.running_on[0] if instance.found.running_on else None
+        if node is None or node.index not in departure.heirs:
+            assign_nowhere(instance)
+            continue
+        # It counts on its node already, as one that is left out.
+        instance.placement.assigned = node
+        instance.placement.next_role = PROMOTED
+        instance.placement.unassigned = False
+        instance.count_change()
+    clone.placement.unassigned = False
+
+
+# Assigns bundles: containers like instances of a clone, then what belongs to each, then what runs inside.
+
+
+def assign_bundle(cluster: Cluster, assigner: Assigner, bundle: Resource) -> None:
+    """Assign all replicas of a bundle; parts that have been assigned already stay as they are.
+
+    It may be asked for again meanwhile by what its containers must be with, and then counts as assigned for that.
+    """
+    bundle.placement.assigning = True
+    print_scores_below(cluster, bundle, "bundle")
+    containers = sort_instances(cluster, bundle.instances())
+    distribute_instances(
+        cluster, assigner, bundle, containers, bundle.settings.clone_max, bundle.settings.clone_node_max
+    )
+    for replica in bundle.replicas:
+        _assign_replica(cluster, assigner, bundle, replica)
+    if bundle.bundled is not None:
+        _confine_clone(cluster, bundle, bundle.bundled)
+        assigner.assign(bundle.bundled, None, False)
+    bundle.placement.assigning = False
+    bundle.placement.unassigned = False
+
+
+def _assign_replica(cluster: Cluster, assigner: Assigner, bundle: Resource, replica: BundleReplica) -> None:
+    if replica.ip is not None:
+        assigner.assign(replica.ip, None, False)
+    host = replica.container.placement.assigned
+    connection = replica.connection
+    if connection is not None:
+        if host is not None and host.is_remote_kind and host.connection is not None:
+            add_colocation(
+                cluster,
+                Colocation("#replica-remote-with-host-remote", connection, host.connection, INFINITY, explicit=False),
+            )
+        assigner.assign(connection, None, False)
+    child, node = replica.child, replica.node
+    if child is None or node is None:
+        return
+    for index, score in enumerate(child.placement.allowed.scores):
+        if score == ABSENT:
+            continue
+        if index != node.index:
+            set_score(cluster, child, index, MINUS_INFINITY, "bundle", bundle.id)
+        elif not reaches_threshold(cluster, child, node):
+            set_score(cluster, child, index, INFINITY, "bundle", bundle.id)
+    clone = child.parent
+    assert clone is not None
+    # What runs inside may, against all sense, have to be with its own bundle: the clone is not begun anew for that.
+    underway = clone.placement.assigning
+    clone.placement.assigning = True
+    assigner.assign(child, node, False)
+    clone.placement.assigning = underway
+
+
+def _confine_clone(cluster: Cluster, bundle: Resource, clone: Resource) -> None:
+    own = {replica.node.index for replica in bundle.replicas if replica.node is not None}
+    for index, score in enumerate(clone.placement.allowed.scores):
+        if score != ABSENT:
+            set_score(cluster, clone, index, 0 if index in own else MINUS_INFINITY, "bundle", bundle.id)

@@ -23,10 +23,10 @@ from pengine.run.working import (
     Node,
     Resource,
 )
-from pengine.transition.guest_fencing import fence_guest
 from pengine.transition.notifications import order_notifications_after_fencing
 from pengine.vocabulary import (
     ABSENT,
+    FIRST_IMPLIES_THEN,
     GUEST_ALLOWED,
     NEEDS_FENCING,
     NEEDS_QUORUM,
@@ -193,3 +193,31 @@ def _order_looks_for_migrant(cluster: Cluster, resource: Resource, fencing: Acti
 def _is_bundled(resource: Resource) -> bool:
     parent = resource.top().parent
     return parent is not None
+
+
+# Fencing of guest nodes: nothing is done to them directly, the recovery of their launcher is it.
+
+
+def fence_guest(cluster: Cluster, node: Node) -> Action:
+    """Ask for the pseudo fencing of a guest, after whatever really stops it."""
+    connection = node.connection
+    assert connection is not None
+    launcher = connection.launcher
+    assert launcher is not None
+    stop = newest_action(launcher, "stop", None)
+    start = newest_action(launcher, "start", None)
+    operation = "off" if start is None else "reboot"
+    fencing = fence_action(cluster, node, operation, False, "guest is unclean")
+    fencing.set(PSEUDO | RUNNABLE)
+    fencing.clear(OPTIONAL)
+    marks = UNRUNNABLE_FIRST_BLOCKS | FIRST_IMPLIES_THEN
+    if stop is not None and stop.flags & PSEUDO and stop.node is not None:
+        host = fence_action(cluster, stop.node, None, False, None)
+        order_actions(host, fencing, marks)
+    elif stop is not None:
+        order_actions(stop, fencing, marks)
+    else:
+        connection_stop = newest_action(connection, "stop", None)
+        if connection_stop is not None:
+            order_actions(connection_stop, fencing, ORDERED)
+    return fencing

@@ -12,8 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from lab.emulated.hub import Hub
-from lab.emulated.machine import NO_SYSTEMD, SLOW_S, EmulatedMachine
+from lab.emulated.machine import NO_SYSTEMD, SLOW_S, EmulatedMachine, Hub
 from lab.emulated.system import provide, unavailable
 from lab.namespaces.lab import PREFIX
 from lab.namespaces.node import LabError

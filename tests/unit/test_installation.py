@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from crmd.serving.local_askers import program_at
+from crmd.serving.listener import program_at
 from host.commands import CARRIED_OUT, COMMANDS
 
 ROOT = Path(__file__).parents[2]

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cib.tree.xpath_cost import DEPTH, PER_ELEMENT_MAX, UNITS_MAX, is_costly, work
-from cib.tree.xpath_words import shape_of
+from cib.tree.xpath_cost import DEPTH, PER_ELEMENT_MAX, UNITS_MAX, is_costly, shape_of, work
 
 LARGE = 1_000_000
 

@@ -24,10 +24,9 @@ from console.privileged.connections import Connections
 from console.privileged.logins import People
 from console.privileged.questions import SocketQuestions
 from console.web.application import application
-from console.web.guard import RequestGuard
+from console.web.guard import LoginQuotas, RequestGuard
 from console.web.login import NodeAuthenticator
 from console.web.peers import Peers
-from console.web.quotas import LoginQuotas
 from console.web.subjects import Subjects
 from crmd.incidents.files import NodeIncidents
 from crmd.incidents.records import Incident

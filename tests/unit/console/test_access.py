@@ -10,7 +10,7 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from console.privileged import rights
+from console.privileged import session_answers
 from tests.unit.console.clusters import WELL
 from tests.unit.console.living import HOST, House, house, user_line
 from tests.unit.console.test_hidden import DOCUMENT
@@ -54,7 +54,7 @@ def test_it_says_who_gets_in_how_and_who_is_in(tmp_path: Path) -> None:
 def test_who_does_not_manage_access_sees_and_ends_only_what_is_his(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(rights, "HOLDS_S", 0)
+    monkeypatch.setattr(session_answers, "HOLDS_S", 0)
 
     async def play() -> None:
         both = limited(READS_ALL).replace("</acls>", '<acl_target id="bob"><role id="r"/></acl_target></acls>')

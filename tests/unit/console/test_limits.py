@@ -15,10 +15,10 @@ import pytest
 from uvicorn import Server
 from uvicorn.server import ServerState
 
-from console.web import connection_limits, listener, quotas
+from console.web import connection_limits, guard, listener
 from console.web.connection_limits import ConnectionLimits
+from console.web.guard import LoginQuotas, TooMuch
 from console.web.listener import let_callers_in
-from console.web.quotas import LoginQuotas, TooMuch
 from console.web.server import HEAD_S, PatientProtocol, configuration
 from manage.certificates import issue_for_browsers, make_ca
 from tests.unit.console.clusters import WELL
@@ -65,12 +65,12 @@ def test_a_login_has_so_many_requests_in_a_second_and_others_are_not_concerned()
             async with counted.one(login, "/"):
                 pass
 
-        for _ in range(quotas.REQUESTS_PER_S):
+        for _ in range(guard.REQUESTS_PER_S):
             await ask("a")
         with pytest.raises(TooMuch):
             await ask("a")
         await ask("b")
-        clock.now += 1 / quotas.REQUESTS_PER_S
+        clock.now += 1 / guard.REQUESTS_PER_S
         await ask("a")
         with pytest.raises(TooMuch):
             await ask("a")
@@ -79,7 +79,7 @@ def test_a_login_has_so_many_requests_in_a_second_and_others_are_not_concerned()
 
 
 def test_previews_wait_for_their_turn_and_not_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(quotas, "PATIENCE_S", 0.01)
+    monkeypatch.setattr(guard, "PATIENCE_S", 0.01)
 
     async def play() -> None:
         counted, done = LoginQuotas(), asyncio.Event()
@@ -88,7 +88,7 @@ def test_previews_wait_for_their_turn_and_not_for_ever(monkeypatch: pytest.Monke
             async with counted.one(login, "/api/v1/previews"):
                 await done.wait()
 
-        begun = [asyncio.create_task(preview(str(number))) for number in range(quotas.PREVIEWS_MAX)]
+        begun = [asyncio.create_task(preview(str(number))) for number in range(guard.PREVIEWS_MAX)]
         await asyncio.sleep(0)
         for login in ("0", "another"):
             with pytest.raises(TooMuch):

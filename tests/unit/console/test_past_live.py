@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from console.actions import record
 from console.actions.jobs import DONE, FAILED, Job
 from console.actions.orders import Order
-from console.privileged import rights
+from console.privileged import session_answers
 from ipc.note import Note, render
 from tests.unit.console.clusters import SECRET, WELL
 from tests.unit.console.living import house, user_line
@@ -30,7 +30,7 @@ def _zone(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_what_an_access_list_hides_is_in_no_page_of_the_past(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(rights, "HOLDS_S", 0)
+    monkeypatch.setattr(session_answers, "HOLDS_S", 0)
     written = time.strftime("%Y-%m-%d %H:%M:%S")
     (tmp_path / "ha-log").write_text(f"{written} n1 x[1] error: only for some\n")
     (tmp_path / "cib").mkdir()

@@ -12,7 +12,7 @@ from pathlib import Path
 import httpx2
 import msgspec
 
-from console.privileged.local import Console
+from console.privileged.process import Console
 from ipc.directories import NodeDirectories
 from ipc.module_command import module_command
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from console.privileged import rights
+from console.privileged import session_answers
 from console.privileged.messages import LoggedIn
 from console.privileged.root_files import NoSuchFile, RootFiles
 from ipc import exit_codes
@@ -90,7 +90,7 @@ async def log_as_read_by(user: str, here: House) -> bytes:
 
 
 def test_who_may_read_the_whole_cib_reads_the_log(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(rights, "HOLDS_S", 0)
+    monkeypatch.setattr(session_answers, "HOLDS_S", 0)
     (tmp_path / "ha-log").write_text("what happened")
 
     async def play() -> None:
@@ -116,11 +116,11 @@ def test_who_may_read_the_whole_cib_reads_the_log(tmp_path: Path, monkeypatch: p
 def test_without_the_cluster_the_documents_on_disk_say_who_may(tmp_path: Path) -> None:
     places = NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path)
     places.cib.mkdir()
-    with pytest.raises(rights.Unknown):
-        rights.ReadRights(places).reads_all("alice")
+    with pytest.raises(session_answers.Unknown):
+        session_answers.ReadRights(places).reads_all("alice")
     for document, reads in ((WELL, True), (limited(READS_ALL), True), (limited(HIDES), False)):
         (places.cib / "cib.xml").write_text(document)
-        assert rights.ReadRights(places).reads_all("alice") is reads
+        assert session_answers.ReadRights(places).reads_all("alice") is reads
     (places.cib / "cib.xml").write_text("<nonsense")
-    with pytest.raises(rights.Unknown):
-        rights.ReadRights(places).reads_all("alice")
+    with pytest.raises(session_answers.Unknown):
+        session_answers.ReadRights(places).reads_all("alice")

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from console.web import answer_cache
-from console.web.answer_cache import AnswerCache
+from console.web import cluster_history
+from console.web.cluster_history import AnswerCache
 
 
 def test_what_took_long_rests_in_proportion_and_all_else_is_new_each_time() -> None:
@@ -17,8 +17,8 @@ def test_what_took_long_rests_in_proportion_and_all_else_is_new_each_time() -> N
     rests = AnswerCache(lambda: now[0], lambda: busy[0])
     assert [rests.of("quick", lambda: find_out(0.01)) for _ in "123"] == [1, 2, 3]
     assert [rests.of("slow", lambda: find_out(0.5)) for _ in "123"] == [4, 4, 4]
-    now[0] += 0.5 * answer_cache.RESTS
+    now[0] += 0.5 * cluster_history.RESTS
     assert rests.of("slow", lambda: find_out(0.5)) == 5
-    for name in range(answer_cache.KEPT_MAX):
+    for name in range(cluster_history.KEPT_MAX):
         rests.of(name, lambda: find_out(0.5))
     assert rests.of("slow", lambda: find_out(0.5)) == count[0]

@@ -15,7 +15,7 @@ from console.actions.kinds import needs_cluster
 from console.actions.of_access import KINDS
 from console.actions.orders import Order
 from console.answers.offered import OPERATING
-from console.answers.permitted import TrialAs, deeds
+from console.answers.who import TrialAs, deeds
 from manage.actions.access_roles import role_of
 from manage.ground.failure import Failure
 from tests.unit.console.clusters import WELL

@@ -33,7 +33,7 @@ from crmd.messages import (
     WaitIdle,
 )
 from crmd.serving.api import MAX_OUTSTANDING, ClientApi
-from crmd.serving.local_askers import program_at, program_of
+from crmd.serving.listener import program_at, program_of
 from crmd.serving.subscription import BEHIND_BYTES_MAX
 from crmd.wire import decode_reply, encode
 from ipc import unix

@@ -12,7 +12,7 @@ from crmd.incidents.chronicle import Chronicle, UnfinishedIncidents
 from crmd.incidents.facts import Came, Fenced, NodeLost, Occasion, OperationEnded, of_result
 from crmd.incidents.files import IncidentFiles
 from crmd.incidents.records import SILENT, Incident, Outage, Step, merged
-from lab.soak.bounds import compare
+from lab.soak.soak import compare
 from manage.history.incidents import Incidents, availability, bounds_in_words, story
 from pengine.explain.service_values import Service, ServicePart
 from pengine.wire import Result

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from crmsh.levels.console_nodes import enable_others
+from crmsh.levels.console_service import enable_others
 from crmsh.levels.framework import CommandError, ShellSession
 from manage.backend import FileBackend
 from manage.certificates import issue_for_browsers, make_ca

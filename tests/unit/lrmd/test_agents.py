@@ -11,7 +11,7 @@ from lrmd.agent_environment import base_environment, device_input, exit_reason, 
 from lrmd.agents import AgentFinder, SecretMissing
 from lrmd.class_codes import to_ocf
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
-from lrmd.classes.lsb_header import metadata, read_header
+from lrmd.classes.lsb import metadata, read_header
 from lrmd.commands import provide_commands
 from lrmd.messages import AgentName, OcfExit, Operation, OperationStatus
 from stonith.metadata import parse_metadata
