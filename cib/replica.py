@@ -1,7 +1,14 @@
 """The core of replication: one node's copy of the CIB.
 
-The DC is the only one that puts writes into an order; every other replica forwards its clients' writes to it and
-follows its patches. See docs/design/cib.md for the protocol and why it keeps its promises.
+The rules (docs/design/cib.md has the protocol, and why an acknowledged change survives):
+
+- The DC alone puts writes into an order. Every other replica forwards its clients' writes to it, again to each new DC
+  until it is answered, and follows its patches.
+- A member takes a patch only from the DC and the term that its controller named, and only once the digest of its whole
+  document has matched that DC's.
+- A change of the configuration is answered when enough nodes have it on disk under the DC's term; status at once.
+- Every replica knows which writes its document contains, so none is carried out twice.
+- A document that loses against another is kept aside, never dropped.
 """
 
 from __future__ import annotations

@@ -1,6 +1,14 @@
 """View agreement: which view this node wants, which proposals it agrees with, and the view that it is in.
 
-The rules and their safety argument are in docs/design/nodes-and-views.md.
+The rules (docs/design/nodes-and-views.md says why they are safe):
+
+- Two lives are connected when each says that it hears the other. A view is a clique of these (`clique`).
+- A node wants another view when a member is lost, leaves, went elsewhere, did not install the view within deadtime, or
+  does not hear another member; or when a larger clique contains the whole view. Nothing else counts.
+- The first of the clique proposes, with a number above all that it heard of. All members must vote (`agreement`).
+- A member votes if the number is above all that it voted for, it hears every member, the proposal is right about the
+  view that it comes from, and no other round is open.
+- When a member is missing and nothing is agreed on within deadtime, a node leaves its view.
 """
 
 import msgspec

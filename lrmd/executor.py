@@ -1,4 +1,14 @@
-"""The executor's core: one operation at a time in a resource, many resources at once, nothing lost, nothing stale."""
+"""The executor's core: one operation at a time in a resource, many resources at once, nothing lost, nothing stale.
+
+The rules (docs/design/executor.md says why they are enough):
+
+- Orders are taken from the newest DC alone, whose stamp is on disk first. Without a DC only stops and cancels are.
+- An operation is noted before its agent runs, and its result is saved before it is reported: a successor finds one of
+  the two.
+- A result is repeated to each controller until one acknowledges it.
+- A resource is stopped and probed with the agent and the parameters that it runs with.
+- When the messaging layer dies, everything that may be active is stopped, in reverse order of start.
+"""
 
 from typing import assert_never
 

@@ -1,4 +1,12 @@
-"""The stages of a run, in order: from what the document says to a transition graph."""
+"""The stages of a run, in order: from what the document says to a transition graph.
+
+The rules (docs/design/deciding.md):
+
+- A decision follows from the document and the time alone. No run changes the state that was read.
+- Scores and graph are Pacemaker's, but where a live migration could end in two places.
+- Every change of a score goes through the ledger, so that each decision can be explained.
+- A stage writes its own values of a resource, and reads those of the stages before it.
+"""
 
 from __future__ import annotations
 

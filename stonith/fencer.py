@@ -1,4 +1,12 @@
-"""The fencer: carries out requests to fence a node, and reports success only when a device or a person said so."""
+"""The fencer: carries out requests to fence a node, and reports success only when a device or a person said so.
+
+The rules (docs/design/fencing.md has the rest):
+
+- A request is a job: one target, one action. Equal requests join it, and each is answered once.
+- It tries the levels that mean the target, else single devices that reach it, and then asks the other members in turn.
+- No node runs an agent against itself, and a request that was forwarded is never forwarded again.
+- Where a node resets itself by its watchdog, the time that it promised stands for a device's word.
+"""
 
 from typing import assert_never
 

@@ -100,7 +100,7 @@ class Holding:
     ) -> None:
         """Let history and ledger follow the document, into which these writes went.
 
-        `digest` names a new configuration version; empty: there is none. `forced`: see `HistoryEntry`.
+        `digest` names a new configuration version; empty: there is none. `forced`: see `ChainEntry`.
         """
         version = self.document.version
         if digest:
