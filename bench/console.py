@@ -99,11 +99,11 @@ class Cluster:
 
     @property
     def contact(self) -> Contact:
-        """See `Origin`."""
+        """See `ClusterOrigin`."""
         return Contact("node1", NOW, is_lost=False, state=f"x-{self._changes}", news=self._news.latest(NOW))
 
     def read(self, known: Reading | None) -> Reading:
-        """See `Origin`."""
+        """See `ClusterOrigin`."""
         if known is not None and known.name == str(self._changes):
             return known
         followed, live = self._followed, LiveParts([], [])

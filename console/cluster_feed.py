@@ -82,7 +82,7 @@ class Connector(Protocol):
 
 
 class ClusterFeed:
-    """Keeps up with a cluster for as long as `run` does. It is an `Origin`, which the engine reads."""
+    """Keeps up with a cluster for as long as `run` does. It is a `ClusterOrigin`, which the engine reads."""
 
     backend = None
     """Each order gets a connection of its own, which acts for whoever gave it."""
@@ -125,7 +125,7 @@ class ClusterFeed:
 
     @property
     def contact(self) -> Contact:
-        """See `Origin`."""
+        """See `ClusterOrigin`."""
         is_lost = self._connection is None or time.time() - self._seen > LOST_S
         node = self._state.node if self._state is not None else self._node
         trouble, news = self._trouble if is_lost else "", self.news.latest(int(time.time()))
@@ -335,7 +335,7 @@ class ClusterFeed:
             self._changes.notify_all()
 
     def read(self, known: Reading | None) -> Reading:
-        """See `Origin`; by the engine."""
+        """See `ClusterOrigin`; by the engine."""
         number, sent = self.number, self._sent
         self._loop.call_soon_threadsafe(self._looked.set)
         if sent.too_large:

@@ -93,7 +93,7 @@ class Contact(Struct, frozen=True):
 
 
 @contextmanager
-def opened(path: Path, name: str) -> Iterator[Rereadable]:
+def opened(path: Path, name: str) -> Iterator[ClusterOrigin]:
     """What a path leads to: a report, packed or as a directory, or a document. Raises Failure."""
     if not path.is_dir() and not (path.is_file() and tarfile.is_tarfile(path)):
         yield FileOrigin(path, name)
@@ -105,7 +105,7 @@ def opened(path: Path, name: str) -> Iterator[Rereadable]:
         source.give_up()
 
 
-class Rereadable(Protocol):
+class ClusterOrigin(Protocol):
     """What can be read again."""
 
     @property
@@ -131,7 +131,7 @@ class FileOrigin:
         self._stamp: tuple[int, int, int] | None = None
 
     def read(self, known: Reading | None) -> Reading:
-        """See `Rereadable`."""
+        """See `ClusterOrigin`."""
         try:
             found = self._path.stat()
         except OSError as error:
@@ -153,7 +153,7 @@ class ReportOrigin:
         self._source = source
 
     def read(self, known: Reading | None) -> Reading:
-        """See `Rereadable`. A report does not change."""
+        """See `ClusterOrigin`. A report does not change."""
         if known is not None:
             return known
         found = [reading for node in self._source.nodes if (reading := self._of_node(node)) is not None]

@@ -12,7 +12,7 @@ from cib.catalogue.runners import is_of_pacekeeper
 from cib.document import Document
 from cib.errors import CibError
 from cib.values.reports import Report
-from console.origin import Contact, Reading, Rereadable
+from console.origin import ClusterOrigin, Contact, Reading
 from ipc import exit_codes
 from manage.actions.moving import leftovers
 from manage.backend import Backend
@@ -238,7 +238,7 @@ class Watcher:
     """Keeps the picture of the newest reading."""
 
     def __init__(
-        self, origin: Rereadable, outline: Callable[[Reading | None], Reading | None] = lambda _: None
+        self, origin: ClusterOrigin, outline: Callable[[Reading | None], Reading | None] = lambda _: None
     ) -> None:
         """`outline`: reads as the origin does, but less; it returns None where that would save nothing."""
         self._origin, self._outline = origin, outline
@@ -247,7 +247,7 @@ class Watcher:
 
     @property
     def backend(self) -> Backend | None:
-        """See `Rereadable`."""
+        """See `ClusterOrigin`."""
         return self._origin.backend
 
     def overview(self) -> Picture:

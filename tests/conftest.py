@@ -45,7 +45,8 @@ SLOW = (
     "unit/crmsh/test_shell_completion.py", "unit/crmsh/test_warm.py", "unit/crmsh/test_warm_tools.py",
     "unit/heartbeat/test_command.py", "unit/heartbeat/test_daemon.py", "unit/heartbeat/test_membership.py",
     "unit/heartbeat/test_two_nodes.py", "unit/lrmd/test_daemon.py", "unit/lrmd/test_random_lives.py",
-    "unit/options/test_effects.py", "unit/pengine/test_growth.py", "unit/test_installation.py", "wire",
+    "unit/options/test_effects.py", "unit/pengine/test_growth.py", "unit/test_installation.py",
+    "unit/test_no_circles.py", "wire",
 )  # fmt: skip
 """What starts many processes, tries many inputs or plays whole clusters: `./run test --quick` leaves it out."""
 

@@ -89,7 +89,7 @@ class Undoing:
         return sum(len(found.before) + len(found.after) for found, _ in self._known.values())
 
     def kind(self, order: Order, user: str) -> OrderKind:
-        """See `Desk`. Raises Failure where the user has not looked at that version lately."""
+        """See `OrderQueue`. Raises Failure where the user has not looked at that version lately."""
         known = self._known.get((user, order.name))
         if known is None:
             text = f"version '{order.name}' has to be looked at first: it is at /history/versions/{order.name}"

@@ -49,7 +49,7 @@ class NodeAuthenticator:
         self._farewells = Logouts(privileged)
 
     async def let_in(self, request: Request) -> RequestContext | Response:
-        """See `Entrance`."""
+        """See `Authenticator`."""
         path, token = path_of(request), cookie_of(request, COOKIE)
         if (path.startswith(ENTER) or path == LOGIN) and _comes_without_tls(request):
             return problem(path, 403, "Nobody can log in without HTTPS", _WITHOUT_TLS)

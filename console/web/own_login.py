@@ -38,7 +38,7 @@ class OwnAuthenticator:
         self._renew()
 
     async def let_in(self, request: Request) -> RequestContext | Response:
-        """See `Entrance`."""
+        """See `Authenticator`."""
         path = path_of(request)
         if path.startswith(ENTER) and request.method == "GET":
             cookie = self._enter(path.removeprefix(ENTER))

@@ -11,7 +11,7 @@ _COLOURS = {"ERROR": "31;1", "WARNING": "33;1", "INFO": "32;1"}
 
 
 def has_colours(stream: TextIO, display: str = "") -> bool:
-    """Whether what is written there is coloured. `display`: see `Session`."""
+    """Whether what is written there is coloured. `display`: see `ShellSession`."""
     if display in ("plain", "uppercase") or (os.environ.get("NO_COLOR") and display != "color-always"):
         return False
     return display == "color-always" or (stream.isatty() and os.environ.get("TERM") != "dumb")

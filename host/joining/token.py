@@ -31,7 +31,7 @@ class JoinToken(Struct, frozen=True):
 
     def __repr__(self) -> str:
         """Without the secret: it may be shown in an error."""
-        return f"Token({self.fingerprint.hex()})"
+        return f"JoinToken({self.fingerprint.hex()})"
 
     @property
     def text(self) -> str:

@@ -14,6 +14,11 @@ PACKAGES = "bench|cib|console|crmd|crmsh|heartbeat|host|ipc|lab|lrmd|manage|ocf|
 LINK = re.compile(r"\]\(([^)\s#]*)(?:#([^)\s]+))?\)")
 FILE = re.compile(rf"(?<![\w./-])((?:{PACKAGES})/[\w./-]*\.(?:py|rng|c|txt|service))\b")
 MODULE = re.compile(rf"`((?:{PACKAGES})(?:\.\w+)+)`")
+BARE_FILE = re.compile(r"`([\w/]+\.py)`")
+SOURCES = [
+    f"/{path.relative_to(ROOT)}" for name in (*PACKAGES.split("|"), "docs") for path in (ROOT / name).rglob("*.py")
+]
+SOURCES += [f"/{path.name}" for path in ROOT.glob("*.py")]
 OF_A_NODE = ("xml", "history", "journal", "moved", "socket", "lock", "input", "service")
 """How the names of files and events end that a running node has."""
 
@@ -50,5 +55,6 @@ def test_whatever_a_page_names_is_there(page: Path) -> None:
     text = page.read_text()
     assert list(dead_links(page)) == []
     assert [name for name in FILE.findall(text) if not (ROOT / name).exists()] == []
+    assert [name for name in BARE_FILE.findall(text) if not any(each.endswith(f"/{name}") for each in SOURCES)] == []
     modules = [name for name in MODULE.findall(text) if not name.endswith(OF_A_NODE)]
     assert [name for name in modules if not is_there(name)] == []

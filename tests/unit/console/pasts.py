@@ -76,7 +76,7 @@ class Node(TestClient):
         super().__init__(self.guarded, f"http://{HOST}")
 
     async def let_in(self, request: Request) -> RequestContext | Response:
-        """See `Entrance`."""
+        """See `Authenticator`."""
         return self._visitor
 
     async def _connect(self) -> Backend:

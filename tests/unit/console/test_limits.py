@@ -140,11 +140,11 @@ async def at_the_port(tmp_path: Path) -> AsyncIterator[tuple[House, int, ssl.SSL
     (tmp_path / "server.pem").write_bytes(issue_for_browsers(ca, key, ["localhost"]))
     context = ssl.create_default_context(cadata=ca.decode())
     async with house(tmp_path, WELL, ALICE) as here:
-        with socket.create_server(("127.0.0.1", 0)) as listener:
+        with socket.create_server(("127.0.0.1", 0)) as port:
             server = Server(configuration(here.guard, certificate=str(tmp_path / "server.pem")))
             serving = asyncio.create_task(server.serve([]))
-            taking = asyncio.create_task(let_callers_in(listener, server, ConnectionLimits()))
-            yield here, listener.getsockname()[1], context
+            taking = asyncio.create_task(let_callers_in(port, server, ConnectionLimits()))
+            yield here, port.getsockname()[1], context
             taking.cancel()
             server.should_exit = True
             await serving

@@ -11,7 +11,7 @@ import pytest
 from starlette.testclient import TestClient
 
 from console.engine import Engine
-from console.origin import Rereadable, opened
+from console.origin import ClusterOrigin, opened
 from console.picture import Watcher
 from console.web.application import application
 from console.web.guard import RequestGuard
@@ -63,7 +63,7 @@ TOLD = [
 ]
 
 
-def let_in(origin: Rereadable) -> TestClient:
+def let_in(origin: ClusterOrigin) -> TestClient:
     """The console of a file or report, as `crm console` serves it."""
     words_of_terminal: list[str] = []
     entrance = OwnAuthenticator(Watcher(origin), "pk", words_of_terminal.append)

@@ -207,7 +207,7 @@ def test_secrets_come_as_pacemaker_reads_them_and_go_back_signed(tmp_path, monke
     assert (tmp_path / "theirs/db/password.sign").read_text() == "900150983cd24fb0d6963f7d28e17f72\n"
     assert (tmp_path / "theirs/db/password").stat().st_mode & 0o077 == 0
     (tmp_path / "theirs/db/password").write_text(" a b \nmore\n")
-    changing.Entrance(directories).put(stashed.our_files(stashed.of_pacemaker()))
+    changing.JoinFiles(directories).put(stashed.our_files(stashed.of_pacemaker()))
     assert read_secret(directories, "db", "password") == " a b"
     assert stashed.of_ours(directories) == {"db/password": b" a b"}
     assert len(list(stashed.against_going_back({"a/b": b"two\nlines", "a/c": b"blank ", "a/d": b"well"}))) == 2

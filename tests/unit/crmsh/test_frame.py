@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import ast
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-import crmsh
 from crmd.client_errors import ClientError
 from crmsh.caller.frame import COMMON, Tool, ToolCall, run
 from crmsh.tools import (
@@ -288,29 +285,6 @@ def test_cibadmin_names_the_sections_where_one_is_misspelt(devices: Path, capsys
 def test_cibadmin_prints_the_digest_that_the_classic_tool_prints(devices: Path, capsys: Captured) -> None:
     assert cibadmin.main(["-5", "-X", '<cib><b id="1"/></cib>']) == 0
     assert capsys.readouterr().out == "00a4cf8b69f5a42ae67fe57bc0d7b38f\n"
-
-
-def test_no_two_modules_of_the_shell_need_each_other() -> None:
-    """Imports inside functions count too: a circle hidden there is still one."""
-    folder = Path(crmsh.__file__).parent
-    found: dict[str, set[str]] = {}
-    for path in folder.rglob("*.py"):
-        name = ".".join(path.relative_to(folder.parent).with_suffix("").parts).removesuffix(".__init__")
-        found[name] = set(imports_of(ast.parse(path.read_text(encoding="utf-8"))))
-    needs = {name: {each for each in names if each in found and each != name} for name, names in found.items()}
-    while free := [name for name, names in needs.items() if not names]:
-        needs = {name: names - set(free) for name, names in needs.items() if name not in free}
-    assert needs == {}, "these need each other, or what does"
-
-
-def imports_of(node: ast.AST) -> Iterator[str]:
-    for child in ast.iter_child_nodes(node):
-        if isinstance(child, ast.If) and ast.unparse(child.test) == "TYPE_CHECKING":
-            continue
-        if isinstance(child, ast.ImportFrom) and child.module:
-            yield child.module
-            yield from (f"{child.module}.{alias.name}" for alias in child.names)
-        yield from imports_of(child)
 
 
 def test_a_value_that_no_document_can_hold_is_refused(

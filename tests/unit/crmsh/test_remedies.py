@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import re
-from pathlib import Path
 
-import crmsh
 from crmsh.levels.framework import Level, level_below
 from crmsh.levels.root import LEVEL
 from host.commands import COMMANDS
+from tests.run import ROOT
 
 IN_CODE = re.compile(r'\b[Rr]emedy\(\s*"([^"]+)"')
 """Some have words alone."""
@@ -17,7 +16,8 @@ IN_WORDS = re.compile(r'"[^"]*\[((?:crm|stonith_admin)[^|\]]*)[|\]]')
 
 def actions() -> set[str]:
     """Every one that the library can advise."""
-    text = "".join(path.read_text(encoding="utf-8") for path in Path(crmsh.__file__).parent.rglob("*.py"))
+    paths = (path for package in ("manage", "host", "crmsh") for path in (ROOT / package).rglob("*.py"))
+    text = "".join(path.read_text(encoding="utf-8") for path in paths)
     return {*IN_CODE.findall(text), *IN_WORDS.findall(text)}
 
 

@@ -447,7 +447,7 @@ def test_a_result_is_saved_before_it_is_reported_and_the_note_goes_last() -> Non
     node = Node.ready()
     node.order(operation("vip", "start"))
     names = [type(effect).__name__ for effect in node.end("vip")]
-    assert names.index("SaveResource") < names.index("Report") < names.index("ClearNote")
+    assert names.index("SaveResource") < names.index("ReportResult") < names.index("ClearNote")
 
 
 def test_the_reason_of_a_failure_is_what_the_agent_said_last_where_it_gave_none() -> None:

@@ -143,8 +143,10 @@ def test_a_node_that_leaves_stops_what_is_left_and_ends() -> None:
     node.end("fs")
     assert node.supervisor()[-1].message == ExecutorState(empty=True, settled=False)
     assert exits(node) == [EndExecutor(0, "the node leaves")]
-    order = [type(effect).__name__ for effect in node.effects if type(effect).__name__ in ("ToSupervisor", "Exit")]
-    assert order[-2:] == ["ToSupervisor", "Exit"]
+    order = [
+        type(effect).__name__ for effect in node.effects if type(effect).__name__ in ("ToSupervisor", "EndExecutor")
+    ]
+    assert order[-2:] == ["ToSupervisor", "EndExecutor"]
 
 
 def test_a_node_that_runs_nothing_ends_at_once() -> None:

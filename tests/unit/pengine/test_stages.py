@@ -31,7 +31,7 @@ EXCEPTIONS = {
     "status.operation_result": {ROLE},
     "status.resource_state": {ROLE},
     "status.section": {ROLE},
-    "placement.group_assignment": {"found.orig_role"},
+    "placement.assignment": {"found.orig_role"},
     "placement.locations": {"found.lock_node", "found.lock_time"},
     "placement.promotion": {"found.orig_role"},
     "placement.tickets": {"found.blocked"},

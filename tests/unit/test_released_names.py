@@ -1,0 +1,43 @@
+"""The modules that a release's contracts name have all that they offered then."""
+
+import ast
+import re
+import subprocess
+from importlib import import_module
+
+import pytest
+
+from tests.lab.released import ROOT
+
+CONTRACTS = {"729425f": "docs/design/0001-contracts.md", "42f28545": "docs/design/contracts.md"}
+NEWEST = "42f28545"
+OF_VALUES = ("messages", "packets", "wire", "graph", "supervision", "agent")
+ALSO = ("ocf.agent", "lab.namespaces.lab.Lab")
+
+
+def released(commit, path):
+    done = subprocess.run(["git", "show", f"{commit}:{path}"], cwd=ROOT, capture_output=True, text=True, check=False)
+    return None if done.returncode else done.stdout
+
+
+def offered(commit, page):
+    """Module and name: what the page names, and all classes of the newest one's modules of values."""
+    for dotted in sorted({*re.findall(r"`(?:python -m )?([a-z]+(?:\.\w+)+)", page), *ALSO}):
+        module, _, name = dotted.rpartition(".")
+        if (text := released(commit, f"{dotted.replace('.', '/')}.py")) is not None:
+            yield dotted, "__name__"
+            whole = commit == NEWEST and dotted.endswith(OF_VALUES)
+            classes = (each.name for each in ast.parse(text).body if whole and isinstance(each, ast.ClassDef))
+            yield from ((dotted, each) for each in classes if not each.startswith("_"))
+        elif re.search(rf"^(class|def) {name}\b", released(commit, f"{module.replace('.', '/')}.py") or "", re.M):
+            yield module, name
+
+
+@pytest.mark.parametrize("commit", CONTRACTS)
+def test_all_that_a_release_named_is_there(commit):
+    page = released(commit, CONTRACTS[commit])
+    if page is None:
+        pytest.skip("the released version is not in the history")
+    names = list(offered(commit, page))
+    assert ("cib.document", "Document") in names
+    assert [f"{module}.{name}" for module, name in names if not hasattr(import_module(module), name)] == []
