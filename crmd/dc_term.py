@@ -381,7 +381,7 @@ class DcTerm:
             dc.execution.fence_again(transition, action, now)
         elif kind == FENCED_HERE_TIMER:
             request, life = timer.about
-            dc.execution.fencings.head_start_over(request, life, now)
+            dc.execution.fencings.had_time_to_reboot(request, life, now)
         else:
             # After these the DC goes on by itself.
             assert kind in (HOLD_TIMER, BURST_TIMER, PATIENCE_TIMER), f"unknown timer {timer.name}"

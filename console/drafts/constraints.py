@@ -6,9 +6,9 @@ from collections.abc import Mapping
 
 from cib.catalogue.setting import Setting
 from console.drafts.fields import Field, FieldGroup, field_of
+from manage.language.constraint_items import KINDS
 from manage.language.objects import Colocation, ConfigurationObject, Location, Order
 from manage.language.parse import parse_line
-from manage.language.resource_sets import KINDS
 from manage.language.translation import write
 from manage.language.words import quote
 

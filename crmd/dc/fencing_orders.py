@@ -24,9 +24,9 @@ FENCE_RETRY_TIMER = Timer(Whose.DC, "fence")
 """For the pause after a failed attempt: about the number of the transition and the action's id."""
 
 FENCED_HERE_TIMER = Timer(Whose.DC, "fenced-here")
-"""For HEAD_START_MS: about the request's number and the life that is said to be over."""
+"""For OWN_REBOOT_MS: about the request's number and the life that is said to be over."""
 
-HEAD_START_MS = 100
+OWN_REBOOT_MS = 100
 """What a member is given that was fenced and still took orders. If it was not reset (the device is wrong, or cuts off
 disks alone), it hears of it meanwhile and reboots, before others start what it runs."""
 
@@ -169,11 +169,11 @@ class FencingOrders:
             del self._requests[identity]
             self._unfenced(entry, now)
         elif self._joined(entry.target):
-            self._outbox.timer(FENCED_HERE_TIMER.of(identity, life), now + HEAD_START_MS)
+            self._outbox.timer(FENCED_HERE_TIMER.of(identity, life), now + OWN_REBOOT_MS)
         else:
             self._over(identity, life, now)
 
-    def head_start_over(self, identity: int, life: int, now: Milliseconds) -> None:
+    def had_time_to_reboot(self, identity: int, life: int, now: Milliseconds) -> None:
         """FENCED_HERE_TIMER fired."""
         if identity in self._requests:
             self._over(identity, life, now)

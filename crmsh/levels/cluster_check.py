@@ -10,8 +10,8 @@ from ipaddress import IPv4Address
 from crmd.client import ClientError
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.file_changes import NodeNow
-from host.joining.comparison import about_resolving
-from host.joining.compatibility import Aspect, compare, refused_nodes
+from host.health.members_alike import Aspect, compare, refused_nodes
+from host.joining.join_checks import about_resolving
 from host.joining.machine import addresses_of, interfaces, other_software
 from host.joining.messages import Finding
 from host.joining.whole_packets import AddressPair, about_packets

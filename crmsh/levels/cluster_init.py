@@ -23,8 +23,8 @@ from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.person import has_person, refuse_file, with_answers
 from host.joining import new_cluster
 from host.joining.beginning import begin
-from host.joining.comparison import about_name
 from host.joining.inviting import VALID_MIN
+from host.joining.join_checks import about_name
 from host.joining.machine import interfaces, other_software
 from host.joining.messages import Interface
 from host.joining.node_files import JoinFiles

@@ -19,7 +19,7 @@ from crmsh.levels.framework import YES, CommandError, ShellSession
 from crmsh.levels.person import has_person
 from heartbeat.file_changes import RemoveNode
 from heartbeat.ha_cf_nodes import without_node
-from host.joining.compatibility import unclaimed
+from host.health.members_alike import unclaimed
 from host.joining.machine import addresses_of
 from host.joining.node_removal import REMOVED
 from ipc import exit_codes

@@ -15,8 +15,8 @@ from crmsh.shell.candidates import REQUIRED, source
 from manage.agents.metadata import AgentMetadata, read_metadata
 from manage.configuration.sections import CONTAINERS
 from manage.language.agents import find_agent
+from manage.language.constraint_items import ACTIONS, ROLES
 from manage.language.parse import expectation
-from manage.language.resource_sets import ACTIONS, ROLES
 from manage.language.terminals import literals
 from manage.language.words import Word
 

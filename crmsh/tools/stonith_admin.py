@@ -19,7 +19,7 @@ from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from manage.ground.options import OPTIONAL, REQUIRED, Option, UsageError, named_values
 from manage.status.blocks import when
-from manage.status.event_text import fencing_line
+from manage.status.fencing_text import fencing_line
 from manage.status.live_parts import fencing_views
 from manage.status.model import FencingView
 from stonith.device import Device

@@ -6,8 +6,8 @@ import time
 from collections.abc import Iterator
 
 from crmd.client import ClientError, names_server
+from host.health.members_alike import compare, refused_nodes
 from host.health.surroundings import about_surroundings
-from host.joining.compatibility import compare, refused_nodes
 from host.joining.machine import addresses_of
 from manage.actions.editing import read_copy
 from manage.actions.fencing_test import last_test

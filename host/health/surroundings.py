@@ -18,7 +18,7 @@ import msgspec
 
 from cib.document import Document
 from crmd.client import Client, ClientError
-from host.joining.comparison import about_resolving
+from host.joining.join_checks import about_resolving
 from ipc import exit_codes
 from lrmd.messages import Operation
 from manage.actions.other_nodes import AT_ONCE

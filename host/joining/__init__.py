@@ -4,7 +4,7 @@
 - `messages`: all that the two sides say
 - `invitation`: the core of the inviting side: who may come in, for how long, and what becomes of it
 - `paths`: the core of the test whether datagrams get through between two machines
-- `comparison`: what must be right between two machines, as findings with their remedies
+- `join_checks`: what must be right between two machines, as findings with their remedies
 - `links`: which address of a new node belongs to which link, and its ha.cf
 - `new_cluster`: ha.cf and authkeys of a cluster that begins
 - `machine`, `probes`, `connection`, `node_files`, `service`: what touches this machine and the network for them

@@ -15,7 +15,7 @@ from crmd.client import ClientError
 from heartbeat.file_changes import AddNode, FileChange, RemoveNode
 from heartbeat.ha_cf import HaConfig, read_ha_cf
 from heartbeat.messages import Status, StatusQuery
-from host.joining.comparison import about_resolving, same_but_for_case
+from host.joining.join_checks import about_resolving, same_but_for_case
 from host.joining.links import offers
 from host.joining.machine import addresses_of, this_machine
 from host.joining.messages import File, Finding, LinkOffer, Machine, Member, Welcome

@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterator
 from msgspec import Struct
 
 from host.joining import service
-from host.joining.comparison import about_clocks, about_paths, about_resolving, about_versions
 from host.joining.connection import Host
+from host.joining.join_checks import about_clocks, about_paths, about_resolving, about_versions
 from host.joining.links import translated
 from host.joining.machine import addresses_of, own_address_to, this_machine
 from host.joining.messages import (

@@ -13,8 +13,8 @@ from ipc import exit_codes
 from manage.actions.editing import ActionError
 from manage.backend import Backend
 from manage.configuration.plan import plan_of, without_will
-from manage.status.event_text import failure_line
 from manage.status.model import FailureView
+from manage.status.operation_text import failure_line
 from manage.status.reader import read_status
 
 WAIT_LIMIT_MS = 3_600_000

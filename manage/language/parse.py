@@ -10,11 +10,11 @@ from msgspec import Struct
 from cib.tree.xml import MalformedXml, parse_xml
 from manage.ground.errors import LanguageError, did_you_mean
 from manage.language import terminals
+from manage.language.constraint_items import TransformError
 from manage.language.grammar_tables import kept_in, load_tables
 from manage.language.keywords import KEYWORDS, OBJECT_WORDS, OTHER_WORDS
 from manage.language.objects import ConfigurationObject, RawXml
 from manage.language.parser import END, Parser, Tables, UnexpectedWord
-from manage.language.resource_sets import TransformError
 from manage.language.syntax_tree import Token
 from manage.language.translation import to_object
 from manage.language.words import UnbalancedQuote, Word, split_words

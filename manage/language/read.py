@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cib.tree.xml import Element, children, descendants, tag_of
-from manage.language.resource_sets import (
+from manage.language.constraint_items import (
     ROLES,
 )
 

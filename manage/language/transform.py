@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from manage.language.resource_sets import (
+from manage.language.constraint_items import (
     TransformError,
     canonical_role,
 )

@@ -9,7 +9,8 @@ from cib.document import Document
 from cib.tree.xml import Element
 from manage.ground.envelope import XmlTag
 from manage.status.blocks import Item, item_lines
-from manage.status.event_text import attribute_blocks, failure_detail, history_blocks
+from manage.status.node_text import attribute_blocks
+from manage.status.operation_text import failure_detail, history_blocks
 from manage.status.options import ShowOptions
 from manage.status.reader import status_of
 from manage.status.xml_output import add_status

@@ -6,8 +6,8 @@ from msgspec import Struct
 
 from manage.ground.durations import in_words
 from manage.ground.remedy import Remedy, remedy
-from manage.status.event_text import failure_line
 from manage.status.model import ClusterStatus, FailureView
+from manage.status.operation_text import failure_line
 
 _INFINITY = 1_000_000
 

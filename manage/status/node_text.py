@@ -65,3 +65,25 @@ def _node_with_resources(node: NodeView, options: ShowOptions) -> Item | None:
     item = Item(f"{_node_line(node, options)}:")
     item.below = [Item("Resources:", below)]
     return item
+
+
+def attribute_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
+    """Attributes of nodes."""
+    if not options.shows("attributes"):
+        return []
+    items = []
+    for node in status.nodes:
+        if node.attributes and shown_node(options, node):
+            lines = [Item(_attribute_line(a.name, a.value, a.expected)) for a in node.attributes]
+            items.append(Item(f"Node: {node_name(node, options.detail)}:", lines))
+    return [Block("Node Attributes", items)]
+
+
+def _attribute_line(name: str, value: str, expected: int | None) -> str:
+    text = f"{name:<32}\t: {value:<10}"
+    if expected is None:
+        return text
+    number = int(value) if value.lstrip("-").isdigit() else 0
+    if number <= 0:
+        return f"{text}\t: Connectivity is lost"
+    return f"{text}\t: Connectivity is degraded (Expected={expected})" if number < expected else text

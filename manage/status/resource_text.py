@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import re
 
-from manage.status.blocks import Block, Item, plural
-from manage.status.model import ClusterStatus, NodeView, ResourceView
+from manage.status.blocks import Block, Item, plural, when
+from manage.status.model import (
+    ClusterStatus,
+    NodeView,
+    ResourceView,
+)
 from manage.status.options import ShowOptions, named_itself, shown_node, shown_resource
 
 
@@ -314,3 +318,31 @@ def brief_items(
         if not active and options.inactive:
             items.append(Item(f"0/{total_number}\t({agent}):\tActive"))
     return items
+
+
+def ticket_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
+    """Tickets."""
+    if not options.shows("tickets"):
+        return []
+    items = []
+    for ticket in status.tickets:
+        state = "granted" if ticket.granted else "revoked"
+        standby = " [standby]" if ticket.standby else ""
+        granted = f" last-granted='{when(ticket.last_granted)}'" if ticket.last_granted is not None else ""
+        items.append(Item(f"{ticket.id}\t{state}{standby}{granted}"))
+    return [Block("Tickets", items)]
+
+
+def ban_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
+    """Constraints that keep resources from nodes."""
+    if not options.shows("bans"):
+        return []
+    items = []
+    for ban in status.bans:
+        if not ban.id.startswith(options.ban_prefix):
+            continue
+        if options.only_resources is not None and ban.resource not in options.only_resources:
+            continue
+        doing = "becoming promoted" if ban.promoted_only else "running"
+        items.append(Item(f"{ban.id}\tprevents {ban.resource} from {doing} on {ban.node}"))
+    return [Block("Negative Location Constraints", items)]

@@ -3,18 +3,12 @@
 from __future__ import annotations
 
 from manage.status.blocks import Block, Item, item_lines, plural, when
-from manage.status.event_text import (
-    attribute_blocks,
-    ban_blocks,
-    failure_blocks,
-    fencing_blocks,
-    history_blocks,
-    ticket_blocks,
-)
+from manage.status.fencing_text import fencing_blocks
 from manage.status.model import ClusterStatus
-from manage.status.node_text import node_blocks
+from manage.status.node_text import attribute_blocks, node_blocks
+from manage.status.operation_text import failure_blocks, history_blocks
 from manage.status.options import ShowOptions
-from manage.status.resource_text import resource_blocks
+from manage.status.resource_text import ban_blocks, resource_blocks, ticket_blocks
 from manage.status.service_words import sentence
 from pengine.local_zone import zone_here
 

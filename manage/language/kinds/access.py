@@ -5,6 +5,9 @@ from __future__ import annotations
 from cib.tree.xml import Element, add_element, children, new_element, tag_of
 from manage.language.acl import PermissionError_, permission_from_words, shortcut_of
 from manage.language.build import Context, present
+from manage.language.constraint_items import (
+    TransformError,
+)
 from manage.language.kinds.kind import LineKind
 from manage.language.objects import (
     AclTarget,
@@ -13,9 +16,6 @@ from manage.language.objects import (
     User,
 )
 from manage.language.read import NotExpressible, only
-from manage.language.resource_sets import (
-    TransformError,
-)
 from manage.language.syntax_tree import SyntaxTree
 from manage.language.transform import branches_of, identifier_of, setting_of, text_of, tokens_of
 from manage.language.write import Writer, always_quoted

@@ -6,6 +6,10 @@ from collections.abc import Iterable, Iterator
 
 from cib.tree.xml import Element, add_element, children, new_element
 from manage.language.build import Context, present, resolve
+from manage.language.constraint_items import (
+    TransformError,
+    score_text,
+)
 from manage.language.kinds.rules import build_rule, parse_rule, read_rule, write_rule
 from manage.language.objects import (
     AttributeSet,
@@ -13,10 +17,6 @@ from manage.language.objects import (
 )
 from manage.language.pairs import can_be_written, fault_of, last_of_each
 from manage.language.read import NotExpressible, only
-from manage.language.resource_sets import (
-    TransformError,
-    score_text,
-)
 from manage.language.secret_values import shown
 from manage.language.syntax_tree import SyntaxTree, Token
 from manage.language.transform import branches_of, checked_id, setting_of, tokens_of

@@ -7,6 +7,9 @@ from collections import Counter
 from cib.tree.xml import Element, add_element, children, new_element
 from manage.ground.errors import did_you_mean
 from manage.language.build import Context, present
+from manage.language.constraint_items import (
+    TransformError,
+)
 from manage.language.kinds.attribute_sets import (
     add_sets,
     build_set,
@@ -28,9 +31,6 @@ from manage.language.objects import (
     series_of,
 )
 from manage.language.read import NotExpressible, only
-from manage.language.resource_sets import (
-    TransformError,
-)
 from manage.language.syntax_tree import SyntaxTree
 from manage.language.transform import branches_of, checked_id, setting_of, text_of, tokens_of
 from manage.language.write import Writer

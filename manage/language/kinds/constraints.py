@@ -6,6 +6,13 @@ from itertools import pairwise
 
 from cib.tree.xml import Element, add_element, children, new_element, tag_of
 from manage.language.build import Context, present
+from manage.language.constraint_items import (
+    colocation_from,
+    location_sets_from,
+    order_from,
+    score_text,
+    ticket_from,
+)
 from manage.language.kinds.kind import LineKind
 from manage.language.kinds.rules import build_rule, parse_rule, read_rule, write_rule
 from manage.language.objects import (
@@ -17,13 +24,6 @@ from manage.language.objects import (
     Ticket,
 )
 from manage.language.read import NotExpressible, only
-from manage.language.resource_sets import (
-    colocation_from,
-    location_sets_from,
-    order_from,
-    score_text,
-    ticket_from,
-)
 from manage.language.syntax_tree import SyntaxTree
 from manage.language.transform import branches_of, identifier_of, role_of, setting_of, text_of, tokens_of
 from manage.language.write import Writer, score_word

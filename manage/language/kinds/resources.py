@@ -8,6 +8,11 @@ from cib.tree.xml import Element, add_element, children, new_element, tag_of
 from manage.ground.errors import did_you_mean
 from manage.language.agents import agent_text, find_agent
 from manage.language.build import Context, present, resolve
+from manage.language.constraint_items import (
+    ROLES,
+    TransformError,
+    canonical_role,
+)
 from manage.language.kinds.attribute_sets import (
     KEYWORD_OF_SET,
     KEYWORD_OF_TAG,
@@ -35,11 +40,6 @@ from manage.language.objects import (
     Primitive,
 )
 from manage.language.read import NotExpressible, check_role, only
-from manage.language.resource_sets import (
-    ROLES,
-    TransformError,
-    canonical_role,
-)
 from manage.language.syntax_tree import SyntaxTree, Token
 from manage.language.transform import (
     XML_NAME,

@@ -6,6 +6,10 @@ import re
 
 from cib.tree.xml import Element, add_element, children, new_element
 from manage.language.build import Context, present, resolve
+from manage.language.constraint_items import (
+    TransformError,
+    score_text,
+)
 from manage.language.objects import (
     AttributeExpression,
     DateExpression,
@@ -13,10 +17,6 @@ from manage.language.objects import (
     Rule,
 )
 from manage.language.read import NotExpressible, check_role, only
-from manage.language.resource_sets import (
-    TransformError,
-    score_text,
-)
 from manage.language.syntax_tree import SyntaxTree, Token
 from manage.language.transform import branches_of, checked_id, option_of, role_of, setting_of, tokens_of
 from manage.language.write import Writer, quoted, quoted_word, score_word

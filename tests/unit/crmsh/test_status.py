@@ -12,8 +12,9 @@ from cib.tree.xml import parse_xml
 from crmsh.tools import crm_mon
 from crmsh.tools.crm_mon import coloured
 from manage.backend import FileBackend
-from manage.status.event_text import failure_line, fencing_line
+from manage.status.fencing_text import fencing_line
 from manage.status.model import FencingView
+from manage.status.operation_text import failure_line
 from manage.status.reader import read_status
 from manage.status.resource_text import natural
 from stonith.messages import FencingState

@@ -13,7 +13,7 @@ from heartbeat.config_comparison import compare_config
 from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow
 from heartbeat.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.ha_cf_nodes import with_node, without_node
-from host.joining.compatibility import compare, unclaimed
+from host.health.members_alike import compare, unclaimed
 from ipc.directories import NodeDirectories
 
 NODES = ("n1", "n2", "n3")

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from manage.status.event_text import fencing_blocks
 from manage.status.fencing_attempts import failed_attempts
+from manage.status.fencing_text import fencing_blocks
 from manage.status.finding import WRONG
 from manage.status.health import findings
 from manage.status.model import FencingView

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from host.joining.comparison import (
+from host.joining.join_checks import (
     about_clocks,
     about_name,
     about_paths,

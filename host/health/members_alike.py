@@ -10,7 +10,7 @@ from msgspec import Struct
 from crmd.messages import NodeFiles
 from heartbeat.alike import OF_STARTS, differences
 from heartbeat.file_changes import NodeNow
-from host.joining.comparison import CLOCKS_MS_MAX
+from host.joining.join_checks import CLOCKS_MS_MAX
 from host.joining.messages import Finding
 from manage.ground.durations import in_words
 from manage.status.finding import REMEMBERED_S

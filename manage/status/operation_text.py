@@ -1,4 +1,4 @@
-"""Attributes, histories, failures, fencing, tickets and bans as text, in the layout of crm_mon."""
+"""What was done with resources, and what failed, as text in the layout of crm_mon."""
 
 from __future__ import annotations
 
@@ -6,33 +6,9 @@ from collections.abc import Callable
 
 from cib.values.scalars import readable_interval
 from manage.status.blocks import Block, Item, when
-from manage.status.fencing_attempts import Attempts, failed_attempts
-from manage.status.model import ClusterStatus, FailureView, FencingView, HistoryView, OperationView
+from manage.status.model import ClusterStatus, FailureView, HistoryView, OperationView
 from manage.status.node_text import node_name
 from manage.status.options import ShowOptions, shown_history, shown_node
-from stonith.messages import FencingState
-
-
-def attribute_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """Attributes of nodes."""
-    if not options.shows("attributes"):
-        return []
-    items = []
-    for node in status.nodes:
-        if node.attributes and shown_node(options, node):
-            lines = [Item(_attribute_line(a.name, a.value, a.expected)) for a in node.attributes]
-            items.append(Item(f"Node: {node_name(node, options.detail)}:", lines))
-    return [Block("Node Attributes", items)]
-
-
-def _attribute_line(name: str, value: str, expected: int | None) -> str:
-    text = f"{name:<32}\t: {value:<10}"
-    if expected is None:
-        return text
-    number = int(value) if value.lstrip("-").isdigit() else 0
-    if number <= 0:
-        return f"{text}\t: Connectivity is lost"
-    return f"{text}\t: Connectivity is degraded (Expected={expected})" if number < expected else text
 
 
 def history_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
@@ -134,69 +110,3 @@ def failure_detail(failure: FailureView) -> str:
         f"{failure.key} on {failure.node} '{failure.rc_text}' ({failure.rc}): call={failure.call}, "
         f"status='{failure.status}'{reason}{changed}{times}"
     )
-
-
-def fencing_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """Fencing actions."""
-    records = [record for record in status.fencing if options.shows(_section_of(record.state))]
-    if options.shows("fencing-succeeded"):
-        return [Block("Fencing History", [Item(fencing_line(record)) for record in records])]
-    failed = failed_attempts(status.fencing) if options.shows("fencing-failed") else []
-    pending = [Item(fencing_line(record)) for record in records if not record.state.is_over]
-    return [
-        Block("Failed Fencing Actions", [Item(_attempts_line(attempts)) for attempts in failed]),
-        Block("Pending Fencing Actions", pending),
-    ]
-
-
-def _section_of(state: FencingState) -> str:
-    return "fencing-failed" if state.failed else "fencing-succeeded" if state.is_over else "fencing-pending"
-
-
-def _attempts_line(attempts: Attempts) -> str:
-    """All attempts at a node as one sentence, that of the last one."""
-    times = len(attempts.failed)
-    since = f" ({times} times since '{when(attempts.failed[-1].when)}')" if times > 1 else ""
-    overcome = " (a later attempt succeeded)" if attempts.overcome else ""
-    return f"{fencing_line(attempts.newest)}{since}{overcome}"
-
-
-def fencing_line(record: FencingView) -> str:
-    """A fencing action as a sentence."""
-    verb = {"off": "turning off", "on": "turning on"}.get(record.action, record.action)
-    origin = f"client={record.client}, origin={record.origin}"
-    if not record.state.is_over:
-        return f"{verb} of {record.target} pending: {origin}"
-    result = "successful" if record.state.succeeded else record.state.value
-    reason = f" ({record.reason})" if record.reason else ""
-    by = f"delegate={record.executed_by}, " if record.executed_by else ""
-    done = "completed" if record.state.succeeded else record.state.value
-    return f"{verb} of {record.target} {result}{reason}: {by}{origin}, {done}='{when(record.when)}'"
-
-
-def ticket_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """Tickets."""
-    if not options.shows("tickets"):
-        return []
-    items = []
-    for ticket in status.tickets:
-        state = "granted" if ticket.granted else "revoked"
-        standby = " [standby]" if ticket.standby else ""
-        granted = f" last-granted='{when(ticket.last_granted)}'" if ticket.last_granted is not None else ""
-        items.append(Item(f"{ticket.id}\t{state}{standby}{granted}"))
-    return [Block("Tickets", items)]
-
-
-def ban_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
-    """Constraints that keep resources from nodes."""
-    if not options.shows("bans"):
-        return []
-    items = []
-    for ban in status.bans:
-        if not ban.id.startswith(options.ban_prefix):
-            continue
-        if options.only_resources is not None and ban.resource not in options.only_resources:
-            continue
-        doing = "becoming promoted" if ban.promoted_only else "running"
-        items.append(Item(f"{ban.id}\tprevents {ban.resource} from {doing} on {ban.node}"))
-    return [Block("Negative Location Constraints", items)]

@@ -1,0 +1,47 @@
+"""Fencing actions as text, in the layout of crm_mon."""
+
+from __future__ import annotations
+
+from manage.status.blocks import Block, Item, when
+from manage.status.fencing_attempts import Attempts, failed_attempts
+from manage.status.model import ClusterStatus, FencingView
+from manage.status.options import ShowOptions
+from stonith.messages import FencingState
+
+
+def fencing_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
+    """Fencing actions."""
+    records = [record for record in status.fencing if options.shows(_section_of(record.state))]
+    if options.shows("fencing-succeeded"):
+        return [Block("Fencing History", [Item(fencing_line(record)) for record in records])]
+    failed = failed_attempts(status.fencing) if options.shows("fencing-failed") else []
+    pending = [Item(fencing_line(record)) for record in records if not record.state.is_over]
+    return [
+        Block("Failed Fencing Actions", [Item(_attempts_line(attempts)) for attempts in failed]),
+        Block("Pending Fencing Actions", pending),
+    ]
+
+
+def _section_of(state: FencingState) -> str:
+    return "fencing-failed" if state.failed else "fencing-succeeded" if state.is_over else "fencing-pending"
+
+
+def _attempts_line(attempts: Attempts) -> str:
+    """All attempts at a node as one sentence, that of the last one."""
+    times = len(attempts.failed)
+    since = f" ({times} times since '{when(attempts.failed[-1].when)}')" if times > 1 else ""
+    overcome = " (a later attempt succeeded)" if attempts.overcome else ""
+    return f"{fencing_line(attempts.newest)}{since}{overcome}"
+
+
+def fencing_line(record: FencingView) -> str:
+    """A fencing action as a sentence."""
+    verb = {"off": "turning off", "on": "turning on"}.get(record.action, record.action)
+    origin = f"client={record.client}, origin={record.origin}"
+    if not record.state.is_over:
+        return f"{verb} of {record.target} pending: {origin}"
+    result = "successful" if record.state.succeeded else record.state.value
+    reason = f" ({record.reason})" if record.reason else ""
+    by = f"delegate={record.executed_by}, " if record.executed_by else ""
+    done = "completed" if record.state.succeeded else record.state.value
+    return f"{verb} of {record.target} {result}{reason}: {by}{origin}, {done}='{when(record.when)}'"
