@@ -56,11 +56,13 @@ class Administrators:
         name = f"{MARK}{number}"
         pair = f'<nvpair id="{name}" name="{name}" value="1"/>'
         xml = f'<cluster_property_set id="{name}-set">{pair}</cluster_property_set>'
+        served = self._served()
 
         def done(reply: ClientReply) -> None:
             if isinstance(reply, CibApplied):
+                all_served = len(served) == len(self._cluster.machines) and served == self._served()
                 disks = sum(machine.disk.has_in_cib(name) for machine in self._cluster.machines.values())
-                self._cluster.invariants.cib.acknowledged(name, reply.kept_on, disks)
+                self._cluster.invariants.cib.acknowledged(name, reply.kept_on, disks, all_served=all_served)
                 self._world.trace("client", f"{name} is acknowledged, kept on {reply.kept_on}")
             else:
                 self._world.reached["refused changes"] += 1
@@ -68,6 +70,12 @@ class Administrators:
 
         request = Request(op="modify", section="crm_config", xml=xml.encode(), allow_create=True)
         self._ask(lambda number: ApplyCib(number, (request,)), done)
+
+    def _served(self) -> list[object]:
+        """The controllers that serve a DC, each with its term; none unless that is one and the same."""
+        running = (machine.controller for machine in self._cluster.machines.values())
+        serving = [(each, each.term()) for each in running if each is not None and each.core.dc]
+        return list(serving) if len({term for _, term in serving}) == 1 else []
 
     def prefer(self, resource: str, node: str) -> None:
         """`crm resource move` as an administrator would do it: a location constraint."""

@@ -36,7 +36,7 @@ from lrmd.events import (
     ViewChanged,
 )
 from lrmd.executor import Executor
-from lrmd.messages import Cancel, Execute, Forget, Refused
+from lrmd.messages import Cancel, Execute, Finished, Forget, Hello, Refused
 
 if TYPE_CHECKING:
     from lab.simulator.machine import SimulatedMachine
@@ -112,6 +112,10 @@ class ExecutorProcess(SimulatedProcess):
         effects = self.core.handle(_event(event), self.world.now)
         if isinstance(event, CrmdMessage) and isinstance(event.message, Execute | Cancel | Forget):
             self._judge_order(event.message, effects)
+        if isinstance(event, CrmdMessage) and isinstance(event.message, Hello) and self._crmd is not None:
+            reports = (effect.message for effect in effects if isinstance(effect, ReportResult))
+            told = (each for each in reports if isinstance(each, Finished))
+            self.machine.cluster.invariants.executor.greeted(self.machine.name, told, self.machine.disk.run.resources)
         for effect in effects:
             self._perform(effect)
             if not self.alive:
@@ -122,6 +126,8 @@ class ExecutorProcess(SimulatedProcess):
         refused = any(isinstance(answer, Refused) and answer.request == order.request for answer in answers)
         if not refused:
             self.machine.cluster.invariants.orders.taken(self.machine.name, order, self._told_view)
+            if isinstance(order, Execute):
+                self.machine.cluster.invariants.executor.taken(self.machine.name, order.operation)
 
     def _perform(self, effect: Effect) -> None:
         run = self.machine.disk.run
@@ -135,6 +141,8 @@ class ExecutorProcess(SimulatedProcess):
             case SignalGroup():
                 self.machine.resources.signal(effect.run_id)
             case ReportResult():
+                if isinstance(effect.message, Finished):
+                    self.machine.cluster.invariants.executor.reported(self.machine.name, effect.message, run.resources)
                 if self._crmd is not None:
                     self._crmd.send(self, effect.message)
             case SaveResource():
@@ -165,6 +173,7 @@ class ExecutorProcess(SimulatedProcess):
     def _spawn(self, effect: SpawnAgent) -> None:
         operation = effect.operation
         self.world.trace(str(self), f"{operation.action} {operation.resource} [{operation.interval_ms}]")
+        self.machine.cluster.invariants.executor.began(self.machine.name, operation)
         self.machine.resources.spawn(effect.run_id, operation, lambda exited: self.post(exited, 1))
 
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from lab.simulator.promises.beside import BesideWatch
 from lab.simulator.promises.cib import CibWatch
+from lab.simulator.promises.executor import ExecutorWatch
 from lab.simulator.promises.fencing import FencingWatch
 from lab.simulator.promises.membership import MembershipWatch
 from lab.simulator.promises.orders import OrderWatch
@@ -31,6 +32,7 @@ class Invariants:
         self.cib = CibWatch(world, scenario, self.membership)
         self.rest = RestWatch(world, scenario)
         self.fencing = FencingWatch(world, scenario)
+        self.executor = ExecutorWatch(world, scenario)
         self.pair = PairWatch(world, scenario)
         self.private = PrivateWatch(world, scenario)
         self.beside = BesideWatch(world, scenario, content or configuration(scenario))

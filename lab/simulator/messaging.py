@@ -121,6 +121,8 @@ class MessagingProcess(SimulatedSupervisor):
         self._life = self.core.me or self._life
         if self.core.quorum != self._worth:
             self._worth = self.core.quorum
+            if self.core.me is not None:
+                self.machine.cluster.invariants.membership.judged(self.core.me, self.core.quorum)
             others = map(_messaging, self.machine.cluster.machines.values())
             running = [process.core for process in others if process is not None and not process.stalled]
             self.machine.cluster.invariants.pair.judged(running)

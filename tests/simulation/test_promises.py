@@ -1,10 +1,11 @@
 """What breaks a promise, one small history each."""
 
 import pytest
+from msgspec.structs import replace
 
 from heartbeat.events import DurableState
-from heartbeat.messages import Member, View
-from heartbeat.packets import Accept, ViewId
+from heartbeat.messages import Member, Quorum, View
+from heartbeat.packets import Accept, ViewId, view_id
 from lab.simulator.invariants import Invariants
 from lab.simulator.promises.broken import InvariantBroken
 from lab.simulator.scenario import Scenario
@@ -16,8 +17,16 @@ BOTH = View(4, "n1", (Member("n1", 1), Member("n2", 1)))
 ALONE = View(5, "n3", (Member("n3", 1),))
 
 
-def watched(*, fencing: bool = True) -> Invariants:
-    return Invariants(World(1), Scenario(1, NODES, fencing, ()))
+def watched(*, fencing: bool = True, nodes: tuple[str, ...] = NODES) -> Invariants:
+    return Invariants(World(1), Scenario(1, nodes, fencing, ()))
+
+
+def agreed_on(view: View) -> Invariants:
+    """All its members have voted for it."""
+    invariants = watched()
+    for member in view.members:
+        invariants.membership.sent(member.name, 1, Accept(member, view_id(view)), DurableState(1, 16))
+    return invariants
 
 
 def start(view: int, dc: str, *, round_: int = 1) -> Execute:
@@ -64,14 +73,14 @@ def test_a_node_that_is_known_not_to_have_it_lets_others_start_it(why: str) -> N
 
 
 def test_an_order_of_an_earlier_view_breaks_promise_2() -> None:
-    invariants = watched()
+    invariants = agreed_on(BOTH)
     invariants.membership.installed("n1", BOTH)
     with pytest.raises(InvariantBroken, match=r"promise 2 .* view 4 in view 5"):
         invariants.orders.taken("n1", start(4, "n2"), told_view=5)
 
 
 def test_two_dcs_of_one_round_break_promise_2() -> None:
-    invariants = watched()
+    invariants = agreed_on(BOTH)
     for node in BOTH.names:
         invariants.membership.installed(node, BOTH)
     invariants.orders.taken("n1", start(4, "n1"), told_view=4)
@@ -101,15 +110,39 @@ def test_a_life_that_is_not_on_disk_breaks_promise_3() -> None:
 
 def test_an_acknowledgement_of_more_disks_than_have_it_breaks_promise_4() -> None:
     with pytest.raises(InvariantBroken, match="promise 4"):
-        watched().cib.acknowledged("mark-1", kept_on=2, disks=1)
+        watched().cib.acknowledged("mark-1", kept_on=2, disks=1, all_served=False)
 
 
 def test_what_a_majority_acknowledged_has_to_be_there_and_what_less_did_may_be_kept_aside() -> None:
-    cib = watched().cib
-    cib.acknowledged("mark-1", kept_on=1, disks=1)
+    cib = watched(nodes=BOTH.names).cib
+    cib.acknowledged("mark-1", kept_on=1, disks=1, all_served=False)
     cib.kept_aside(b'<nvpair id="mark-1"/>')
     cib.agreed("n1", set(), BOTH.names)
-    cib.acknowledged("mark-2", kept_on=2, disks=2)
+    cib.acknowledged("mark-2", kept_on=2, disks=2, all_served=True)
     cib.kept_aside(b'<nvpair id="mark-2"/>')
     with pytest.raises(InvariantBroken, match=r"promise 4 .* mark-2"):
         cib.agreed("n1", {"mark-1"}, BOTH.names)
+
+
+def test_a_view_for_which_a_member_did_not_vote_breaks_promise_3() -> None:
+    with pytest.raises(InvariantBroken, match=r"promise 3 .* n1, n2 did not vote"):
+        watched().membership.installed("n1", BOTH)
+
+
+def test_one_of_three_is_no_majority_and_changes_nothing() -> None:
+    membership = watched().membership
+    membership.installed("n3", ALONE)
+    with pytest.raises(InvariantBroken, match="promise 2"):
+        membership.judged(Member("n3", 1), Quorum(True, "majority", 1, 3, config_writes=False))
+    with pytest.raises(InvariantBroken, match="promise 4"):
+        membership.judged(Member("n3", 1), Quorum(False, "none", 1, 3, config_writes=True))
+
+
+def test_a_monitor_after_a_stop_breaks_promise_13() -> None:
+    executor, operation = watched().executor, start(4, "n1").operation
+    monitor = replace(operation, action="monitor", interval_ms=1000)
+    executor.taken("n1", monitor)
+    executor.began("n1", monitor)
+    executor.taken("n1", replace(operation, action="stop"))
+    with pytest.raises(InvariantBroken, match="promise 13"):
+        executor.began("n1", monitor)

@@ -64,8 +64,14 @@ class CibWatch(Watch):
 
     # -- 4 ---------------------------------------------------------------------------------------------------------
 
-    def acknowledged(self, mark: str, kept_on: int, disks: int) -> None:
-        """A client was told that its change is kept on so many nodes; it is on the disks of `disks` of them."""
+    def acknowledged(self, mark: str, kept_on: int, disks: int, *, all_served: bool) -> None:
+        """A client was told that its change is kept on so many nodes; it is on the disks of `disks` of them.
+
+        That is a majority. Of two nodes it is both, if `all_served` one DC from the question to the answer.
+        """
+        nodes = len(self.scenario.nodes)
+        if 2 * kept_on <= nodes and (nodes > 2 or all_served):
+            self.fail(4, f"{mark} is acknowledged as kept on {kept_on} of {nodes} nodes")
         if disks < kept_on or not kept_on:
             self.fail(4, f"{mark} is acknowledged as kept on {kept_on} nodes, but is on {disks} disks")
         self._acknowledged[mark] = Acknowledged(self.world.now, kept_on)

@@ -9,7 +9,7 @@ from lab.simulator.promises.broken import Watch
 
 if TYPE_CHECKING:
     from heartbeat.events import DurableState
-    from heartbeat.messages import View
+    from heartbeat.messages import Member, Quorum, View
     from heartbeat.packets import Packet
     from lab.simulator.scenario import Scenario
     from lab.simulator.world import World
@@ -25,6 +25,7 @@ class MembershipWatch(Watch):
         self._newest: dict[str, int] = {}
         self._lives: dict[tuple[str, int], int] = {}
         self._votes: dict[tuple[str, int], str] = {}
+        self._met_majority: set[Member] = set()
 
     def sent(self, node: str, process: int, packet: Packet, on_disk: DurableState) -> None:
         """A packet leaves: the life and the vote that it speaks of are this process's alone, and on disk."""
@@ -56,12 +57,25 @@ class MembershipWatch(Watch):
             self.fail(3, f"two views are called {name}: {known} and {view} (on {node})")
         if node not in view.names:
             self.fail(3, f"{node} installs view {view.number}, in which it is not: {view.names}")
+        silent = [each for each in view.names if self._votes.get((each, view.number)) != view.coordinator]
+        if silent and len(view.members) > 1:
+            self.fail(3, f"{node} installs {name}, for which {', '.join(silent)} did not vote")
+        if self.is_majority(view):
+            self._met_majority.update(view.members)
         newest = self._newest.get(node, 0)
         if view.number <= newest:
             self.fail(3, f"{node} installs view {view.number} after {newest}")
         self._newest[node] = view.number
         self._view_of[node] = view
         self.world.reached["views"] += 1
+
+    def judged(self, life: Member, quorum: Quorum) -> None:
+        """A node says what its view is worth. Who never met a majority may have missed a change, and makes none."""
+        view = self._view_of.get(life.name)
+        if quorum.basis == "majority" and (view is None or not self.is_majority(view)):
+            self.fail(2, f"{life.name} takes {view} for a majority")
+        if quorum.config_writes and life not in self._met_majority:
+            self.fail(4, f"{life.name} may change the configuration, and has not met a majority in this life")
 
     def view_of(self, node: str) -> View | None:
         """The view that a node installed last."""
