@@ -22,7 +22,7 @@ from pathlib import Path
 
 import msgspec
 
-from cib.disk.archives import ARCHIVE
+from cib.disk.archive_listing import ARCHIVE
 from cib.disk.files import Files
 from cib.disk.journal import JOURNAL, Journal, JournalEntry
 from cib.disk.moved_values import moved_values

@@ -14,7 +14,7 @@ from cib.errors import CibError
 from cib.values.reports import Report
 from console.origin import ClusterOrigin, Contact, Reading
 from ipc import exit_codes
-from manage.actions.moving import leftovers
+from manage.actions.move_constraints import leftovers
 from manage.backend import Backend
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy

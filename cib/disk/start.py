@@ -112,7 +112,7 @@ def decide(
     empty: Callable[[], Document],
     source: str,
 ) -> Start:
-    """Say what to start with. `archives` returns name and content of what is archived, newest first.
+    """Say what to start with. `archive_listing` returns name and content of what is archived, newest first.
 
     Raises `UnusableError` with line and column where nothing can be used.
     """

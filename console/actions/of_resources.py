@@ -11,10 +11,10 @@ from crmd.client import ClientError
 from manage.actions.editing import ActionError, edit, read_copy
 from manage.actions.forgetting import forget_failures
 from manage.actions.leftovers import check_resource
-from manage.actions.moving import clear
+from manage.actions.move_and_ban import Constrained, check_move, keep_from, move, settle
+from manage.actions.move_constraints import clear
 from manage.actions.parameters import find_resource, set_meta_of
 from manage.actions.pausing import restart_surely
-from manage.actions.relocating import Constrained, check_move, keep_from, move, settle
 from manage.actions.roles import left_alone, set_promotion
 from manage.backend import Backend, BackendError
 from manage.configuration.working_copy import WorkingCopy

@@ -10,7 +10,7 @@ from console.actions.kinds import needs_cluster
 from console.actions.orders import KINDS, Order, title_of
 from console.answers.offered import offers
 from console.picture import Picture
-from manage.actions.moving import leftovers
+from manage.actions.move_constraints import leftovers
 from manage.status.model import NodeView, ResourceView
 from manage.tickets import tickets
 

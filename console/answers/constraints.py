@@ -6,7 +6,7 @@ from msgspec import Struct
 
 from cib.tree.xml import Element
 from console.picture import Picture
-from manage.actions.moving import leftovers
+from manage.actions.move_constraints import leftovers
 from manage.configuration.references import constraints_of
 from manage.configuration.sections import kind_of
 from manage.configuration.show import text_of

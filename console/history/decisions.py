@@ -6,7 +6,7 @@ import re
 
 from msgspec import Struct
 
-from cib.disk.archives import HEAD_BYTES, head_of
+from cib.disk.archive_listing import HEAD_BYTES, head_of
 from cib.errors import CibError
 from console.history.cache import FileCache
 from console.history.node_archive import Missing, NodeArchive

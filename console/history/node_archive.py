@@ -16,7 +16,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cib.disk.archives import ARCHIVE, HEAD_BYTES
+from cib.disk.archive_listing import ARCHIVE, HEAD_BYTES
 from ipc import exit_codes
 from manage.ground.failure import Failure
 from manage.history.commits import read_document

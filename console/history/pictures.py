@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cib.disk.archives import HEAD_BYTES
+from cib.disk.archive_listing import HEAD_BYTES
 from cib.document import Document
 from cib.errors import CibError
 from console.history.cache import FileCache, stamp

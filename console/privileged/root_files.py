@@ -15,7 +15,7 @@ from pathlib import Path
 
 import msgspec
 
-from cib.disk.archives import ARCHIVE
+from cib.disk.archive_listing import ARCHIVE
 from console.privileged import journal
 from console.privileged.other_clusters import FILE as CLUSTERS
 from console.privileged.other_clusters import other_clusters

@@ -21,9 +21,9 @@ from console.engine import Engine
 from console.picture import Picture
 from console.privileged.register import AccessRegister
 from console.web.account import END, AccountRoutes, Revocation
-from console.web.acting import Head
 from console.web.bodies import body_of, form_of
 from console.web.groups import Groups
+from console.web.heads import Head
 from console.web.pages import render
 from console.web.problems import API
 from console.web.request_context import context_of

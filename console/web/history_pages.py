@@ -15,9 +15,9 @@ from console.answers.events import events
 from console.engine import Engine
 from console.history.undoing import GO_BACK, TAKE_BACK, Undoing
 from console.picture import Picture
-from console.web.acting import Head
 from console.web.asked_time import frame_in, kinds_in
 from console.web.cluster_history import HistoryPlace
+from console.web.heads import Head
 from console.web.history import HistoryAnswers, ReportDownload
 from console.web.pages import render
 from console.web.problems import API, problem

@@ -3,7 +3,7 @@
     events          what can be told, in the words of Pacemaker's alerts
     watching        which of it happened on this node, from what the controller hears and does
     configuration   who is to be told of what
-    variables       what a program finds in its environment
+    environment     what a program finds in its environment
     dispatcher      has them run, in a process beside the controller; says what was left out
     worker          that process
     running         runs one program, and ends it with all that it started

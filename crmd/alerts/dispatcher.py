@@ -15,9 +15,9 @@ import msgspec
 
 from cib.document import Document
 from crmd.alerts.configuration import AlertTarget, alerts
+from crmd.alerts.environment import variables
 from crmd.alerts.events import AlertEvent
 from crmd.alerts.running import USERS, AlertEnded, AlertRun, user
-from crmd.alerts.variables import variables
 from crmd.alerts.watching import AlertWatch
 from crmd.events import CibPatched, CibReplaced, Effect, Event
 from ipc.counted_notes import CountedNotes

@@ -12,7 +12,7 @@ from functools import partial
 from hashlib import sha256
 from pathlib import Path
 
-from cib.disk.archives import ARCHIVE
+from cib.disk.archive_listing import ARCHIVE
 from cib.disk.journal import JOURNAL
 from cib.disk.moved_values import Pair, without_values
 from cib.replica import StoreEffect, StoreEvent

@@ -14,7 +14,7 @@ from crmsh.levels.steps import refuse, told, wait_until_it_answers
 from crmsh.levels.waiting import wait_until_idle
 from host.adopting import changing, from_heartbeat, handed_tickets, heartbeat_here, stashed
 from host.adopting.changing import Theirs
-from host.adopting.our_files import our_cib
+from host.adopting.converting import our_cib
 from ipc.directories import NodeDirectories
 from manage.actions.editing import set_property
 from manage.backend import BackendError

@@ -6,9 +6,9 @@ import os
 from datetime import datetime
 
 from crmd.alerts.configuration import AlertTarget, alerts
+from crmd.alerts.environment import variables
 from crmd.alerts.events import KINDS, AlertEvent, Kind
 from crmd.alerts.running import AlertRun, run, user
-from crmd.alerts.variables import variables
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from ipc.directories import NodeDirectories
 from lrmd.agent_environment import base_environment

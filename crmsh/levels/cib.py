@@ -6,7 +6,7 @@ import secrets
 from datetime import UTC, datetime
 from pathlib import Path
 
-from cib.disk.archives import archived
+from cib.disk.archive_listing import archived
 from cib.requests import Request
 from cib.tree.xml import children, parse_xml, to_line
 from cib.typed.initial import empty_document

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cib.disk.archives import ArchivedCib
+from cib.disk.archive_listing import ArchivedCib
 from crmsh.levels.framework import CommandError, ShellSession
 from ipc.directories import NodeDirectories
 from manage.configuration.versions import checkpoints as checkpoints_of

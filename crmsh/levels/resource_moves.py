@@ -8,9 +8,9 @@ from functools import partial
 from crmsh.levels.editing import FORCE_WORDS, tell_edit
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import tell, wait_until_idle
-from manage.actions import relocating
+from manage.actions import move_and_ban
 from manage.actions.editing import read_copy
-from manage.actions.moving import clear, lifetime_end
+from manage.actions.move_constraints import clear, lifetime_end
 from manage.actions.parameters import find_resource
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.activity import active_nodes
@@ -51,10 +51,10 @@ def move(session: ShellSession, arguments: list[str]) -> None:
         nonlocal node, left, stays
         node, end, force = _move_words(copy, words)
         stays = stays or bool(end)
-        moved = relocating.move(copy, arguments[0], node, end, force=force or session.force)
+        moved = move_and_ban.move(copy, arguments[0], node, end, force=force or session.force)
         left = moved.left
         if session.backend.live and not (force or session.force or stays):
-            relocating.check_move(copy, moved, node)
+            move_and_ban.check_move(copy, moved, node)
         return [moved.text]
 
     _wait_for_its_start(session, arguments[0], words)
@@ -77,7 +77,7 @@ def _clear_when_settled(session: ShellSession, name: str, node: str, left: str) 
 
     Raises CommandError where the resource is not on the node that it was to move to, or still on the one to leave.
     """
-    settled = relocating.settle(
+    settled = move_and_ban.settle(
         session.backend, name, partial(tell, session), node=node, left=left, force=session.force
     )
     where = f"'{settled.resource}' runs {'on ' if settled.nodes else 'nowhere'}{', '.join(settled.nodes)}"
@@ -99,7 +99,7 @@ def ban_resource(session: ShellSession, arguments: list[str]) -> None:
 
     def change(copy: WorkingCopy) -> list[str]:
         node, end, _ = _move_words(copy, arguments[1:])
-        return [relocating.keep_from(copy, arguments[0], node, end).text]
+        return [move_and_ban.keep_from(copy, arguments[0], node, end).text]
 
     _wait_for_its_start(session, arguments[0], arguments[1:])
     tell_edit(session, change)

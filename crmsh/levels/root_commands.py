@@ -12,12 +12,12 @@ from manage.ground.errors import did_you_mean
 
 if TYPE_CHECKING:
     from crmsh.shell import report_command
-    from manage.actions import editing, moving
+    from manage.actions import editing, move_constraints
     from manage.configuration import plan
     from manage.configuration import verify as verifying
 else:
     editing = on_demand("manage.actions.editing")
-    moving = on_demand("manage.actions.moving")
+    move_constraints = on_demand("manage.actions.move_constraints")
     plan = on_demand("manage.configuration.plan")
     verifying = on_demand("manage.configuration.verify")
     report_command = on_demand("crmsh.shell.report_command")
@@ -49,7 +49,7 @@ def tell_leftovers(session: ShellSession) -> None:
     """Say which constraints of earlier moves and bans still keep resources from running where they could."""
     if b'"cli-' not in session.backend.read():
         return
-    for left in moving.leftovers(editing.read_copy(session.backend)):
+    for left in move_constraints.leftovers(editing.read_copy(session.backend)):
         session.info(f"{left.text}: {left.remedy}")
 
 

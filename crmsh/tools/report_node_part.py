@@ -13,7 +13,7 @@ from pathlib import Path
 
 import msgspec
 
-from cib.disk.archives import archived
+from cib.disk.archive_listing import archived
 from crmd.incidents.files import DIRECTORY, IncidentFiles
 from crmsh.tools.crm_mon import status_text
 from ipc.directories import NodeDirectories

@@ -10,7 +10,7 @@ from crmsh.caller.frame import ToolCall
 from crmsh.caller.messages import write_message
 from ipc import exit_codes
 from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.moving import ban, clear, for_the_whole, lifetime_end, node_of, prefer
+from manage.actions.move_constraints import ban, clear, for_the_whole, lifetime_end, node_of, prefer
 from manage.actions.parameters import found_resource
 from manage.backend import Backend
 from manage.configuration.nesting import Nesting

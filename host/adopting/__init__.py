@@ -2,7 +2,7 @@
 
 - `corosync_conf`: reads the file of that name
 - `objections`: what can't be taken over, with the reason
-- `our_files`: ha.cf, authkeys and cib.xml made of theirs
+- `converting`: ha.cf, authkeys and cib.xml made of theirs
 - `stashed`, `handed_tickets`, `unit_settings`: what they keep outside of their configuration
 - `other_manager`: the running Corosync and Pacemaker of this machine
 - `changing`: the steps from these to ours, and back

@@ -21,9 +21,7 @@ from cib.typed.status_view import node_states
 from cib.values.attribute_names import LEFT_RUNNING
 from cib.values.other_manager_mark import OTHER_MANAGER
 from host.adopting import handed_tickets, other_manager, stashed, unit_settings
-from host.adopting.corosync_conf import Corosync, read_corosync_conf
-from host.adopting.objections import objections
-from host.adopting.our_files import (
+from host.adopting.converting import (
     BEGUN,
     OF_PACEMAKER,
     noted_on,
@@ -33,6 +31,8 @@ from host.adopting.our_files import (
     our_ha_cf,
     without_option,
 )
+from host.adopting.corosync_conf import Corosync, read_corosync_conf
+from host.adopting.objections import objections
 from host.joining import service
 from host.joining.machine import interfaces
 from host.joining.messages import File, Finding

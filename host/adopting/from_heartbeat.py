@@ -26,7 +26,7 @@ from crmd.classic.plan import ImportPlan, PlannedPreference
 from heartbeat.ha_cf import HaConfig, parse_ha_cf, read_ha_cf
 from heartbeat.links_config import Ucast
 from host.adopting import heartbeat_here, unit_settings
-from host.adopting.our_files import our_cib
+from host.adopting.converting import our_cib
 from host.joining import service
 from host.joining.machine import addresses_of, interfaces
 from host.joining.messages import File, Finding

@@ -11,7 +11,7 @@ from host.health.surroundings import about_surroundings
 from host.joining.machine import addresses_of
 from manage.actions.editing import read_copy
 from manage.actions.fencing_test import last_test
-from manage.actions.moving import leftovers
+from manage.actions.move_constraints import leftovers
 from manage.actions.replication import about_replication
 from manage.backend import Backend
 from manage.configuration.plan import standstills_of

@@ -15,7 +15,7 @@ from msgspec import Struct
 from cib.tree.xml import Element, children
 from ipc import exit_codes
 from manage.actions.editing import ActionError
-from manage.actions.moving import prefer
+from manage.actions.move_constraints import prefer
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.model import ClusterStatus
 from manage.status.reader import read_status

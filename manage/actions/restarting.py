@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from ipc import exit_codes
 from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.moving import ban_for_now, lift
+from manage.actions.move_constraints import ban_for_now, lift
 from manage.actions.parameters import delete_parameter, find_resource, get_parameter, set_meta_of, set_parameter
 from manage.actions.roles import left_alone
 from manage.actions.waiting import WAIT_LIMIT_MS, OperationFailed, StillToDo, wait_until_idle

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from cib.disk.archives import ArchivedCib, archived
+from cib.disk.archive_listing import ArchivedCib, archived
 from cib.tree.xml import parse_xml
 from ipc import exit_codes
 from manage.configuration.commit import touched_names

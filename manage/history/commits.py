@@ -9,7 +9,7 @@ from itertools import pairwise
 
 from msgspec import Struct
 
-from cib.disk.archives import HEAD_BYTES, CibHead, head_of
+from cib.disk.archive_listing import HEAD_BYTES, CibHead, head_of
 from cib.document import Document
 from cib.errors import CibError
 from cib.patches.diff import compare

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from msgspec.structs import replace
 
 from cib.values.reports import Report
-from manage.actions.moving import MoveConstraint
+from manage.actions.move_constraints import MoveConstraint
 from manage.ground.durations import in_words
 from manage.ground.remedy import Remedy, remedy
 from manage.simulation.standstill import PLANNED, Standstill

@@ -15,9 +15,9 @@ from heartbeat.ha_cf import parse_ha_cf
 from heartbeat.links_config import Ucast
 from host.adopting import changing, handed_tickets, stashed, unit_settings
 from host.adopting.changing import their_configuration
+from host.adopting.converting import our_authkeys, our_cib, our_ha_cf
 from host.adopting.corosync_conf import read_corosync_conf
 from host.adopting.objections import objections
-from host.adopting.our_files import our_authkeys, our_cib, our_ha_cf
 from host.joining.messages import File, Interface
 from host.joining.node_files import FROM_PACEMAKER
 from ipc.directories import NodeDirectories

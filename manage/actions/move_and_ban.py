@@ -7,7 +7,7 @@ from collections.abc import Callable
 from msgspec import Struct
 
 from manage.actions.editing import ActionError, edit, read_copy
-from manage.actions.moving import ban, clear, for_the_whole, prefer
+from manage.actions.move_constraints import ban, clear, for_the_whole, prefer
 from manage.actions.parameters import find_resource
 from manage.actions.waiting import OperationFailed, StillToDo, wait_until_idle
 from manage.backend import Backend

@@ -15,8 +15,8 @@ from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
 from manage.actions.editing import ActionError, edit
-from manage.actions.moving import ban, lifetime_end
-from manage.actions.relocating import Constrained, check_move, keep_from, move, settle
+from manage.actions.move_and_ban import Constrained, check_move, keep_from, move, settle
+from manage.actions.move_constraints import ban, lifetime_end
 from manage.configuration.working_copy import WorkingCopy
 from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.test_current_work import under_way
