@@ -190,6 +190,11 @@ class ResourceView(Struct, eq=False):
         """True where the target role is Stopped."""
         return self.configured_target_role.lower() == "stopped"
 
+    @property
+    def may_not_be_promoted(self) -> bool:
+        """True where it could be, but for its target role."""
+        return self.promotable and self.configured_target_role.lower() in ("unpromoted", "slave")
+
     def is_active(self, everything: bool) -> bool:
         """Active on a node that is up (or is unclean): all members, or any."""
         if self.children:

@@ -559,8 +559,15 @@ def glance_at(document: Document, cluster: Cluster, newest: int) -> ClusterStatu
 
 
 def outline_of(root: Element, cluster: Cluster) -> ClusterStatus:
-    """Nodes and resources alone; the cluster may be decided about."""
-    return StatusReader(root, cluster, cluster.now, ()).read()
+    """Nodes and resources alone, for `crm_simulate`; the cluster may be decided about."""
+    status = StatusReader(root, cluster, cluster.now, ()).read()
+    # Its summaries are compared with Pacemaker's, which finds failed probes by the name of what is cloned alone.
+    failed = {(each.entry.key, each.node.name) for each in cluster.failed_operations}
+    for clone in (each for each in status.resources if each.kind == "clone" and each.children):
+        key = f"{_without_number(clone.children[0].id)}_monitor_0"
+        for each in clone.primitives():
+            each.probe_failures = {node: why for node, why in each.probe_failures.items() if (key, node) in failed}
+    return status
 
 
 def operations_of(document: Document, cluster: Cluster, resources: Collection[str]) -> ClusterStatus:

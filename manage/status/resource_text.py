@@ -28,7 +28,7 @@ def resource_line(
     node = None if listed else node
     if node is not None:
         text += f" {node.name}"
-    elif resource.lock_node:
+    elif resource.lock_node and not listed:
         text += f" {resource.lock_node}"
     if resource.role == "Stopped" and resource.probe_failures:
         where = node.name if node is not None else next(iter(resource.probe_failures))
@@ -48,13 +48,13 @@ def _flags(resource: ResourceView, node: NodeView | None, options: ShowOptions) 
     flags = []
     if node is not None and not node.online and node.unclean:
         flags.append("UNCLEAN")
-    if resource.lock_node and (node is None or node.name == resource.lock_node):
+    if resource.lock_node and len(resource.nodes) < 2 and (node is None or node.name == resource.lock_node):
         flags.append("LOCKED")
     if options.pending and resource.pending_task == "monitor":
         flags.append("Monitoring")
     if resource.disabled:
         flags.append("disabled")
-    elif resource.promotable and resource.configured_target_role.lower() in ("unpromoted", "slave"):
+    elif resource.may_not_be_promoted:
         flags.append(f"target-role:{resource.configured_target_role}")
     flags += _management(resource)
     if resource.failure_ignored:
@@ -105,7 +105,8 @@ def _listed(resource: ResourceView, options: ShowOptions) -> bool:
     active, partly = resource.is_active(True), resource.is_active(False)
     if resource.internal:
         return False  # counted in the brief list, but not told one by one
-    if not shown_resource(options, resource) or (resource.orphaned and not active):
+    is_gone = resource.managed and not any(node.online or node.unclean for node in resource.running_on())
+    if not shown_resource(options, resource) or (resource.orphaned and (is_gone or not active)):
         return False
     if options.by_node:
         if active:
@@ -137,7 +138,7 @@ def _first_node(resource: ResourceView) -> NodeView | None:
 
 def _container_flags(resource: ResourceView) -> list[str]:
     flags = []
-    if resource.disabled:
+    if resource.disabled or resource.may_not_be_promoted:
         flags.append("disabled")
     if resource.not_run:
         flags.append("not run")
@@ -198,7 +199,8 @@ def _clone_item(clone: ResourceView, options: ShowOptions) -> Item | None:
         elif how in ("promoted", "started"):
             (promoted if how == "promoted" else started).append(child.running_on()[0].name)
     _add_instance_lists(items, clone, options, promoted, started)
-    return Item(f"{text}:", items) if items else None
+    is_whole_list = options.inactive and options.only_nodes is None and not options.by_node
+    return Item(f"{text}:", items) if items or is_whole_list else None
 
 
 def _bundle_item(bundle: ResourceView, options: ShowOptions) -> Item:
@@ -233,7 +235,7 @@ def _replica_line(replica: ResourceView, options: ShowOptions) -> str:
     assert shown is not None
     address = f" ({replica.image})" if replica.image else ""
     node = _first_node(replica.container) if replica.container is not None else None
-    return resource_line(shown, options, node, name=f"{named.id}{address}")
+    return resource_line(shown, options, node, name=f"{named.id}{address}", many=True)
 
 
 def _instance_display(child: ResourceView, clone: ResourceView, options: ShowOptions) -> str:
@@ -267,18 +269,18 @@ def _add_instance_lists(
     if started:
         title = "Started"
         if clone.promotable:
-            limited = clone.configured_target_role.lower() in ("unpromoted", "slave")
-            title = f"Unpromoted (target-role:{clone.configured_target_role})" if limited else "Unpromoted"
+            title = "Unpromoted (target-role)" if clone.may_not_be_promoted else "Unpromoted"
         items.append(Item(f"{title}: [ {' '.join(sorted(started, key=natural))} ]"))
     all_listed = sum(not child.orphaned for child in clone.children) <= len(promoted) + len(started)
     if not options.inactive or options.detail or clone.unique or all_listed:
         return
+    inner = clone.children[0] if clone.children and not clone.target_role else clone
     busy = {node.name for node in clone.running_on()}
     by_state: dict[str, list[str]] = {}
     for node in clone.possible_nodes:
         if node.name in busy or not shown_node(options, node):
             continue
-        state = "Stopped (disabled)" if clone.disabled else "Stopped"
+        state = "Stopped (disabled)" if inner.disabled else "Stopped"
         for child in clone.children:
             for primitive in child.primitives():
                 if node.name in primitive.probe_failures:
