@@ -172,7 +172,9 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
     last = _last_word(entries)
     if _is_early_stop(last) and _is_done(last):
         source = (last.migrate_source or "").lower()
-        if not may_be_sending(cluster, resource, source):  # until then another stop would prove no more
+        # Another stop proves no more while the source may be sending. But without fencing no start waits for that.
+        may_start = not cluster.options.fencing_enabled and cluster.quorate and resource.settings.target_role != STOPPED
+        if may_start or not may_be_sending(cluster, source):
             cluster.possible_arrivals.append((resource, source, node))
         return
     stopped_itself = last.task == "stop" and _is_done(last) and is_unordered(last)
@@ -183,16 +185,14 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
         cluster.possible_arrivals.append((resource, last.migrate_source.lower(), node))
 
 
-def may_be_sending(cluster: Cluster, resource: Resource, source: str) -> bool:
+def may_be_sending(cluster: Cluster, source: str) -> bool:
     """Say whether a node is lost and can't be fenced now, so that nothing can wait for the end of its migrations."""
     node = cluster.node_by_name.get(source)
     if node is None or node.online:
         return False
     if cluster.options.fencing_enabled:
         return node.unclean and not can_fence(cluster, node)
-    # One that was lost while it was emptied is not expected any more, and has not stopped the resource either.
-    there = _entries(cluster, resource, source)
-    return node.expected_up or (bool(there) and not _says_stopped(_last_word(there)))
+    return node.status_attributes.get("expected") == "member"  # unlike `expected_up`, also while it is emptied
 
 
 def settle_possible_arrivals(cluster: Cluster) -> None:
@@ -212,6 +212,8 @@ def settle_possible_arrivals(cluster: Cluster) -> None:
         if not target.online:
             _fence_if_sent(cluster, resource, name, target)
             continue
+        if found.running_on and _waits_for_source(cluster, resource, name, target):
+            continue
         source_unknown = source is not None and source.online and source.index not in found.known_on
         only_lost = bool(found.running_on) and all(node.unclean for node in found.running_on)
         if not resource.managed or ((found.running_on or source_unknown) and not (only_lost or target.shutdown)):
@@ -222,6 +224,12 @@ def settle_possible_arrivals(cluster: Cluster) -> None:
             found.orig_role = STARTED
             _add_target(cluster, resource, target, failed=True)
             _fail_stuck(resource)
+
+
+def _waits_for_source(cluster: Cluster, resource: Resource, source: str, target: Node) -> bool:
+    """A probe would take the place of the early stop, which is all that has the target looked at again."""
+    there = _entries(cluster, resource, target.name_lower)
+    return bool(there) and _is_early_stop(_last_word(there)) and may_be_sending(cluster, source)
 
 
 def _note_unproven(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
@@ -248,14 +256,19 @@ def _note_lost_target(cluster: Cluster, resource: Resource, journey: _Journey) -
 
 def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: Node) -> None:
     """A target is gone. Where the resource was sent there only its fencing stops it, and even a restart on the source
-    has to wait for that."""
+    has to wait for that. For one that is fenced anyway the doubt is enough: the source's history may be gone."""
     here, there = _entries(cluster, resource, source), _entries(cluster, resource, target.name_lower)
     sent = any(
         _is_step(each, "migrate_to", source, target.name_lower)
         and (not _changes_after(here, each) or (bool(there) and _is_announcement_of(_last_word(there), each)))
         for each in here
     )
-    if sent and resource.managed and cluster.options.fencing_enabled and not target.maintenance:
+    if (
+        (sent or (target.unclean and cluster.state.as_run))
+        and resource.managed
+        and cluster.options.fencing_enabled
+        and not target.maintenance
+    ):
         fence_node(cluster, target, f"{resource.id} may have migrated there")
         resource.found.dangling_sources.append(target)
 

@@ -93,6 +93,9 @@ def _online_with_fencing(cluster: Cluster, node: Node, attributes: dict[str, str
     join = attributes.get("join")
     expected = attributes.get("expected")
     if node.shutdown:
+        if cluster.state.as_run and since == 0 and expected == "member":
+            # Its history may lack what it had in flight, and what has migrated to it.
+            fence_node(cluster, node, "peer is no longer part of the cluster", priority_delay=True)
         return online > 0
     if since < 0:
         fence_node(cluster, node, "peer has not been seen by the cluster")

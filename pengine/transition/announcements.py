@@ -46,7 +46,7 @@ def with_early_stops(graph: Graph, cluster: Cluster) -> Graph:
     sources = {
         (resource.id, target.name): source
         for resource, source, target in cluster.possible_arrivals
-        if may_be_sending(cluster, resource, source)
+        if may_be_sending(cluster, source)
     }
 
     def told(action: Action) -> Action:

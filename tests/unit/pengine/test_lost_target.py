@@ -123,7 +123,35 @@ def test_without_fencing_a_stop_is_early_while_the_source_is_lost() -> None:
     assert on_target(quorum="no", state="lost", last="start", target=target) == {"stop": "n1"}
 
 
-@pytest.mark.parametrize(("last", "named"), [("start", "n1"), ("stop", None)])
-def test_without_fencing_a_source_that_was_to_leave_may_be_sending_until_it_has_stopped(last, named) -> None:
-    target = "monitor 7 migrate_source=n1 migrate_target=n2\noption stonith-enabled=false"
-    assert on_target(quorum="no", state="offline", last=last, target=target) == {"stop": named}
+LEAVING = "attribute n1 shutdown=1700000000"
+
+
+@pytest.mark.parametrize(("state", "named"), [("lost", "n1"), ("offline", None)])
+def test_without_fencing_a_source_that_was_to_leave_may_be_sending_unless_it_has_left(state, named) -> None:
+    target = f"monitor 7 migrate_source=n1 migrate_target=n2\noption stonith-enabled=false\n{LEAVING}"
+    assert on_target(quorum="no", state=state, last="start", target=target) == {"stop": named}
+
+
+@pytest.mark.parametrize(("state", "as_run", "fenced"), [("lost", True, 1), ("lost", False, 0), ("offline", True, 0)])
+def test_a_node_that_is_lost_while_it_leaves_is_fenced_whatever_its_history_says(state, as_run, fenced) -> None:
+    text = SOURCE.format(quorum="yes", state=state, last="stop", target=f"monitor 7\n{LEAVING}")
+    graph = schedule(unpack_element(read(text).root, as_run=as_run), NOW).graph
+    assert [each.actions[0].task for each in graph.synapses].count("stonith") == fenced
+
+
+def test_a_start_waits_for_the_fencing_of_a_target_though_the_source_has_lost_its_history() -> None:
+    text = CLUSTER.format(code=0, target=TARGETS["announced"]).replace("quorum no", "")
+    text = "\n".join(line for line in text.splitlines() if not line.startswith("history n1"))
+    graph = schedule(unpack_element(read(text).root, as_run=True), NOW).graph
+    before = {each.actions[0].id: set(each.inputs) for each in graph.synapses}
+    (fencing,) = (each.actions[0].id for each in graph.synapses if each.actions[0].task == "stonith")
+    (start,) = (each.actions[0].id for each in graph.synapses if each.actions[0].task_key == "vm_start_0")
+    assert any(fencing in before[each] for each in before[start])
+
+
+def test_without_fencing_an_early_stop_is_made_again_before_a_start_and_stays_while_the_guest_runs() -> None:
+    target = f"{EARLY_STOP}\noption stonith-enabled=false"
+    assert on_target(quorum="no", state="lost", last="start", target=target) == {}
+    assert on_target(quorum="yes", state="lost", last="start", target=target)["stop"] == "n1"
+    elsewhere = f"{target}\nnode n4\nhistory n4 vm start 0\nlocation there vm inf n4"
+    assert on_target(quorum="yes", state="lost", last="start", target=elsewhere) == {}
