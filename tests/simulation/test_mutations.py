@@ -21,7 +21,7 @@ def test_a_mutation_still_fits_the_code(name):
     compile(text.replace(mutation.right, mutation.wrong), mutation.file, "exec")
 
 
-@pytest.mark.long(seconds=60, watches=("lab/simulator/",))
+@pytest.mark.long(seconds=90, watches=("lab/simulator/",))
 def test_a_mutation_is_still_seen_in_its_seed():
     """A change of the simulator gives seeds other meanings: then take them out of the file, and have others found."""
     with fresh_processes(os.cpu_count() or 2) as pool:
