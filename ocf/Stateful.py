@@ -4,41 +4,13 @@ import sys
 
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.cluster_tool import call_tool
+from ocf.promotion import delete_score, set_score
 from ocf.state_file import read_state, state_path, write_state
 
 _PROMOTED = "promoted"
 _UNPROMOTED = "unpromoted"
 _SCORES = {_PROMOTED: 10, _UNPROMOTED: 5}
 """The one that is promoted stays so as long as it can."""
-
-
-# Promotion scores: how much an instance of an agent wants to be the promoted one, as the policy engine reads it.
-
-
-TOOL = "crm_attribute"
-
-
-def set_score(score: int) -> None:
-    """Let the instance on this node have this score until the node leaves the cluster. See `_call` for failures."""
-    _call("--promotion", "--update", str(score))
-
-
-def delete_score() -> None:
-    """Forget the instance's score: without one it is never promoted."""
-    _call("--promotion", "--delete")
-
-
-def _call(*arguments: str) -> None:
-    """A failure is told on standard error and is no failure of the action.
-
-    The service does what it should, and outside a cluster nobody asks for scores.
-    """
-    if wrong := call_tool(TOOL, *arguments):
-        sys.stderr.write(f"{wrong}\n")
-
-
-# ---
 
 
 def _state(call: Call) -> str | None:

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from ocf import agent, web_server
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.page_check import PageCheck, check_url, expression, read_check
+from ocf.page_check import Check, check_url, expression, read_check
 from ocf.shell_words import words_of
 from ocf.system_programs import run
 from ocf.web_server import PAGE_S, RunningServer, Server, StartCommand, base_of, find_program
@@ -100,16 +100,16 @@ def _check(call: Call, found: RunningServer) -> None:
         web_server.answers(call, found, _STATUS_PAGE)
         return
     url = url or _STATUS_PAGE
-    PageCheck(base_of(call, found) + url if url.startswith("/") else url, match or _HTML).run(PAGE_S)
+    Check(base_of(call, found) + url if url.startswith("/") else url, match or _HTML).run(PAGE_S)
 
 
-def _deeper_check(call: Call, found: RunningServer) -> PageCheck:
+def _deeper_check(call: Call, found: RunningServer) -> Check:
     if file := call.text("testconffile"):
         return read_check(Path(file), call.text("testname"), base_of(call, found))
     url, match = call.text("testurl"), call.text("testregex10")
     if not url or not match:
         fail(Exit.NOT_CONFIGURED, "a monitor of level 10 needs testurl and testregex10, or testconffile")
-    return PageCheck(base_of(call, found) + url if url.startswith("/") else url, match)
+    return Check(base_of(call, found) + url if url.startswith("/") else url, match)
 
 
 def _start(call: Call) -> Exit:

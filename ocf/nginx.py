@@ -13,7 +13,7 @@ from pathlib import Path
 
 from ocf import agent, processes, web_server
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.page_check import PageCheck, check_url, expression, read_check
+from ocf.page_check import Check, check_url, expression, read_check
 from ocf.shell_words import words_of
 from ocf.system_programs import run
 from ocf.web_server import PAGE_S, RunningServer, Server, StartCommand, base_of, find_program
@@ -91,7 +91,7 @@ def _check(call: Call, found: RunningServer) -> None:
 def _look_at(call: Call, found: RunningServer, url: str, match: str) -> None:
     if not url or not match:
         fail(Exit.NOT_CONFIGURED, "a monitor of level 20 needs test20url and test20regex, or test20conffile")
-    PageCheck(base_of(call, found) + url if url.startswith("/") else url, match).run(PAGE_S)
+    Check(base_of(call, found) + url if url.startswith("/") else url, match).run(PAGE_S)
 
 
 def _run_command(call: Call) -> None:

@@ -18,7 +18,7 @@ _KEYWORDS = ("url", "match", "user", "password", "client", "client_opts")
 
 
 @dataclass(frozen=True, slots=True)
-class PageCheck:
+class Check:
     """One page."""
 
     url: str
@@ -56,7 +56,7 @@ def check_url(name: str, text: str) -> None:
             fail(Exit.NOT_CONFIGURED, f"parameter {name}: {error}")
 
 
-def read_check(path: Path, name: str, server: str) -> PageCheck:
+def read_check(path: Path, name: str, server: str) -> Check:
     """The check of this name in a file, the first one without a name. Raises AgentError.
 
     `server`: what is put before a URL that is only a path.
@@ -81,4 +81,4 @@ def read_check(path: Path, name: str, server: str) -> PageCheck:
         fail(Exit.NOT_CONFIGURED, f"{path} has no test {name or 'at all'} with url and match")
     user = f"{found['user']}:{found.get('password', '')}" if found.get("user") else ""
     url = found["url"]
-    return PageCheck(server + url if url.startswith("/") else url, found["match"], user)
+    return Check(server + url if url.startswith("/") else url, found["match"], user)

@@ -11,8 +11,10 @@ from tests.lab.released import ROOT
 
 CONTRACTS = {"729425f": "docs/design/0001-contracts.md", "42f28545": "docs/design/contracts.md"}
 NEWEST = "42f28545"
-OF_VALUES = ("messages", "packets", "wire", "graph", "supervision", "agent")
-ALSO = ("ocf.agent", "lab.namespaces.lab.Lab")
+OF_VALUES = ("messages", "packets", "wire", "graph", "supervision")
+FOR_AGENTS = ("ocf.agent", "ocf.page_check", "ocf.processes", "ocf.promotion", "ocf.state_file")
+"""What docs/user/agents.md offers to those who write one."""
+ALSO = (*FOR_AGENTS, "lab.namespaces.lab.Lab")
 
 
 def released(commit, path):
@@ -26,9 +28,10 @@ def offered(commit, page):
         module, _, name = dotted.rpartition(".")
         if (text := released(commit, f"{dotted.replace('.', '/')}.py")) is not None:
             yield dotted, "__name__"
-            whole = commit == NEWEST and dotted.endswith(OF_VALUES)
-            classes = (each.name for each in ast.parse(text).body if whole and isinstance(each, ast.ClassDef))
-            yield from ((dotted, each) for each in classes if not each.startswith("_"))
+            whole = commit == NEWEST and dotted.endswith((*OF_VALUES, *FOR_AGENTS))
+            kinds = (ast.ClassDef, ast.FunctionDef) if dotted in FOR_AGENTS else ast.ClassDef
+            defined = (each.name for each in ast.parse(text).body if whole and isinstance(each, kinds))
+            yield from ((dotted, each) for each in defined if not each.startswith("_"))
         elif re.search(rf"^(class|def) {name}\b", released(commit, f"{module.replace('.', '/')}.py") or "", re.M):
             yield module, name
 
