@@ -169,6 +169,7 @@ class LocalMember:
         """A new view: nodes came, left or were lost. What goes on here is the cluster's matter again."""
         view = message.view
         self.membership.installed(message, now, fencing=self.cib.options().stonith_enabled)
+        self.node.generation = self.membership.lives[self._me]
         known = (pair for pair in self.follower.deaf if not set(pair) <= set(view.names))
         self.follower.deaf = (*(pair for pair in known if set(pair).isdisjoint(message.lost)), *message.deaf)
         self._outbox.note("notice", "view", in_words(message), view=view.number, quorate=message.quorum.quorate)

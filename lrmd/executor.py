@@ -153,7 +153,7 @@ class Executor:
     def _message(self, message: object) -> None:
         match message:
             case Hello():
-                self._greet()
+                self._greet(message)
             case Execute():
                 self._execute(message)
             case Cancel():
@@ -171,7 +171,9 @@ class Executor:
             case _:
                 raise AssertionError(f"{type(message).__name__} is no message of a controller")
 
-    def _greet(self) -> None:
+    def _greet(self, hello: Hello) -> None:
+        if hello.generation > self._registry.generation:
+            self._begin_life(hello.generation)
         self._report(self._registry.table(self._gate.newest))
         for result in self._registry.unacknowledged():
             self._report(results.without_request(result))
@@ -468,11 +470,14 @@ class Executor:
     def _view_changed(self, state: ViewState) -> None:
         self._gate.view = state.number
         if state.generation and state.generation != self._registry.generation:
-            if self._registry.generation:
-                self._registry.new_generation()
-                self._look_later(*self._registry.doubtful())
-            self._registry.generation = state.generation
-            self._registry.save_head(self._gate.newest)
+            self._begin_life(state.generation)
+
+    def _begin_life(self, generation: int) -> None:
+        if self._registry.generation:
+            self._registry.new_generation()
+            self._look_later(*self._registry.doubtful())
+        self._registry.generation = generation
+        self._registry.save_head(self._gate.newest)
 
     def _supervisor_gone(self) -> None:
         self._supervised = False

@@ -106,6 +106,8 @@ class Hello(msgspec.Struct, frozen=True, tag=True):
     """First message. Answered with ResourceTable; unreported results follow as Finished."""
 
     client: str
+    generation: int = 0
+    """The life of the node for which the table is wanted; the supervisor's word of it may come later. 0: not known."""
 
 
 class Execute(msgspec.Struct, frozen=True, tag=True):

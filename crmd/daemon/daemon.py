@@ -269,9 +269,9 @@ class ControllerDaemon:
         match effect:
             case ToHeartbeat(message):
                 self._send_to_heartbeat(message)
-            case ToExecutor(Hello()):
+            case ToExecutor(Hello(generation=generation)):
                 # lrmd takes orders from the process of this name; the core knows nothing of processes.
-                self._executor.send(Hello(PROCESS))
+                self._executor.send(Hello(PROCESS, generation))
             case ToExecutor(message):
                 self._executor.send(message)
             case ToStore(store_effect):

@@ -55,6 +55,8 @@ class LocalExecutor:
         self.local_stop = LocalStop(outbox, node, self.active, self.open_orders)
         self._for_good: set[str] = set()
         """Resources that lrmd was told to forget for good."""
+        self.generation = 0
+        """This node's life in its newest view."""
         self.connected = False
         """Whether lrmd is there."""
         self.replaced = False
@@ -71,7 +73,7 @@ class LocalExecutor:
         """Ask lrmd, if it is there, for all it knows."""
         if self.connected:
             self.open_orders.greeted()
-            self._outbox.put(ToExecutor(Hello(self._node)))
+            self._outbox.put(ToExecutor(Hello(self._node, self.generation)))
 
     def executor_gone(self, *, leaving: bool) -> None:
         """lrmd died; a new one tells what became of what was in flight. `leaving`: it ended because the node stops."""

@@ -202,6 +202,16 @@ def test_a_new_generation_makes_what_runs_here_unknown_until_it_is_probed() -> N
     assert table(new).resources[0].unknown
 
 
+def test_a_controller_that_hears_of_a_new_life_first_gets_no_history_of_the_old_one() -> None:
+    node = Node.ready()
+    node.run(operation("vip", "start"))
+    node.run(operation("vip", "stop"))
+    node.say(Hello("crmd", generation=7))
+    node.say(Hello("crmd", generation=8))
+    *_, same, new = (message for message in node.reports if isinstance(message, ResourceTable))
+    assert [bool(each.history) for each in (*same.resources, *new.resources)] == [True, False]
+
+
 def test_a_resource_in_the_order_of_start_whose_record_is_lost_is_reported_loudly() -> None:
     node = Node(RunDirectory(order=("ghost",)))
     node.recover()
