@@ -137,6 +137,7 @@ class MessagingProcess(SimulatedSupervisor):
                 self._persist(effect)
             case ToController():
                 if isinstance(effect.message, ViewInstalled):
+                    self.machine.cluster.invariants.membership.agreed(self.machine.name, effect.message.view)
                     self.machine.cluster.invariants.membership.installed(self.machine.name, effect.message.view)
                 self.tell("crmd", effect.message)
             case TellExecutor():

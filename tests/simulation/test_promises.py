@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from heartbeat.events import DurableState
 from heartbeat.messages import Member, Quorum, View
-from heartbeat.packets import Accept, ViewId, view_id
+from heartbeat.packets import Accept, ViewId
 from lab.simulator.invariants import Invariants
 from lab.simulator.promises.broken import InvariantBroken
 from lab.simulator.scenario import Scenario
@@ -19,14 +19,6 @@ ALONE = View(5, "n3", (Member("n3", 1),))
 
 def watched(*, fencing: bool = True, nodes: tuple[str, ...] = NODES) -> Invariants:
     return Invariants(World(1), Scenario(1, nodes, fencing, ()))
-
-
-def agreed_on(view: View) -> Invariants:
-    """All its members have voted for it."""
-    invariants = watched()
-    for member in view.members:
-        invariants.membership.sent(member.name, 1, Accept(member, view_id(view)), DurableState(1, 16))
-    return invariants
 
 
 def start(view: int, dc: str, *, round_: int = 1) -> Execute:
@@ -73,14 +65,14 @@ def test_a_node_that_is_known_not_to_have_it_lets_others_start_it(why: str) -> N
 
 
 def test_an_order_of_an_earlier_view_breaks_promise_2() -> None:
-    invariants = agreed_on(BOTH)
+    invariants = watched()
     invariants.membership.installed("n1", BOTH)
     with pytest.raises(InvariantBroken, match=r"promise 2 .* view 4 in view 5"):
         invariants.orders.taken("n1", start(4, "n2"), told_view=5)
 
 
 def test_two_dcs_of_one_round_break_promise_2() -> None:
-    invariants = agreed_on(BOTH)
+    invariants = watched()
     for node in BOTH.names:
         invariants.membership.installed(node, BOTH)
     invariants.orders.taken("n1", start(4, "n1"), told_view=4)
@@ -126,7 +118,7 @@ def test_what_a_majority_acknowledged_has_to_be_there_and_what_less_did_may_be_k
 
 def test_a_view_for_which_a_member_did_not_vote_breaks_promise_3() -> None:
     with pytest.raises(InvariantBroken, match=r"promise 3 .* n1, n2 did not vote"):
-        watched().membership.installed("n1", BOTH)
+        watched().membership.agreed("n1", BOTH)
 
 
 def test_one_of_three_is_no_majority_and_changes_nothing() -> None:

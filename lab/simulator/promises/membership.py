@@ -46,6 +46,12 @@ class MembershipWatch(Watch):
         if other != view.coordinator:
             self.fail(3, f"{node} votes twice for view {view.number}: for {other} and for {view.coordinator}")
 
+    def agreed(self, node: str, view: View) -> None:
+        """A real messaging layer takes a view for agreed on. One alone sends no vote."""
+        silent = [each for each in view.names if self._votes.get((each, view.number)) != view.coordinator]
+        if silent and len(view.members) > 1:
+            self.fail(3, f"{node} installs {view_id(view)}, for which {', '.join(silent)} did not vote")
+
     def installed(self, node: str, view: View) -> None:
         """A view's name means one view everywhere, and numbers grow on every node over all its lives.
 
@@ -57,9 +63,6 @@ class MembershipWatch(Watch):
             self.fail(3, f"two views are called {name}: {known} and {view} (on {node})")
         if node not in view.names:
             self.fail(3, f"{node} installs view {view.number}, in which it is not: {view.names}")
-        silent = [each for each in view.names if self._votes.get((each, view.number)) != view.coordinator]
-        if silent and len(view.members) > 1:
-            self.fail(3, f"{node} installs {name}, for which {', '.join(silent)} did not vote")
         if self.is_majority(view):
             self._met_majority.update(view.members)
         newest = self._newest.get(node, 0)
