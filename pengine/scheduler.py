@@ -15,13 +15,8 @@ import sys
 import msgspec
 
 from cib.values.scalars import format_score
-from pengine.document.state import (
-    ClusterState,
-    ColocationDefinition,
-    LocationDefinition,
-    OrderDefinition,
-    TicketDefinition,
-)
+from pengine.document.constraints import ColocationDefinition, LocationDefinition, OrderDefinition, TicketDefinition
+from pengine.document.state import ClusterState
 from pengine.explain.doubled import doubled_plans
 from pengine.explain.unmet import unmet_reasons
 from pengine.graph import Graph

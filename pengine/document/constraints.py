@@ -1,8 +1,10 @@
-"""Reads the constraints section, in document order, into definitions."""
+"""What each kind of constraint says, typed, and how the constraints section is read, in document order."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+
+import msgspec
 
 from cib.tree.rules import parse_rule
 from cib.values.element import Element
@@ -10,16 +12,118 @@ from cib.values.rules import NodeCondition, Rule
 from cib.values.scalars import score_or
 from pengine.document.reuse import ElementChanges, reader
 from pengine.document.sets import SetReader
-from pengine.document.state import (
-    ColocationDefinition,
-    ConstraintDefinition,
-    LocationDefinition,
-    NodeDefinition,
-    OrderDefinition,
-    SetDefinition,
-    TicketDefinition,
-)
+from pengine.document.state import NodeDefinition
 
+
+class SetDefinition(msgspec.Struct):
+    """A `resource_set` of a constraint; texts as they stand."""
+
+    id: str
+    members: tuple[str, ...]
+    sequential: str | None = None
+    score: str | None = None
+    role: str | None = None
+    action: str | None = None
+    kind: str | None = None
+    require_all: str | None = None
+    ordering: str | None = None
+
+
+class LocationDefinition(msgspec.Struct):
+    """A location constraint with at most one rule."""
+
+    id: str
+    resource: str | None
+    pattern: str | None
+    node: str | None
+    score: str | None
+    role: str | None
+    discovery: str | None
+    rule: Rule | None
+    sets: tuple[SetDefinition, ...]
+
+    @property
+    def named(self) -> tuple[str | None, ...]:
+        """The resources that it names outside its sets."""
+        return (self.resource,)
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether it depends on neither the time nor what is told of nodes."""
+        return self.rule is None
+
+
+class ColocationDefinition(msgspec.Struct):
+    """A colocation constraint."""
+
+    id: str
+    score: str | None
+    dependent: str | None
+    primary: str | None
+    dependent_role: str | None
+    primary_role: str | None
+    node_attribute: str | None
+    influence: str | None
+    sets: tuple[SetDefinition, ...]
+
+    @property
+    def named(self) -> tuple[str | None, ...]:
+        """The resources that it names outside its sets."""
+        return (self.dependent, self.primary)
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether it depends on neither the time nor what is told of nodes."""
+        return self.node_attribute in (None, "#uname")
+
+
+class OrderDefinition(msgspec.Struct):
+    """An order constraint."""
+
+    id: str
+    kind: str | None
+    score: str | None
+    symmetrical: str | None
+    require_all: str | None
+    first: str | None
+    then: str | None
+    first_action: str | None
+    then_action: str | None
+    sets: tuple[SetDefinition, ...]
+
+    @property
+    def named(self) -> tuple[str | None, ...]:
+        """The resources that it names outside its sets."""
+        return (self.first, self.then)
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether it depends on neither the time nor what is told of nodes."""
+        return True
+
+
+class TicketDefinition(msgspec.Struct):
+    """A ticket constraint."""
+
+    id: str
+    ticket: str
+    loss_policy: str | None
+    resource: str | None
+    role: str | None
+    sets: tuple[SetDefinition, ...]
+
+    @property
+    def named(self) -> tuple[str | None, ...]:
+        """The resources that it names outside its sets."""
+        return (self.resource,)
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether it depends on neither the time nor what is told of nodes."""
+        return True
+
+
+ConstraintDefinition = LocationDefinition | ColocationDefinition | OrderDefinition | TicketDefinition
 Constraints = tuple[ConstraintDefinition, ...]
 
 

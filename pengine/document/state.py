@@ -7,11 +7,15 @@ many runs. Texts that a later stage interprets (scores of rules, membership time
 from __future__ import annotations
 
 from datetime import UTC, tzinfo
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from cib.patchset import Patch
 from cib.values.rules import Rule
+
+if TYPE_CHECKING:
+    from pengine.document.constraints import ConstraintDefinition
 
 
 class NameValueSet(msgspec.Struct):
@@ -119,77 +123,6 @@ class ResourceDefinition(msgspec.Struct):
     not_run: str = ""
     """Why nothing is ever done with it (see `cib.catalogue.runners`); always empty where all of Pacemaker's kinds are
     run."""
-
-
-class SetDefinition(msgspec.Struct):
-    """A `resource_set` of a constraint; texts as they stand."""
-
-    id: str
-    members: tuple[str, ...]
-    sequential: str | None = None
-    score: str | None = None
-    role: str | None = None
-    action: str | None = None
-    kind: str | None = None
-    require_all: str | None = None
-    ordering: str | None = None
-
-
-class LocationDefinition(msgspec.Struct):
-    """A location constraint with at most one rule."""
-
-    id: str
-    resource: str | None
-    pattern: str | None
-    node: str | None
-    score: str | None
-    role: str | None
-    discovery: str | None
-    rule: Rule | None
-    sets: tuple[SetDefinition, ...]
-
-
-class ColocationDefinition(msgspec.Struct):
-    """A colocation constraint."""
-
-    id: str
-    score: str | None
-    dependent: str | None
-    primary: str | None
-    dependent_role: str | None
-    primary_role: str | None
-    node_attribute: str | None
-    influence: str | None
-    sets: tuple[SetDefinition, ...]
-
-
-class OrderDefinition(msgspec.Struct):
-    """An order constraint."""
-
-    id: str
-    kind: str | None
-    score: str | None
-    symmetrical: str | None
-    require_all: str | None
-    first: str | None
-    then: str | None
-    first_action: str | None
-    then_action: str | None
-    sets: tuple[SetDefinition, ...]
-
-
-class TicketDefinition(msgspec.Struct):
-    """A ticket constraint."""
-
-    id: str
-    ticket: str
-    loss_policy: str | None
-    resource: str | None
-    role: str | None
-    sets: tuple[SetDefinition, ...]
-
-
-ConstraintDefinition = LocationDefinition | ColocationDefinition | OrderDefinition | TicketDefinition
 
 
 class HistoryEntry(msgspec.Struct):

@@ -15,7 +15,8 @@ from msgspec.structs import replace
 from cib.values.attribute_names import LEFT_RUNNING, base_name
 from cib.values.other_manager_mark import OTHER_MANAGER
 from cib.values.scalars import INFINITY, score_or
-from pengine.document.state import ColocationDefinition, HistoryEntry
+from pengine.document.constraints import ColocationDefinition
+from pengine.document.state import HistoryEntry
 from pengine.explain.obstacles import is_blocked_by_copies, tickets_of
 from pengine.explain.service_values import Service, ServicePart, failure_words
 from pengine.graph import Graph

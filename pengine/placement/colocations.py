@@ -8,7 +8,7 @@ Source: Pacemaker Explained, "Colocation".
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY, boolean_or, is_false, score_or
-from pengine.document.state import ColocationDefinition, SetDefinition
+from pengine.document.constraints import ColocationDefinition, SetDefinition
 from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_members, set_of
 from pengine.run.relations import (
     Colocation,

@@ -9,7 +9,7 @@ from cib.values.posix_pattern import posix_pattern
 from cib.values.posix_syntax import PatternError
 from cib.values.rules import Rule, RuleContext, expand_submatches, passes
 from cib.values.scalars import MINUS_INFINITY, ValueFormatError, format_score, parse_score, score_or
-from pengine.document.state import LocationDefinition, SetDefinition
+from pengine.document.constraints import LocationDefinition, SetDefinition
 from pengine.run.actions import request_task
 from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_of
 from pengine.run.ledger import add_on_node, ban, contribute, set_score

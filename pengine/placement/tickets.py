@@ -5,7 +5,7 @@ Source: Pacemaker Explained, "Multi-site clusters".
 
 from __future__ import annotations
 
-from pengine.document.state import TicketDefinition
+from pengine.document.constraints import TicketDefinition
 from pengine.run.actions import fence_node
 from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_of
 from pengine.run.ledger import ban_everywhere

@@ -10,15 +10,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cib.values.attribute_names import base_name
-from pengine.document.state import (
-    ClusterState,
-    ColocationDefinition,
-    ConstraintDefinition,
-    LocationDefinition,
-    NameValueBlock,
-    OrderDefinition,
-    ResourceDefinition,
-)
+from pengine.document.constraints import ConstraintDefinition
+from pengine.document.state import ClusterState, NameValueBlock, ResourceDefinition
 
 
 class Component:
@@ -124,11 +117,11 @@ class Components:
         """Give a constraint to its component and return the name of that."""
         known = [owner for owner in owners if owner is not None]
         if not known:
-            self.ambiguous = self.ambiguous or not _is_plain(constraint)
+            self.ambiguous = self.ambiguous or not constraint.is_plain
             return None
         component = self.all[self._find(known[0])]
         component.constraints.append(constraint)
-        if len(known) < len(owners) or not _is_plain(constraint):
+        if len(known) < len(owners) or not constraint.is_plain:
             component.steady = False
         return component.name
 
@@ -145,26 +138,10 @@ def _same(left: Sequence[object], right: Sequence[object]) -> bool:
 
 
 def _names(constraint: ConstraintDefinition) -> list[str]:
-    names: list[str | None]
-    if isinstance(constraint, ColocationDefinition):
-        names = [constraint.dependent, constraint.primary]
-    elif isinstance(constraint, OrderDefinition):
-        names = [constraint.first, constraint.then]
-    else:
-        names = [constraint.resource]
-    found = [name for name in names if name is not None]
+    found = [name for name in constraint.named if name is not None]
     for item in constraint.sets:
         found += item.members
     return found
-
-
-def _is_plain(constraint: ConstraintDefinition) -> bool:
-    """Say whether a constraint depends on neither the time nor what is told of nodes."""
-    if isinstance(constraint, LocationDefinition):
-        return constraint.rule is None
-    if isinstance(constraint, ColocationDefinition):
-        return constraint.node_attribute in (None, "#uname")
-    return True
 
 
 def _is_steady(definition: ResourceDefinition) -> bool:

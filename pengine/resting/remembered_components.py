@@ -8,7 +8,7 @@ import msgspec
 
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, base_name
 from cib.values.scalars import INFINITY, score_or
-from pengine.document.state import LocationDefinition
+from pengine.document.constraints import LocationDefinition
 from pengine.resting.components import Component, Components
 from pengine.resting.succession import Succession
 from pengine.run.leaving_instances import Departure

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pengine.document.state import SetDefinition
+from pengine.document.constraints import SetDefinition
 from pengine.run.working import Cluster, Resource
 
 

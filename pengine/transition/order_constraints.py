@@ -8,7 +8,7 @@ from __future__ import annotations
 import itertools
 
 from cib.values.scalars import is_false, is_true, leading_integer, score_or
-from pengine.document.state import OrderDefinition, SetDefinition
+from pengine.document.constraints import OrderDefinition, SetDefinition
 from pengine.run.actions import global_pseudo_action, operation_key, request_ordering
 from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_members, set_of
 from pengine.run.working import (
