@@ -33,7 +33,8 @@ from manage.status.readable_part import without_guesses
 from manage.status.reader import glance_at, operations_of, status_in
 from manage.status.served import decided
 from pengine.collector import paused_collector
-from pengine.document.state import ClusterState, LocationDefinition
+from pengine.document.constraints import LocationDefinition
+from pengine.document.state import ClusterState
 from pengine.explain import resource as engine
 from pengine.explain.services import services
 from pengine.explain.values import Explanation

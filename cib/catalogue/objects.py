@@ -10,6 +10,8 @@ class ObjectKind(NamedTuple):
 
     keyword: str
     """What its line in the shell begins with."""
+    heading: str
+    """What stands above a list of them."""
     section: str
     """Empty: it is a section itself."""
     rank: int
@@ -23,25 +25,27 @@ class ObjectKind(NamedTuple):
 
 
 OBJECTS = {
-    "node": ObjectKind("node", "nodes", 1),
-    "template": ObjectKind("rsc_template", "resources", 2),
-    "primitive": ObjectKind("primitive", "resources", 3, ("template",)),
-    "bundle": ObjectKind("bundle", "resources", 4),
-    "group": ObjectKind("group", "resources", 5, members="primitive"),
-    "master": ObjectKind("ms", "resources", 6, members="primitive"),
-    "clone": ObjectKind("clone", "resources", 7, members="primitive"),
-    "tag": ObjectKind("tag", "tags", 8, members="obj_ref"),
-    "rsc_location": ObjectKind("location", "constraints", 9, ("rsc",), "resource_ref"),
-    "rsc_colocation": ObjectKind("colocation", "constraints", 9, ("rsc", "with-rsc"), "resource_ref", 2),
-    "rsc_order": ObjectKind("order", "constraints", 9, ("first", "then"), "resource_ref", 2),
-    "rsc_ticket": ObjectKind("rsc_ticket", "constraints", 10, ("rsc",), "resource_ref"),
-    "fencing-topology": ObjectKind("fencing_topology", "", 11),
-    "cluster_property_set": ObjectKind("property", "crm_config", 12),
-    "acl_role": ObjectKind("role", "acls", 15),
-    "acl_target": ObjectKind("acl_target", "acls", 16),
-    "acl_group": ObjectKind("acl_group", "acls", 16),
-    "acl_user": ObjectKind("user", "acls", 16),
-    "alert": ObjectKind("alert", "alerts", 17),
+    "node": ObjectKind("node", "Nodes", "nodes", 1),
+    "template": ObjectKind("rsc_template", "Templates", "resources", 2),
+    "primitive": ObjectKind("primitive", "Resources", "resources", 3, ("template",)),
+    "bundle": ObjectKind("bundle", "Bundles", "resources", 4),
+    "group": ObjectKind("group", "Groups", "resources", 5, members="primitive"),
+    "master": ObjectKind("ms", "Promotable clones", "resources", 6, members="primitive"),
+    "clone": ObjectKind("clone", "Clones", "resources", 7, members="primitive"),
+    "tag": ObjectKind("tag", "Tags", "tags", 8, members="obj_ref"),
+    "rsc_location": ObjectKind("location", "Where resources run", "constraints", 9, ("rsc",), "resource_ref"),
+    "rsc_colocation": ObjectKind(
+        "colocation", "What runs together", "constraints", 9, ("rsc", "with-rsc"), "resource_ref", 2
+    ),
+    "rsc_order": ObjectKind("order", "What starts first", "constraints", 9, ("first", "then"), "resource_ref", 2),
+    "rsc_ticket": ObjectKind("rsc_ticket", "Tickets", "constraints", 10, ("rsc",), "resource_ref"),
+    "fencing-topology": ObjectKind("fencing_topology", "Levels of fencing", "", 11),
+    "cluster_property_set": ObjectKind("property", "Cluster options", "crm_config", 12),
+    "acl_role": ObjectKind("role", "Access: roles", "acls", 15),
+    "acl_target": ObjectKind("acl_target", "Access: users", "acls", 16),
+    "acl_group": ObjectKind("acl_group", "Access: groups", "acls", 16),
+    "acl_user": ObjectKind("user", "Access: users of earlier versions", "acls", 16),
+    "alert": ObjectKind("alert", "Alerts", "alerts", 17),
 }
 """By their tags."""
 DEFAULTS = {"rsc_defaults": 13, "op_defaults": 14}

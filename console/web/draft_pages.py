@@ -10,6 +10,7 @@ from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
+from cib.catalogue.objects import OBJECTS
 from console.drafts.browser_copy import BrowserCopy, bring_back, kept_of
 from console.drafts.editing import SETS
 from console.drafts.removing import leave, remove
@@ -71,6 +72,7 @@ class DraftPages:
                 "drafts.html",
                 drafts=drafts,
                 objects=objects,
+                headings={kind.keyword: kind.heading for kind in OBJECTS.values()},
                 more=len(found) - LISTED_MAX,
                 text=text,
                 draft=draft.name if draft is not None else "",

@@ -32,8 +32,9 @@ from manage.status.model import (
 )
 from manage.status.notable import notable_histories
 from manage.status.result_words import rc_text, status_text
+from pengine.document.constraints import LocationDefinition
 from pengine.document.name_values import evaluate
-from pengine.document.state import ClusterState, HistoryEntry, LocationDefinition, ResourceHistory
+from pengine.document.state import ClusterState, HistoryEntry, ResourceHistory
 from pengine.local_zone import zone_here
 from pengine.placement.locations import unpack_location
 from pengine.run.nodes import find_node, health_state
