@@ -1,8 +1,16 @@
 """Writing a file so that it is there whole or not at all, whoever reads it meanwhile and whatever fails."""
 
 import contextlib
+import fcntl
 import os
 import stat
+import struct
+import time
+
+LOCK_WAIT_S = 10.0
+"""Whoever may read a file can lock it for ever: after so long the lock is not heeded."""
+_LOOK_S = 0.005
+_FLOCK = struct.Struct("hhqqi")
 
 
 def replace_file(name: str | os.PathLike[str], data: bytes, mode: int | None = None) -> None:
@@ -45,7 +53,7 @@ def rewrite_file(name: str | os.PathLike[str], data: bytes, mode: int | None = N
     """As `replace_file`, but an earlier file stays the same one, for programs that hold it open.
 
     It is written only once a complete copy beside it is on disk, and has room for all of it. What fails after that
-    leaves the copy. Raises OSError.
+    leaves the copy. `read_whole` sees no half of it. Raises OSError.
     """
     path = os.path.realpath(name)
     if not os.path.isfile(path) or not os.access(path, os.W_OK):  # its directory may allow what it forbids itself
@@ -54,6 +62,7 @@ def rewrite_file(name: str | os.PathLike[str], data: bytes, mode: int | None = N
     copy = f"{path}.{os.getpid()}"
     descriptor = os.open(path, os.O_WRONLY | os.O_CLOEXEC)
     with os.fdopen(descriptor, "wb") as file:
+        _lock(descriptor, fcntl.F_WRLCK)
         before = os.fstat(descriptor)
         replace_file(copy, data, 0o600)
         try:
@@ -68,6 +77,27 @@ def rewrite_file(name: str | os.PathLike[str], data: bytes, mode: int | None = N
         file.flush()
         os.fsync(descriptor)
     os.unlink(copy)
+
+
+def read_whole(name: str | os.PathLike[str]) -> bytes:
+    """What a file has before or after a `rewrite_file`. Raises OSError."""
+    with open(name, "rb") as file:
+        _lock(file.fileno(), fcntl.F_RDLCK)
+        return file.read()
+
+
+def _lock(descriptor: int, kind: int) -> None:
+    """Until it is closed. Such a lock holds between threads too, and `flock FILE crm …` is not in its way."""
+    whole = _FLOCK.pack(kind, os.SEEK_SET, 0, 0, 0)
+    for _ in range(int(LOCK_WAIT_S / _LOOK_S)):
+        try:
+            fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, whole)
+        except BlockingIOError:
+            time.sleep(_LOOK_S)
+        except OSError:
+            return  # a file system without locks
+        else:
+            return
 
 
 def _sync_directory(directory: str) -> None:

@@ -15,6 +15,7 @@ from crmd.client import DEFAULT_TIMEOUT_S, Client, ClientError, names_server
 from ipc import exit_codes
 from ipc.accounts import groups_of
 from ipc.on_demand import on_demand
+from ipc.whole_files import read_whole
 from manage.ground.failure import BackendError as BackendError  # a part of this module for who loads it
 from manage.ground.failure import Failure
 from manage.ground.packing import packed, unpacked
@@ -90,8 +91,7 @@ class FileBackend(Backend):
     def content(self) -> bytes:
         """All that the file has. Raises BackendError."""
         try:
-            with open(self._path, "rb") as file:
-                return unpacked(file.read(), self._path)
+            return unpacked(read_whole(self._path), self._path)
         except OSError as error:
             rc = exit_codes.NO_SUCH if isinstance(error, FileNotFoundError) else exit_codes.IO_ERROR
             raise BackendError(rc, f"cannot read {self._path}: {error.strerror}") from error

@@ -17,6 +17,7 @@ from crmsh.levels.framework import Command, CommandError, Level, ShellSession, c
 from crmsh.levels.immediate_changes import FORCE_WORDS
 from crmsh.shell.dry_run_backend import DryRunBackend
 from ipc.directories import NodeDirectories
+from ipc.whole_files import read_whole
 from manage.backend import Backend, BackendError
 from manage.comparison import configuration_differences
 from manage.configuration.removed_while_running import let_go, sentence
@@ -112,7 +113,7 @@ def reset(session: ShellSession, arguments: list[str]) -> None:
 def commit(session: ShellSession, arguments: list[str]) -> None:
     """Write a shadow copy to the cluster."""
     name = arguments[0] if arguments else session.backend.name
-    root = parse_xml(_existing(session, name).read_bytes())
+    root = parse_xml(read_whole(_existing(session, name)))
     configuration = next((child for child in children(root) if child.tag == "configuration"), None)
     if configuration is None:
         raise CommandError(f"the shadow CIB '{name}' has no configuration")

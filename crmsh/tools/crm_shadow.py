@@ -18,6 +18,7 @@ from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import file_backend, open_backend
 from crmsh.caller.shadow_copies import make_shadow_directory, shadow_path
 from ipc import exit_codes
+from ipc.whole_files import read_whole
 from manage.backend import Backend, BackendError
 from manage.ground.envelope import finish
 from manage.ground.failure import Failure
@@ -271,7 +272,7 @@ def _active_content() -> bytes:
 def _content(name: str) -> bytes:
     """What a copy holds. Raises Failure."""
     try:
-        return shadow_path(name).read_bytes()
+        return read_whole(shadow_path(name))
     except OSError as error:
         rc = exit_codes.NO_SUCH if isinstance(error, FileNotFoundError) else exit_codes.IO_ERROR
         raise Failure(rc, f"Could not access shadow instance '{name}': {error.strerror}") from None

@@ -12,6 +12,7 @@ from typing import IO, cast
 
 from ipc import exit_codes
 from ipc.limits import DOCUMENT_VARIABLE, limits_here
+from ipc.whole_files import read_whole
 from manage.ground.failure import Failure
 
 PACKED = (".bz2", ".gz", ".xz")
@@ -39,8 +40,7 @@ def open_unpacked(file: str | os.PathLike[str] | IO[bytes], name: str) -> IO[byt
 def read_file(name: str) -> bytes:
     """The content of a file that somebody names. Raises Failure."""
     try:
-        with open(name, "rb") as file:
-            return unpacked(file.read(), name)
+        return unpacked(read_whole(name), name)
     except OSError as error:
         raise Failure(exit_codes.NO_INPUT, f"Couldn't read {name}: {error.strerror}") from None
 

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
+from ipc import whole_files
+from manage.backend import FileBackend
 from manage.ground.failure import Failure
 from manage.ground.whole_files import rewrite, write_whole
 
@@ -71,3 +75,31 @@ def test_without_room_for_all_of_it_a_file_stays_as_it_was(tmp_path: Path, monke
         rewrite(path, b"something new")
     assert [each.name for each in tmp_path.iterdir()] == ["a"]
     assert path.read_bytes() == b"old"
+
+
+def test_who_reads_while_a_file_is_rewritten_gets_all_of_the_new_one(tmp_path, monkeypatch):
+    path = tmp_path / "a"
+    path.write_bytes(b"old")
+    allocate, reads = os.posix_fallocate, []
+    with ThreadPoolExecutor(1) as other:
+
+        def half_done(descriptor, offset, length):
+            allocate(descriptor, offset, length)
+            reads.append(other.submit(FileBackend(str(path)).content))
+            with pytest.raises(TimeoutError):
+                reads[0].result(0.1)
+
+        monkeypatch.setattr(os, "posix_fallocate", half_done)
+        rewrite(path, b"new and longer")
+        assert reads[0].result() == b"new and longer"
+
+
+@pytest.mark.parametrize(("lock", "wait_s"), [(fcntl.flock, 3600), (fcntl.lockf, 0.01)])
+def test_the_lock_of_another_program_keeps_nobody_for_ever(tmp_path, monkeypatch, lock, wait_s):
+    monkeypatch.setattr(whole_files, "LOCK_WAIT_S", wait_s)
+    path = tmp_path / "a"
+    path.write_bytes(b"old")
+    with path.open("r+b") as held:
+        lock(held, fcntl.LOCK_EX)
+        rewrite(path, b"new")
+        assert FileBackend(str(path)).content() == b"new"
