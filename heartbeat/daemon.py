@@ -43,7 +43,6 @@ from heartbeat.events import (
 )
 from heartbeat.file_changes import FilesTaken, MeasureTimes, RemoveNode, TakeFiles, TimesNow
 from heartbeat.ha_cf import HaConfig
-from heartbeat.kept_promise import FAILED, forget, keep, kept
 from heartbeat.key_box import KeyLock
 from heartbeat.key_ring import KeyRing
 from heartbeat.last_words_process import LastWordsProcess
@@ -76,14 +75,14 @@ from heartbeat.supervision.events import (
 )
 from heartbeat.tiebreak.arbiter_link import ArbiterLink
 from heartbeat.time_meter import TimeMeter
-from heartbeat.watchdog import FEED_S, Watchdog, arm
+from heartbeat.watchdog_feeder import WatchdogFeeder
 from ipc import unix
 from ipc.directories import NodeDirectories
 from ipc.limits import limits_of
 from ipc.module_command import module_command
 from ipc.note import Level, Note
 from ipc.output import reopen_output
-from ipc.reboot import WATCHDOG_VARIABLE, reboot_machine
+from ipc.reboot import reboot_machine
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
 
@@ -165,10 +164,7 @@ class HeartbeatDaemon:
         self._reloads: set[asyncio.Task[FilesTaken]] = set()
         self._ended: asyncio.Future[EndHeartbeat] | None = None
         self._listening: asyncio.Task[None] | None = None
-        self._watchdog: Watchdog | None = None
-        self._watchdog_ms = 0
-        """The time after which it resets this machine, where that is certain."""
-        self._unfed = False
+        self._watchdog = WatchdogFeeder(place.directories.run, self._node, log.note, self._reboot)
 
     async def run(self, ready: Callable[[], None]) -> int:
         """Work until the node ends; returns the exit code. `ready` is called once all is open and beats begin.
@@ -178,7 +174,7 @@ class HeartbeatDaemon:
         loop = asyncio.get_running_loop()
         loop.set_exception_handler(self._broken)
         self._ended = loop.create_future()
-        await self._await_promised_reset()
+        await self._watchdog.await_promised_reset()
         links = open_links(self._config.links, self._place.bind)
         self._watch.begin(links, self._config.nodes)
         await self._streams.listen(links)
@@ -194,9 +190,9 @@ class HeartbeatDaemon:
                 self.note(note)
         gc.collect()
         gc.freeze()  # what is there now stays: later collections need not walk it
-        self._arm_watchdog()
+        self._watchdog.arm(self._config, is_machine=self._place.is_machine)
         self._alive_at = boot_clock()
-        self.give(Booted(self._children.find_earlier(), self._watchdog_ms))
+        self.give(Booted(self._children.find_earlier(), self._watchdog.resets_after_ms))
         self._tick()
         self._keep_will()
         self._meter.begin()
@@ -215,17 +211,7 @@ class HeartbeatDaemon:
         if end.code == 0:
             await self._children.end_all()
             self._will.dismiss()
-            if self._watchdog is not None and self._node.keeps_watchdog:
-                left = ", ".join(self._node.left_running)
-                text = f"The watchdog resets this machine: the others count on that, and can't know that {left} runs on"
-                self.note(Note("critical", "watchdog.kept", text))
-                self._watchdog.abandon()
-                self._watchdog = None
-            elif self._watchdog is not None:
-                self._watchdog.disarm()
-                self._watchdog = None
-                if self._node.resets_itself:
-                    forget(self._place.directories.run)
+            self._watchdog.node_left()
         return end.code
 
     def _reopen_logs(self) -> None:
@@ -312,8 +298,7 @@ class HeartbeatDaemon:
         for timer in self._timers.values():
             timer.cancel()
         self._timers.clear()
-        if self._watchdog is not None:
-            self._watchdog.abandon()
+        self._watchdog.close()
         self._streams.close()
         self._disk.shutdown(wait=True)
         self._place.directories.heartbeat_socket.unlink(missing_ok=True)
@@ -377,56 +362,6 @@ class HeartbeatDaemon:
         self._will.keep(self._place.name, self._watch.links, boot_clock(), understood=understood)
         pause_s = min(WILL_S, self._config.deadtime / 4000)
         self._timers["shell.will"] = asyncio.get_running_loop().call_later(pause_s, self._keep_will)
-
-    async def _await_promised_reset(self) -> None:
-        """An earlier heartbeat died here: the others wait until the watchdog has reset this machine, and so does this
-        one. To feed it again would leave running what they start."""
-        time_ms = kept(self._place.directories.run)
-        if not time_ms:
-            return
-        text = f"An earlier heartbeat died, and the others count on a reset: waiting {time_ms} ms for the watchdog"
-        self.note(Note("critical", "watchdog.awaited", text))
-        await asyncio.sleep(time_ms / 1000 + FEED_S)
-        self.note(
-            Note("error", "watchdog.broken", "The watchdog did not reset this machine: it is not relied on again")
-        )
-        keep(self._place.directories.run, FAILED)
-
-    def _arm_watchdog(self) -> None:
-        """As ha.cf asks for. Where that is not possible the node goes on without, as the classic program does."""
-        device = self._config.watchdog
-        if device is None:
-            return
-        if not self._place.is_machine:
-            self.note(Note("warning", "watchdog.shared", f"{device} is not armed: several nodes share this machine"))
-            return
-        self._watchdog, notes = arm(device, self._config.deadtime, self._config.stop_grace)
-        for note in notes:
-            self.note(note)
-        if self._watchdog is None:
-            return
-        os.environ[WATCHDOG_VARIABLE] = device  # for the children
-        if kept(self._place.directories.run) != FAILED:
-            self._watchdog_ms = self._watchdog.resets_after_ms
-        self._feed_watchdog()
-
-    def _feed_watchdog(self) -> None:
-        assert self._watchdog is not None
-        before = boot_clock()
-        may_feed = self._node.may_feed_watchdog(before)
-        if not may_feed and not self._unfed:
-            text = "This node does not hear enough others, which may go on without it: its watchdog is not fed"
-            self.note(Note("error", "watchdog.unfed", text))
-        self._unfed = not may_feed
-        try:
-            if may_feed:
-                self._watchdog.feed()
-        except OSError as error:
-            self.note(Note("error", "watchdog.failed", f"{self._watchdog.device} can't be fed: {error.strerror}"))
-        after = boot_clock()
-        if may_feed and after - before > FEED_S * 1000 and not self._node.may_feed_watchdog(after):
-            self._reboot("this process stood still while it fed the watchdog, and the others may have gone on")
-        self._timers["shell.watchdog"] = asyncio.get_running_loop().call_later(FEED_S, self._feed_watchdog)
 
     def _links_renewed(self) -> None:
         self._listening = asyncio.get_running_loop().create_task(self._listen())
@@ -530,7 +465,7 @@ class HeartbeatDaemon:
             case AskArbiter(question):
                 self._arbiter.send(self._keys.seal(question))
             case PromiseReset(given):
-                (keep(self._place.directories.run, self._watchdog_ms) if given else forget(self._place.directories.run))
+                self._watchdog.promise(given=given)
             case _:
                 assert_never(effect)
 
@@ -611,5 +546,8 @@ class HeartbeatDaemon:
         if self._config.watchdog is None:
             return status
         resets = ", and resets this node when it is cut off" if self._node.resets_itself else ""
-        armed = ("watchdog", f"{self._config.watchdog} is {'armed' if self._watchdog else 'not armed'}{resets}")
+        armed = (
+            "watchdog",
+            f"{self._config.watchdog} is {'armed' if self._watchdog.is_armed else 'not armed'}{resets}",
+        )
         return msgspec.structs.replace(status, processes=(*status.processes, armed))

@@ -33,7 +33,7 @@ SHELLS = {
         "lock_file", "log", "node_now", "ping_rounds", "pings", "realtime", "reload", "state_file", "streams",
         "supervision.children", "time_meter",
         "tiebreak.arbiter_daemon", "tiebreak.arbiter_link", "watchdog", "link_sender", "interfaces",
-        "link_buffers", "link_probes",
+        "link_buffers", "link_probes", "watchdog_feeder",
     },
     "lrmd": {
         "__main__", "agent_environment", "agent_processes", "agent_worker", "agents", "classes", "client", "clients",
