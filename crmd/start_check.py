@@ -16,7 +16,7 @@ from crmd.classic.files import can_fence_with, finder_of, parameter_files, statu
 from crmd.classic.haresources import ResourceLine, read_haresources
 from crmd.classic.primitives import convert
 from crmd.daemon.configuration_check import cib_problems
-from heartbeat.classic_lines import StonithLine
+from heartbeat.config.classic_lines import StonithLine
 from ipc.directories import NodeDirectories
 from ipc.problems import Problem, has_errors, render
 from lrmd.classes.classic_plugins import PACKAGE

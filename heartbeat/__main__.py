@@ -13,12 +13,12 @@ from pathlib import Path
 
 from heartbeat.by_systemd import notify
 from heartbeat.checks import check_files
-from heartbeat.daemon import HeartbeatDaemon, NodePlace
+from heartbeat.config.log_places import agents_log, facility_of, logfile_of
+from heartbeat.daemon.log import Log
+from heartbeat.daemon.loop import HeartbeatDaemon, NodePlace
+from heartbeat.daemon.state_file import StateUnreadable, read_state
 from heartbeat.lock_file import take_lock
-from heartbeat.log import Log
-from heartbeat.log_places import agents_log, facility_of, logfile_of
 from heartbeat.realtime import keep_small
-from heartbeat.state_file import StateUnreadable, read_state
 from heartbeat.supervision.children import CommandOf
 from ipc.directories import NodeDirectories
 from ipc.module_command import module_command

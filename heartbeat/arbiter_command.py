@@ -5,7 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from heartbeat.links_config import UDP_PORT_DEFAULT
+from heartbeat.config.links import UDP_PORT_DEFAULT
 from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
 from ipc.module_command import module_command

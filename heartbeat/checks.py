@@ -10,13 +10,13 @@ from pathlib import Path
 
 import msgspec
 
-from heartbeat.alike import alike_values, differences
-from heartbeat.authkeys import AuthKeys, parse_authkeys, read_authkeys
-from heartbeat.classic_lines import NOTHING_NAMED, ForImport
-from heartbeat.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
-from heartbeat.links import LinkError, check_links, planned
-from heartbeat.links_config import Link, describe
+from heartbeat.config.alike import alike_values, differences
+from heartbeat.config.authkeys import AuthKeys, parse_authkeys, read_authkeys
+from heartbeat.config.classic_lines import NOTHING_NAMED, ForImport
+from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
+from heartbeat.config.links import Link, describe
 from heartbeat.messages import Status, StatusQuery
+from heartbeat.network.links import LinkError, check_links, planned
 from ipc.blocking import BlockingConnection, DaemonUnreachable
 from ipc.directories import NodeDirectories
 from ipc.module_command import module_command

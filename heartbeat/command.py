@@ -16,7 +16,7 @@ import msgspec
 
 from heartbeat import arbiter_command, by_systemd
 from heartbeat.checks import check_all
-from heartbeat.config_comparison import worded
+from heartbeat.config.comparison import worded
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import LinkStatus, Quorum, Status, StatusQuery, StopNode, Stopped
 from ipc.blocking import BlockingConnection, DaemonUnreachable

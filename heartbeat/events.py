@@ -5,7 +5,7 @@ The shell (the daemon, or the simulator) performs effects in the order of the li
 it gives the datagrams that have come before the timers that are due: after a short stall the peers' heartbeats wait in
 the socket, and a detector that fires before they are read would call living nodes dead.
 
-What is about the node's other processes is in `supervision.events`, what the session core knows in `session_messages`.
+What is about the node's other processes is in `supervision.events`, what the session core knows in `session.messages`.
 """
 
 import msgspec
@@ -20,7 +20,7 @@ from heartbeat.messages import (
     Transmit,
 )
 from heartbeat.packets import Packet
-from heartbeat.session_messages import (
+from heartbeat.session.messages import (
     CloseLink,
     PeerLinkDown,
     PeerLinkUp,

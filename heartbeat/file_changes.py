@@ -1,6 +1,6 @@
 """Changes of what the messaging layer is configured with, as values: nodes, their addresses, keys and times.
 
-They say nothing of how the files look, and a key travels in them locked (`heartbeat.key_box`).
+They say nothing of how the files look, and a key travels in them locked (`heartbeat.crypto.key_box`).
 """
 
 import msgspec
@@ -184,7 +184,7 @@ class NodeNow(msgspec.Struct, frozen=True):
 
 
 class Setting(msgspec.Struct, frozen=True):
-    """A directive of ha.cf that has to be alike on all nodes (`heartbeat.alike`), with this node's values."""
+    """A directive of ha.cf that has to be alike on all nodes (`heartbeat.config.alike`), with this node's values."""
 
     name: str
     in_force: str

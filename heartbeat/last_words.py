@@ -22,10 +22,10 @@ from pathlib import Path
 
 import msgspec
 
-from heartbeat.interfaces import SocketAddress, socket_address
 from heartbeat.last_words_plan import DISMISSAL, QUICK_MS, LastWordsPlan, pauses_ms
-from heartbeat.link_sender import open_way
 from heartbeat.lock_file import is_locked
+from heartbeat.network.interfaces import SocketAddress, socket_address
+from heartbeat.network.link_sender import open_way
 from heartbeat.packets import Remains
 from heartbeat.realtime import become_realtime, boot_clock
 from ipc.directories import NodeDirectories

@@ -8,13 +8,6 @@ from enum import Enum
 
 from msgspec.structs import replace
 
-from heartbeat.announcer import EARLY_TIMER, Announcer, HeartbeatExtras, Words
-from heartbeat.departed import Departed
-from heartbeat.detector import TIMER_PREFIX as DETECTOR_TIMERS
-from heartbeat.detector import Detector
-from heartbeat.durable_promises import DurablePromises
-from heartbeat.emptying import TIMER_PREFIX as EMPTYING_TIMERS
-from heartbeat.emptying import Emptying
 from heartbeat.events import (
     AddressAnswered,
     ArbiterSaid,
@@ -32,7 +25,6 @@ from heartbeat.events import (
     Reconfigured,
     SendDatagram,
 )
-from heartbeat.membership import Dropped, Membership, MembershipEffect
 from heartbeat.messages import (
     ClusterSettings,
     Delivered,
@@ -59,11 +51,11 @@ from heartbeat.messages import (
     Welcome,
 )
 from heartbeat.packets import UNDERSTANDS_ECHO, UNDERSTANDS_LAST_WORDS, Heartbeat, LastWord, NodeStatus, Packet, view_id
-from heartbeat.quorum_state import TIMER_PREFIX as STANDING_TIMERS
-from heartbeat.quorum_state import QuorumState
-from heartbeat.self_reset import PeerPromises, Promise
-from heartbeat.session import Session
-from heartbeat.session_messages import (
+from heartbeat.quorum.self_reset import PeerPromises, Promise
+from heartbeat.quorum.state import TIMER_PREFIX as STANDING_TIMERS
+from heartbeat.quorum.state import QuorumState
+from heartbeat.session.delivery import Session
+from heartbeat.session.messages import (
     CloseLink,
     LifeChanged,
     MembersChanged,
@@ -96,8 +88,16 @@ from heartbeat.supervision.events import (
 from heartbeat.supervision.supervisor import Supervisor
 from heartbeat.tiebreak.evidence import Tiebreakers
 from heartbeat.timing import Timing
-from heartbeat.versions import Strangers, is_understood, why_to_leave
-from heartbeat.view_change import Installed
+from heartbeat.views.announcer import EARLY_TIMER, Announcer, HeartbeatExtras, Words
+from heartbeat.views.departed import Departed
+from heartbeat.views.detector import TIMER_PREFIX as DETECTOR_TIMERS
+from heartbeat.views.detector import Detector
+from heartbeat.views.durable_promises import DurablePromises
+from heartbeat.views.emptying import TIMER_PREFIX as EMPTYING_TIMERS
+from heartbeat.views.emptying import Emptying
+from heartbeat.views.membership import Dropped, Membership, MembershipEffect
+from heartbeat.views.versions import Strangers, is_understood, why_to_leave
+from heartbeat.views.view_change import Installed
 from ipc.limits import MESSAGE_BYTES_MAX
 from ipc.note import Note
 from ipc.supervision import ProcessName, ViewState

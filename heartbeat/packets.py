@@ -63,7 +63,7 @@ class Heartbeat(msgspec.Struct, frozen=True, tag="h", array_like=True):
     One that not all who listen know is not sent."""
     resets_after_ms: int = 0
     """The sender resets itself when its watchdog was not fed for so long, and feeds it only while enough nodes vouch
-    for it (`heartbeat.self_reset`); 0: it promises nothing."""
+    for it (`heartbeat.quorum.self_reset`); 0: it promises nothing."""
     answers: tuple[int, ...] = ()
     """For each life in `hears` the sequence of its newest heartbeat; 0 where the sender may be going on without it.
     Empty while nobody needs it."""
@@ -75,7 +75,7 @@ class Heartbeat(msgspec.Struct, frozen=True, tag="h", array_like=True):
     """The sender's view has quorum."""
     oldest: int = 1
     newest: int = 1
-    """The versions of the protocol that the sender speaks (`heartbeat.versions`)."""
+    """The versions of the protocol that the sender speaks (`heartbeat.views.versions`)."""
 
     @property
     def is_goodbye(self) -> bool:
@@ -149,7 +149,7 @@ Packet = Heartbeat | Propose | Accept | Refuse | Withdraw | Install | LastWord
 
 
 class SizeProbe(msgspec.Struct, frozen=True, tag="s", array_like=True):
-    """Says by its arrival that packets of its size get through on a link (`heartbeat.link_sizes`)."""
+    """Says by its arrival that packets of its size get through on a link (`heartbeat.network.link_mtu`)."""
 
     sender: Member
     padding: bytes
@@ -175,7 +175,7 @@ SizePacket = SizeProbe | SizeReport
 
 
 class Echo(msgspec.Struct, frozen=True, tag="e", array_like=True):
-    """Is sent back at once by the node that it names (`heartbeat.time_meter`). It is no sign of life."""
+    """Is sent back at once by the node that it names (`heartbeat.daemon.time_meter`). It is no sign of life."""
 
     sender: Member
     to: str

@@ -13,7 +13,7 @@ from crmd.classic.haresources import read_haresources
 from crmd.classic.plan import ImportPlan
 from crmd.classic.primitives import FindScript, KnowsStatus, executable, script_finder
 from crmd.classic.to_cib import ImportRefused, LegacySettings, plan_import
-from heartbeat.classic_lines import ForImport, StonithLine
+from heartbeat.config.classic_lines import ForImport, StonithLine
 from ipc.problems import has_errors, render
 from lrmd.classes.heartbeat import HeartbeatClass
 from lrmd.classes.stonith import StonithClass
@@ -30,7 +30,7 @@ _READ_HA_CF = """
 import sys
 from pathlib import Path
 import msgspec
-from heartbeat.ha_cf import read_ha_cf
+from heartbeat.config.ha_cf import read_ha_cf
 from ipc.problems import render
 result = read_ha_cf(Path(sys.argv[1]), sys.argv[2])
 for problem in result.problems:

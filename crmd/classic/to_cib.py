@@ -16,7 +16,7 @@ from crmd.classic.fencing import FencingProblem, convert_line, only_on
 from crmd.classic.haresources import ResourceLine
 from crmd.classic.plan import ImportPlan, OnlyOn, PlannedGroup, PlannedPreference, PlannedPrimitive, configuration_xml
 from crmd.classic.primitives import FindScript, KnowsStatus, convert
-from heartbeat.classic_lines import StonithLine
+from heartbeat.config.classic_lines import StonithLine
 from ipc.problems import Problem, render
 
 PREFERENCE = "100"

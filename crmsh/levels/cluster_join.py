@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from crmsh.levels.confirmations import has_person, refuse_file, with_answers
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.addresses import on_device
-from heartbeat.ha_cf_values import BadValue, host_anywhere, node_name, whole_number
+from heartbeat.config.ha_cf_values import BadValue, host_anywhere, node_name, whole_number
 from host.joining import service
 from host.joining.cluster_side import ClusterSide
 from host.joining.connection import PORT_DEFAULT, Host, NotTrusted, RefusedThere, connect

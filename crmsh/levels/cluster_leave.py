@@ -8,8 +8,8 @@ from crmd.client import ClientError
 from crmsh.levels.confirmations import has_person, with_answers
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import wait_until_idle
+from heartbeat.config.ha_cf_values import BadValue, host
 from heartbeat.file_changes import FileChange, MoveAddress, RemoveNode
-from heartbeat.ha_cf_values import BadValue, host
 from host.joining import service
 from host.joining.node_removal import put_away
 from ipc.directories import NodeDirectories

@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from crmd.client import Client
 from crmd.client_errors import ClientError
 from crmsh.levels.framework import CommandError, ShellSession
+from heartbeat.config.ha_cf_values import BadValue, duration
 from heartbeat.file_changes import TimesNow
-from heartbeat.ha_cf_values import BadValue, duration
 from ipc import exit_codes
 from manage.actions.timing import keepalive_for, measure, missing_ms, propose, set_times, times_of, worst_of
 from manage.ground.durations import in_words

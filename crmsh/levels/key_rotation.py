@@ -6,7 +6,7 @@ import os
 
 from crmd.client_errors import ClientError
 from crmsh.levels.framework import CommandError, ShellSession
-from heartbeat.ha_cf import read_ha_cf
+from heartbeat.config.ha_cf import read_ha_cf
 from ipc.directories import NodeDirectories
 from manage.actions.key_rotation import rotate_key
 

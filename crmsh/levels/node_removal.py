@@ -17,8 +17,8 @@ from crmsh.levels.cluster_leave import change_files, empty
 from crmsh.levels.confirmations import has_person
 from crmsh.levels.framework import YES, CommandError, ShellSession
 from heartbeat.addresses import is_loopback
+from heartbeat.config.ha_cf_editing import without_node
 from heartbeat.file_changes import RemoveNode
-from heartbeat.ha_cf_editing import without_node
 from host.health.members_alike import unclaimed
 from host.joining.machine import addresses_of
 from host.joining.node_removal import REMOVED

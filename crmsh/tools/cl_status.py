@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.tools.messaging import ask_heartbeat
-from heartbeat.ha_cf import HaConfig, read_ha_cf
+from heartbeat.config.ha_cf import HaConfig, read_ha_cf
 from heartbeat.messages import Status
 from ipc.directories import NodeDirectories
 from ipc.on_demand import on_demand

@@ -5,6 +5,6 @@
 - `arbiter`: the third machine's core, which gives its vote to one of the two
 - `vote`: a node's side of that
 - `ping_node`: the addresses of ha.cf's `ping` and `ping_group` lines
-- `heartbeat.quorum_state` has these together, as a node needs them
+- `heartbeat.quorum.state` has these together, as a node needs them
 - `arbiter_daemon`, `arbiter_link`: the shells of the arbiter, and of a node that asks it
 """

@@ -13,14 +13,14 @@ from typing import TextIO
 import msgspec
 
 from heartbeat.addresses import is_link_local, plain, with_port
-from heartbeat.authkeys import AuthKeys, read_authkeys
-from heartbeat.datagram_seal import SALT_BYTES, DatagramOpener, DatagramRefused, DatagramSealer
-from heartbeat.interfaces import family_of, socket_address
-from heartbeat.links_config import UDP_PORT_DEFAULT
+from heartbeat.config.authkeys import AuthKeys, read_authkeys
+from heartbeat.config.links import UDP_PORT_DEFAULT
+from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramOpener, DatagramRefused, DatagramSealer
 from heartbeat.lock_file import take_lock
 from heartbeat.messages import Member
+from heartbeat.network.interfaces import family_of, socket_address
+from heartbeat.network.refusals import Refusals
 from heartbeat.realtime import boot_clock
-from heartbeat.refusals import Refusals
 from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
 from heartbeat.tiebreak.messages import Ask
 from ipc.directories import NodeDirectories

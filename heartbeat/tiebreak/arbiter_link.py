@@ -8,11 +8,11 @@ from collections.abc import Callable
 import msgspec
 
 from heartbeat.addresses import is_ipv6, with_port, without_zone
-from heartbeat.authkeys import AuthKeys
-from heartbeat.datagram_seal import DatagramOpener, DatagramRefused
-from heartbeat.interfaces import family_of, socket_address
-from heartbeat.links import LinkError, resolve
-from heartbeat.links_config import ArbiterPlace
+from heartbeat.config.authkeys import AuthKeys
+from heartbeat.config.links import ArbiterPlace
+from heartbeat.crypto.datagram_seal import DatagramOpener, DatagramRefused
+from heartbeat.network.interfaces import family_of, socket_address
+from heartbeat.network.links import LinkError, resolve
 from heartbeat.tiebreak.messages import ArbiterAnswer
 from ipc.note import Note
 

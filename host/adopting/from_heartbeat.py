@@ -24,8 +24,8 @@ from crmd.classic.files import HaCfUnusable, read_plan
 from crmd.classic.plan import ImportPlan, PlannedPreference
 from crmd.classic.to_cib import ImportRefused, requests
 from heartbeat.addresses import is_loopback, on_device, zone_of
-from heartbeat.ha_cf import HaConfig, parse_ha_cf, read_ha_cf
-from heartbeat.links_config import Ucast
+from heartbeat.config.ha_cf import HaConfig, parse_ha_cf, read_ha_cf
+from heartbeat.config.links import Ucast
 from host.adopting import heartbeat_here, unit_settings
 from host.adopting.converting import our_cib
 from host.joining import service

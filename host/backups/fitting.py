@@ -21,10 +21,10 @@ from cib.requests import Request
 from cib.schema import validate
 from cib.settings import set_property
 from heartbeat.addresses import is_ipv6, is_link_local, parsed, plain
-from heartbeat.authkeys import AuthKeys, parse_authkeys
-from heartbeat.ha_cf import HaConfig, parse_ha_cf
-from heartbeat.ha_cf_editing import CannotChange, with_moved_address, with_node
-from heartbeat.links_config import Link, Mcast, Ucast
+from heartbeat.config.authkeys import AuthKeys, parse_authkeys
+from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
+from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node
+from heartbeat.config.links import Link, Mcast, Ucast
 from host.backups import needs
 from host.backups.archive import Backup, BackupOrigin, SavedFile
 from host.joining.links import translated

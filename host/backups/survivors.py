@@ -14,10 +14,10 @@ from contextlib import ExitStack, suppress
 
 import msgspec
 
-from heartbeat.authkeys import AuthKeys
-from heartbeat.datagram_seal import DATAGRAM_BYTES_MAX, DatagramOpener, DatagramRefused
-from heartbeat.ha_cf import HaConfig
-from heartbeat.links import LinkError, open_links
+from heartbeat.config.authkeys import AuthKeys
+from heartbeat.config.ha_cf import HaConfig
+from heartbeat.crypto.datagram_seal import DATAGRAM_BYTES_MAX, DatagramOpener, DatagramRefused
+from heartbeat.network.links import LinkError, open_links
 from heartbeat.packets import Heartbeat, Packet
 from ipc import exit_codes
 from manage.ground.failure import Failure

@@ -17,8 +17,8 @@ from cib.document import Document
 from cib.schema import validate
 from cib.store import Store
 from heartbeat.addresses import is_ipv6
-from heartbeat.ha_cf import read_ha_cf
-from heartbeat.links import LinkError, own_ipv6_addresses
+from heartbeat.config.ha_cf import read_ha_cf
+from heartbeat.network.links import LinkError, own_ipv6_addresses
 from host.backups import needs
 from host.backups.archive import BYTES_MAX, Backup, BackupOrigin, Place, SavedFile, from_bytes, to_bytes
 from host.joining.machine import interfaces

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from crmd.messages import NodeFiles
 from heartbeat.addresses import is_ipv6
-from heartbeat.alike import OF_STARTS, differences
+from heartbeat.config.alike import OF_STARTS, differences
 from heartbeat.file_changes import LinkNow, NodeNow
 from host.joining.join_checks import CLOCKS_MS_MAX
 from host.joining.messages import Finding

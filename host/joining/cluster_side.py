@@ -12,10 +12,10 @@ import msgspec
 from cib.tree.xml import descendants
 from crmd.client import ClientError
 from heartbeat.addresses import is_ipv6, is_loopback
+from heartbeat.config.ha_cf import HaConfig, read_ha_cf
 from heartbeat.file_changes import AddNode, FileChange, RemoveNode
-from heartbeat.ha_cf import HaConfig, read_ha_cf
-from heartbeat.links import LinkError, own_ipv6_addresses
 from heartbeat.messages import Status, StatusQuery
+from heartbeat.network.links import LinkError, own_ipv6_addresses
 from host.joining.join_checks import about_resolving, same_but_for_case
 from host.joining.links import offers
 from host.joining.machine import addresses_of, this_machine

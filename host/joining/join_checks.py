@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from heartbeat.addresses import is_ipv6, is_link_local
-from heartbeat.ha_cf_values import BadValue, node_name
+from heartbeat.config.ha_cf_values import BadValue, node_name
 from host.joining.messages import Finding, Heard, LinkOffer, Machine
 from manage.ground.durations import in_words
 

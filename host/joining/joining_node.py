@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from msgspec import Struct
 
 from heartbeat.addresses import is_link_local, without_zone, zone_of
-from heartbeat.interfaces import own_address_to
+from heartbeat.network.interfaces import own_address_to
 from host.joining import service
 from host.joining.connection import Host
 from host.joining.join_checks import about_clocks, about_paths, about_resolving, about_versions

@@ -6,8 +6,8 @@ import re
 from collections.abc import Mapping, Sequence
 
 from heartbeat.addresses import is_ipv6, is_link_local, parsed
-from heartbeat.ha_cf import HaConfig
-from heartbeat.links_config import Bcast, Link, Mcast, Ucast
+from heartbeat.config.ha_cf import HaConfig
+from heartbeat.config.links import Bcast, Link, Mcast, Ucast
 from host.joining.messages import Interface, LinkOffer
 
 _DEVICES_AFTER = re.compile(r"^(\s*(bcast|mcast6?|ucast6?)\s+)([^#]*)", re.IGNORECASE)

@@ -12,7 +12,7 @@ from ipaddress import ip_interface
 from pathlib import Path
 
 from heartbeat.addresses import is_link_local
-from heartbeat.interfaces import ipv6_addresses, look_up, mtu_of
+from heartbeat.network.interfaces import ipv6_addresses, look_up, mtu_of
 from host.joining.messages import Finding, Interface, Machine
 from host.placing.other_stack import is_call_of_ours
 from ipc.version import VERSION

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from heartbeat.links_config import UDP_PORT_DEFAULT
+from heartbeat.config.links import UDP_PORT_DEFAULT
 from host.joining.messages import Interface
 
 DEADTIME_S = 3

@@ -15,8 +15,8 @@ from typing import Literal
 
 import msgspec
 
+from heartbeat.daemon.state_file import StateUnreadable, read_state, write_state
 from heartbeat.events import DurableState
-from heartbeat.state_file import StateUnreadable, read_state, write_state
 from host.joining.messages import FILES_BYTES_MAX, File
 from ipc import exit_codes
 from ipc.directories import NodeDirectories

@@ -15,9 +15,9 @@ from typing import Literal
 
 from msgspec import Struct
 
-from heartbeat.interfaces import SocketAddress, family_of, socket_address, uncut
-from heartbeat.links import open_links, udp_socket
-from heartbeat.links_config import Bcast, Mcast
+from heartbeat.config.links import Bcast, Mcast
+from heartbeat.network.interfaces import SocketAddress, family_of, socket_address, uncut
+from heartbeat.network.links import open_links, udp_socket
 from host.joining.messages import Heard
 from host.joining.paths import PathTest
 

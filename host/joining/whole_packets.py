@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from heartbeat.addresses import without_zone
-from heartbeat.interfaces import family_of, socket_address, uncut
+from heartbeat.network.interfaces import family_of, socket_address, uncut
 from host.joining.messages import Finding
 from host.joining.paths import headers_bytes
 from ipc.echo import EchoSocket

@@ -28,10 +28,10 @@ from crmd.member.accepted_dc import AcceptedDc
 from crmd.member.open_orders import OpenOrders
 from crmd.member.recorder import Recorder
 from crmd.recorded.cib_view import CibView
-from heartbeat.durable_promises import DurablePromises
 from heartbeat.events import Persist
 from heartbeat.messages import Quorum
-from heartbeat.quorum import QuorumCore
+from heartbeat.quorum.votes import QuorumCore
+from heartbeat.views.durable_promises import DurablePromises
 from ipc.units import Milliseconds
 from lab.simulator.replacing import replaced
 from lrmd.executor import Executor

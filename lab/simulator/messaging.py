@@ -21,7 +21,7 @@ from heartbeat.events import (
 from heartbeat.messages import ClusterSettings, Member, ViewInstalled, ViewLost
 from heartbeat.node import HeartbeatNode
 from heartbeat.packets import Heartbeat, LastWord
-from heartbeat.session_messages import CloseLink, PeerLinkDown, PeerLinkUp, SegmentReceived, SendSegment
+from heartbeat.session.messages import CloseLink, PeerLinkDown, PeerLinkUp, SegmentReceived, SendSegment
 from heartbeat.supervision.events import (
     EndHeartbeat,
     KillProcess,

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager
 
-from heartbeat.self_reset import Promise
+from heartbeat.quorum.self_reset import Promise
 from ipc.units import Milliseconds
 from lab.simulator.replacing import replaced
 from stonith.own_resets import NotCertain, OwnResets

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from heartbeat.departed import Departed
 from heartbeat.events import ControllerSaid
 from heartbeat.file_changes import TakeFiles
 from heartbeat.messages import (
@@ -29,6 +28,7 @@ from heartbeat.messages import (
     Welcome,
 )
 from heartbeat.supervision.events import ChildAttached, ProcessExited
+from heartbeat.views.departed import Departed
 from ipc.supervision import ViewState
 from ipc.units import Milliseconds
 from lab.simulator.supervisor import SimulatedSupervisor

@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterable
 from crmd.client import Client
 from crmd.client_errors import ClientError
 from crmd.messages import FilesChanged
-from heartbeat.authkeys import KEY_ID_MAX
+from heartbeat.config.authkeys import KEY_ID_MAX
+from heartbeat.crypto.key_box import close_box, new_secret
 from heartbeat.file_changes import AddKey, DropKeys, FileChange, KeyBox, Keys, SealWith
-from heartbeat.key_box import close_box, new_secret
 from ipc import exit_codes
 
 AGAIN = "all nodes still hear each other; enter it again when that is mended"

@@ -16,7 +16,7 @@ from typing import IO
 
 from msgspec import Struct
 
-from heartbeat.ha_cf import read_ha_cf
+from heartbeat.config.ha_cf import read_ha_cf
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from manage.ground.failure import Failure

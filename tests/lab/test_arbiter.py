@@ -7,7 +7,7 @@ from tests.lab.conftest import KEYS, RESOURCES, ClusterMaker, TestCluster, ha_cf
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.long(seconds=55, watches=("heartbeat/arbiter", "heartbeat/quorum.py"))
+@pytest.mark.long(seconds=55, watches=("heartbeat/arbiter", "heartbeat/quorum/votes.py"))
 def test_an_arbiter_and_an_address_decide_who_goes_on(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, start=False)
     lab = cluster.lab

@@ -37,7 +37,8 @@ def start(lab: Lab) -> str:
 
 
 @pytest.mark.long(
-    seconds=60, watches=("heartbeat/alike.py", "heartbeat/ha_cf_editing.py", "host/health/members_alike.py")
+    seconds=60,
+    watches=("heartbeat/config/alike.py", "heartbeat/config/ha_cf_editing.py", "host/health/members_alike.py"),
 )
 def test_what_differs_is_told_and_what_is_gone_leaves_no_line() -> None:
     if reason := available():

@@ -104,7 +104,7 @@ def test_two_nodes_talk_without_ipv4_and_one_is_spoken_for_after_its_death(cable
 
 
 def test_a_machine_that_may_bind_any_address_does_not_take_its_peers_for_its_own(cabled: Cabled) -> None:
-    asked = "from heartbeat.interfaces import is_local; print(is_local('10.98.0.1'), is_local('10.98.0.2'))"
+    asked = "from heartbeat.network.interfaces import is_local; print(is_local('10.98.0.1'), is_local('10.98.0.2'))"
     inside(cabled, 1, "sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind")
 
     assert inside(cabled, 1, sys.executable, "-c", asked) == "True False\n"

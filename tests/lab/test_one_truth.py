@@ -194,7 +194,7 @@ def transitions(lab: Lab) -> str:
     return "".join(node.run(["crm", "history", "transitions"]).stdout for node in lab.nodes.values())
 
 
-@pytest.mark.long(seconds=20, watches=("host/health/surroundings.py", "heartbeat/view_change.py"))
+@pytest.mark.long(seconds=20, watches=("host/health/surroundings.py", "heartbeat/views/view_change.py"))
 def test_what_no_monitor_sees_is_named(doors: Doors) -> None:
     lab = doors.lab
 

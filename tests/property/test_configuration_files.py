@@ -12,9 +12,9 @@ from cib.typed.initial import empty_document
 from crmd.classic.haresources import parse_haresources
 from crmd.classic.primitives import ScriptPlace
 from crmd.classic.to_cib import LegacySettings, plan_import, requests
-from heartbeat.authkeys import parse_authkeys
-from heartbeat.ha_cf import parse_ha_cf
-from heartbeat.ha_cf_directives import ACCEPTED, DIRECTIVES, UNSUPPORTED
+from heartbeat.config.authkeys import parse_authkeys
+from heartbeat.config.ha_cf import parse_ha_cf
+from heartbeat.config.ha_cf_directives import ACCEPTED, DIRECTIVES, UNSUPPORTED
 from ipc.problems import has_errors, render
 
 PATH = Path("/etc/ha.d/file")

@@ -28,12 +28,11 @@ SHELLS = {
         "serving.query_worker", "serving.listener", "serving.subscription",
     },
     "heartbeat": {
-        "__main__", "arbiter_command", "authkeys", "by_systemd", "checks", "client", "command", "control", "daemon",
-        "ha_cf", "key_box", "key_ring", "link_changes", "link_watch", "last_words_process", "last_words", "links",
-        "lock_file", "log", "node_now", "ping_rounds", "pings", "realtime", "reload", "state_file", "streams",
-        "supervision.children", "time_meter",
-        "tiebreak.arbiter_daemon", "tiebreak.arbiter_link", "watchdog", "link_sender", "interfaces",
-        "link_buffers", "link_probes", "watchdog_feeder",
+        "__main__", "arbiter_command", "by_systemd", "checks", "client", "command", "config.authkeys", "config.ha_cf",
+        "crypto.key_box", "daemon", "last_words", "lock_file", "network.interfaces", "network.link_buffers",
+        "network.link_changes", "network.link_probes", "network.link_sender", "network.link_watch", "network.links",
+        "network.ping_rounds", "network.pings", "network.streams", "realtime", "supervision.children",
+        "tiebreak.arbiter_daemon", "tiebreak.arbiter_link",
     },
     "lrmd": {
         "__main__", "agent_environment", "agent_processes", "agent_worker", "agents", "classes", "client", "clients",

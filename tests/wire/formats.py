@@ -21,7 +21,7 @@ PACKED, JSON = msgspec.msgpack, msgspec.json
 FORMATS = {
     "nodes: membership": (PACKED, "heartbeat.packets:Packet"),
     "nodes: sizes of packets": (PACKED, "heartbeat.packets:SizePacket"),
-    "nodes: streams": (PACKED, "heartbeat.session_messages:Segment"),
+    "nodes: streams": (PACKED, "heartbeat.session.messages:Segment", "heartbeat.session_messages:Segment"),
     "nodes: controllers": (PACKED, "crmd.peer_messages:PeerMessage"),
     "nodes: incidents": (JSON, "crmd.incidents.files:NodeIncidents"),
     "nodes: a look around": (JSON, "host.health.surroundings:Observation"),
@@ -44,7 +44,7 @@ FORMATS = {
     "daemons: executor to controller": (PACKED, "lrmd.messages:ExecutorToController"),
     "daemons: to the supervisor": (PACKED, "ipc.supervision:ChildToSupervisor"),
     "daemons: from the supervisor": (PACKED, "ipc.supervision:SupervisorToChild"),
-    "disk: heartbeat's state": (JSON, "heartbeat.state_file:_Record"),
+    "disk: heartbeat's state": (JSON, "heartbeat.daemon.state_file:_Record", "heartbeat.state_file:_Record"),
     "disk: the arbiter's state": (
         JSON,
         "heartbeat.tiebreak.arbiter_daemon:ArbiterState",

@@ -9,11 +9,11 @@ import pytest
 
 from crmd.client_errors import ClientError
 from crmd.messages import ChangeFiles, Failed, FilesChanged
-from heartbeat.authkeys import AuthKeys, parse_authkeys
-from heartbeat.authkeys_lines import CannotChange
+from heartbeat.config.authkeys import AuthKeys, parse_authkeys
+from heartbeat.config.authkeys_editing import CannotChange
+from heartbeat.crypto.key_box import BadBox, KeyLock
+from heartbeat.daemon.reload import changed_keys
 from heartbeat.file_changes import AddKey, AddNode, DropKeys, FileChange, FilesTaken, SealWith, TakeFiles
-from heartbeat.key_box import BadBox, KeyLock
-from heartbeat.reload import changed_keys
 from lab.simulator.stage import Stage
 from manage.actions.key_rotation import rotate_key
 from tests.unit.crmd.stack import STACK, cib

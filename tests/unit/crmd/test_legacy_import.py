@@ -16,7 +16,7 @@ from crmd.classic.haresources import parse_haresources
 from crmd.classic.plan import ImportPlan
 from crmd.classic.primitives import ScriptPlace, script_finder
 from crmd.classic.to_cib import ImportRefused, LegacySettings, describe, plan_import, requests
-from heartbeat.classic_lines import StonithLine
+from heartbeat.config.classic_lines import StonithLine
 
 CONFIG = Path("/etc/ha.d")
 NODES = ("node1.example.com", "node2.example.com")

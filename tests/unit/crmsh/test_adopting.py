@@ -11,8 +11,8 @@ from cib.operations import apply_requests
 from cib.values.other_manager_mark import OTHER_MANAGER, from_text
 from crmsh.levels.confirmations import refuse_file
 from crmsh.shell.dry_run_backend import DryRunBackend
-from heartbeat.ha_cf import parse_ha_cf
-from heartbeat.links_config import Ucast
+from heartbeat.config.ha_cf import parse_ha_cf
+from heartbeat.config.links import Ucast
 from host.adopting import cib_secrets, from_pacemaker, handed_tickets, unit_settings
 from host.adopting.converting import our_authkeys, our_cib, our_ha_cf
 from host.adopting.corosync_conf import read_corosync_conf

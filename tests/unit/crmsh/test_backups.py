@@ -18,7 +18,7 @@ from crmsh.levels import cluster_backup
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
-from heartbeat.datagram_seal import DatagramSealer
+from heartbeat.crypto.datagram_seal import DatagramSealer
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat
 from host.backups import archive, restoring, survivors, taking

@@ -1,10 +1,10 @@
 """The two-phase agreement on one view."""
 
-from heartbeat.agreement import Agreed, Agreement, RoundFailed
-from heartbeat.durable_promises import RESERVE, DurablePromises
 from heartbeat.events import DurableState, Persist, SendDatagram
 from heartbeat.messages import Member, View
 from heartbeat.packets import Accept, Install, Packet, Propose, Refuse, ViewId, Withdraw
+from heartbeat.views.agreement import Agreed, Agreement, RoundFailed
+from heartbeat.views.durable_promises import RESERVE, DurablePromises
 from ipc.units import Milliseconds
 
 A, B, C = (Member(name, 1) for name in "abc")

@@ -7,12 +7,12 @@ import msgspec
 import pytest
 
 from crmd.messages import NodeFiles
-from heartbeat.alike import alike_values, differences, settings_of
 from heartbeat.checks import check_all
-from heartbeat.config_comparison import compare_config
+from heartbeat.config.alike import alike_values, differences, settings_of
+from heartbeat.config.comparison import compare_config
+from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
+from heartbeat.config.ha_cf_editing import with_node, without_node
 from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow
-from heartbeat.ha_cf import HaConfig, parse_ha_cf
-from heartbeat.ha_cf_editing import with_node, without_node
 from host.health.members_alike import compare, unclaimed
 from ipc.directories import NodeDirectories
 

@@ -6,11 +6,11 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from heartbeat.authkeys import AuthKeys, Key
 from heartbeat.command import main
-from heartbeat.datagram_seal import SALT_BYTES, DatagramOpener, DatagramSealer
+from heartbeat.config.authkeys import AuthKeys, Key
+from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramOpener, DatagramSealer
 from heartbeat.messages import Member
-from heartbeat.pings import Pings
+from heartbeat.network.pings import Pings
 from heartbeat.tiebreak.arbiter_daemon import Served, read_kept
 from heartbeat.tiebreak.messages import ArbiterAnswer, Ask
 

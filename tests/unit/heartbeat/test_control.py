@@ -6,7 +6,7 @@ from typing import cast
 import msgspec
 import pytest
 
-from heartbeat.control import ControlEvent, ControlSocket
+from heartbeat.daemon.control import ControlEvent, ControlSocket
 from heartbeat.messages import Quorum, Status, StatusQuery, StopNode
 from heartbeat.supervision.events import ChildAttached, ChildDetached, StopNodeAsked
 from ipc.credentials import Credentials

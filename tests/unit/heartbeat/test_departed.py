@@ -1,7 +1,7 @@
 """Which nodes are known to run nothing: by a goodbye or by fencing, and until they are seen again."""
 
-from heartbeat.departed import Departed
 from heartbeat.messages import Member, View
+from heartbeat.views.departed import Departed
 from ipc.units import Milliseconds
 
 

@@ -1,8 +1,8 @@
 """The failure detector: exact times, and what late, repeated and old heartbeats do."""
 
-from heartbeat.detector import Detector
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat, NodeStatus
+from heartbeat.views.detector import Detector
 from ipc.note import Note
 from ipc.timers import SetTimer
 from ipc.units import Milliseconds

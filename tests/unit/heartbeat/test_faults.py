@@ -5,10 +5,10 @@ from collections.abc import Callable
 import pytest
 from msgspec.structs import replace
 
-from heartbeat.agreement import Agreement
-from heartbeat.durable_promises import DurablePromises
 from heartbeat.events import Persist
-from heartbeat.membership import Membership
+from heartbeat.views.agreement import Agreement
+from heartbeat.views.durable_promises import DurablePromises
+from heartbeat.views.membership import Membership
 from tests.seeds import FULL
 from tests.unit.heartbeat.faults import live_through
 

@@ -4,14 +4,14 @@ from pathlib import Path
 
 import pytest
 
-from heartbeat.authkeys import AuthKeys, parse_authkeys
-from heartbeat.authkeys_lines import sealing_with, with_key, without_others
-from heartbeat.config_comparison import compare_config, compare_keys
+from heartbeat.config.authkeys import AuthKeys, parse_authkeys
+from heartbeat.config.authkeys_editing import sealing_with, with_key, without_others
+from heartbeat.config.comparison import compare_config, compare_keys
+from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
+from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node
+from heartbeat.crypto.key_box import BadBox, KeyLock, close_box, new_secret
+from heartbeat.daemon.reload import FilesInForce, read_again
 from heartbeat.file_changes import AddNode, FileChange, FilesTaken, RemoveNode, TakeFiles
-from heartbeat.ha_cf import HaConfig, parse_ha_cf
-from heartbeat.ha_cf_editing import CannotChange, with_moved_address, with_node
-from heartbeat.key_box import BadBox, KeyLock, close_box, new_secret
-from heartbeat.reload import FilesInForce, read_again
 from ipc.directories import NodeDirectories
 
 HA_CF = """\

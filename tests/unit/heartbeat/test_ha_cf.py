@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from heartbeat.classic_lines import StonithLine
-from heartbeat.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
-from heartbeat.ha_cf_editing import without_node
-from heartbeat.links_config import ArbiterPlace, Bcast, Mcast, Ucast
+from heartbeat.config.classic_lines import StonithLine
+from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
+from heartbeat.config.ha_cf_editing import without_node
+from heartbeat.config.links import ArbiterPlace, Bcast, Mcast, Ucast
 from heartbeat.tiebreak.evidence import Tiebreakers
 from ipc.problems import render
 

@@ -5,15 +5,15 @@ from pathlib import Path
 
 import pytest
 
-from heartbeat import links
 from heartbeat.addresses import OwnAddress, ipv6_ends
-from heartbeat.alike import alike_values
 from heartbeat.checks import CheckedFiles, check_files
-from heartbeat.ha_cf import HaConfig, HaConfigResult, parse_ha_cf
-from heartbeat.ha_cf_editing import CannotChange, with_moved_address, with_node, without_node
-from heartbeat.links import LinkError, planned
-from heartbeat.links_config import Mcast, Ucast
-from heartbeat.refusals import Refusals
+from heartbeat.config.alike import alike_values
+from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf
+from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node, without_node
+from heartbeat.config.links import Mcast, Ucast
+from heartbeat.network import links
+from heartbeat.network.links import LinkError, planned
+from heartbeat.network.refusals import Refusals
 from ipc.directories import NodeDirectories
 from ipc.problems import render
 from ipc.units import Milliseconds

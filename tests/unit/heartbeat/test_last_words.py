@@ -10,8 +10,9 @@ import msgspec
 import pytest
 
 from heartbeat import last_words_plan
-from heartbeat.datagram_seal import DatagramOpener, DatagramRefused, DatagramSealer
-from heartbeat.emptying import Emptying
+from heartbeat.crypto.datagram_seal import DatagramOpener, DatagramRefused, DatagramSealer
+from heartbeat.daemon.last_words_process import LastWordsProcess
+from heartbeat.daemon.log import Log
 from heartbeat.events import (
     Booted,
     ControllerSaid,
@@ -20,12 +21,11 @@ from heartbeat.events import (
 )
 from heartbeat.last_words import SUCCESSOR_MS, Speaker, await_end
 from heartbeat.last_words_plan import DISMISSAL, EMPTYING_WORDS, HOLDS_MS, pauses_ms
-from heartbeat.last_words_process import LastWordsProcess
-from heartbeat.log import Log
 from heartbeat.messages import Member, NodesEmptying, StillHere, View, ViewInstalled, Welcome
 from heartbeat.packets import Heartbeat, LastWord, Packet, Remains
 from heartbeat.supervision.children import LAST_WORDS_LOCK
 from heartbeat.supervision.events import ChildAttached, ProcessStarted
+from heartbeat.views.emptying import Emptying
 from ipc.directories import NodeDirectories
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired

@@ -8,11 +8,11 @@ import msgspec
 import pytest
 
 from heartbeat.command import render_status
-from heartbeat.datagram_seal import SALT_BYTES, DatagramSealer
+from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramSealer
 from heartbeat.file_changes import NarrowPath
-from heartbeat.link_buffers import ROUNDS, fit_buffers, round_bytes
-from heartbeat.link_sizes import FORGOTTEN_AFTER, HURRY, ROUND_MS, TOLD_MAX, LinkSizes, round_ms
 from heartbeat.messages import NO_QUORUM, LinkStatus, Member, Status
+from heartbeat.network.link_buffers import ROUNDS, fit_buffers, round_bytes
+from heartbeat.network.link_mtu import FORGOTTEN_AFTER, HURRY, ROUND_MS, TOLD_MAX, LinkSizes, round_ms
 from heartbeat.packets import Heartbeat, SizeReport, ViewId
 from ipc.units import Milliseconds
 from tests.unit.heartbeat.test_seal import keys

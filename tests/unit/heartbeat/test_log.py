@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from heartbeat.ha_cf import parse_ha_cf
-from heartbeat.log import Log
-from heartbeat.log_places import agents_log
+from heartbeat.config.ha_cf import parse_ha_cf
+from heartbeat.config.log_places import agents_log
+from heartbeat.daemon.log import Log
 from ipc.directories import NodeDirectories
 from ipc.note import Note
 

@@ -5,10 +5,10 @@ import socket
 
 from msgspec.structs import replace
 
-from heartbeat.announcer import Announcer, HeartbeatExtras, Words
-from heartbeat.link_watch import LinkWatch
 from heartbeat.messages import Member
+from heartbeat.network.link_watch import LinkWatch
 from heartbeat.timing import Timing
+from heartbeat.views.announcer import Announcer, HeartbeatExtras, Words
 
 TIMES = Timing(keepalive_ms=2000, warntime_ms=5000, deadtime_ms=10_000, initdead_ms=30_000)
 PEERS = tuple(Member(f"n{number:02}", 1) for number in range(1, 64))

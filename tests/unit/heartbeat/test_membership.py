@@ -1,10 +1,10 @@
 """View agreement of several nodes over a virtual network."""
 
-from heartbeat.detector import TIMER_PREFIX
 from heartbeat.events import DurableState
 from heartbeat.messages import QuorumChanged, View, ViewInstalled, ViewLost
 from heartbeat.packets import Accept, Heartbeat, Install, Packet, Propose
 from heartbeat.supervision.events import ExecutorReported
+from heartbeat.views.detector import TIMER_PREFIX
 from ipc.supervision import ExecutorState
 from tests.unit.heartbeat.cluster import SETTINGS, Cluster
 

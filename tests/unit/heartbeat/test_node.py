@@ -35,8 +35,8 @@ from heartbeat.messages import (
 )
 from heartbeat.node import HeartbeatNode
 from heartbeat.packets import Accept, Heartbeat, Install, NodeStatus, Packet, Propose, Refuse, ViewId, Withdraw
-from heartbeat.self_reset import Promise
-from heartbeat.session_messages import Chunk, CloseLink, PeerLinkUp, Resume, SegmentReceived, SendSegment
+from heartbeat.quorum.self_reset import Promise
+from heartbeat.session.messages import Chunk, CloseLink, PeerLinkUp, Resume, SegmentReceived, SendSegment
 from heartbeat.supervision.events import (
     ChildAttached,
     EndHeartbeat,

@@ -3,7 +3,7 @@
 import pytest
 
 from heartbeat.messages import Member, Quorum, View
-from heartbeat.quorum import QuorumCore
+from heartbeat.quorum.votes import QuorumCore
 from heartbeat.tiebreak.evidence import Evidence
 from ipc.units import Milliseconds
 

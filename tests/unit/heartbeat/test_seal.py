@@ -4,12 +4,12 @@ import random
 
 import pytest
 
-from heartbeat.authkeys import METHODS, AuthKeys, Key, Method
-from heartbeat.datagram_seal import WINDOW, DatagramOpener, DatagramRefused, DatagramSealer, ReplayWindow
+from heartbeat.config.authkeys import METHODS, AuthKeys, Key, Method
+from heartbeat.crypto.datagram_seal import WINDOW, DatagramOpener, DatagramRefused, DatagramSealer, ReplayWindow
+from heartbeat.crypto.seal import BadSeal, derive_seal
+from heartbeat.crypto.stream_seal import HandshakeFailed, StreamHandshake, StreamSeals
 from heartbeat.messages import Member
-from heartbeat.refusals import TELL_EVERY_MS, Refusals
-from heartbeat.seal import BadSeal, derive_seal
-from heartbeat.stream_seal import HandshakeFailed, StreamHandshake, StreamSeals
+from heartbeat.network.refusals import TELL_EVERY_MS, Refusals
 from ipc.units import Milliseconds
 
 SECRET = b"an-example-secret"

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from heartbeat.daemon.watchdog_feeder import FAILED, forget, keep, kept
 from heartbeat.messages import Member, SelfReset, View
 from heartbeat.packets import Heartbeat, ViewId
-from heartbeat.self_reset import PeerPromises, Promise
-from heartbeat.watchdog_feeder import FAILED, forget, keep, kept
+from heartbeat.quorum.self_reset import PeerPromises, Promise
 from ipc.units import Milliseconds
 
 A, B, C = (Member(name, 1) for name in "abc")

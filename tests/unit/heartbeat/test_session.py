@@ -6,8 +6,9 @@ from collections import deque
 import pytest
 
 from heartbeat.messages import Delivered, Member, View
-from heartbeat.session import TURN_BYTES_MAX, Session
-from heartbeat.session_messages import (
+from heartbeat.session.chunks import WINDOW_BYTES, OutboundStream
+from heartbeat.session.delivery import TURN_BYTES_MAX, Session
+from heartbeat.session.messages import (
     Ack,
     Chunk,
     CloseLink,
@@ -24,7 +25,6 @@ from heartbeat.session_messages import (
     SessionEvent,
     StreamBroken,
 )
-from heartbeat.session_streams import WINDOW_BYTES, OutboundStream
 from ipc.note import Note
 from ipc.timers import SetTimer, TimerFired
 from ipc.units import Milliseconds

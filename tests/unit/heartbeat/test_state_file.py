@@ -6,8 +6,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from heartbeat.daemon.state_file import FILE_NAME, SPARE_NAME, StateUnreadable, read_state, write_state
 from heartbeat.events import DurableState
-from heartbeat.state_file import FILE_NAME, SPARE_NAME, StateUnreadable, read_state, write_state
 
 STATE = DurableState(generation=1_700_000_003, voted=17, nodes=("one", "two"))
 

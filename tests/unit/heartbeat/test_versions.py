@@ -2,9 +2,9 @@
 
 from msgspec.structs import replace
 
-from heartbeat import versions
 from heartbeat.packets import Heartbeat, ViewId
 from heartbeat.supervision.events import EndHeartbeat
+from heartbeat.views import versions
 from ipc.note import Note
 from tests.unit.heartbeat.test_node import A, B, Bench, of
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from heartbeat import watchdog
-from heartbeat.watchdog import Watchdog, arm
+from heartbeat.daemon import watchdog
+from heartbeat.daemon.watchdog import Watchdog, arm
 from ipc.units import Milliseconds
 
 SETTIMEOUT, MAGICCLOSE, ALARMONLY = 0x0080, 0x0100, 0x0400

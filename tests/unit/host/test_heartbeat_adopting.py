@@ -10,7 +10,7 @@ from cib.configuration import cluster_options, nodes
 from cib.document import Document
 from cib.values.other_manager_mark import OTHER_MANAGER
 from crmd.classic.files import read_plan
-from heartbeat.ha_cf import parse_ha_cf
+from heartbeat.config.ha_cf import parse_ha_cf
 from host.adopting import from_heartbeat, heartbeat_here
 from host.adopting.from_heartbeat import Classic, against, first_cib
 from ipc.directories import NodeDirectories

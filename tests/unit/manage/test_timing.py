@@ -3,8 +3,8 @@
 import pytest
 
 from crmd.messages import FilesChanged
+from heartbeat.config.ha_cf_editing import with_times
 from heartbeat.file_changes import MeasuredDay, SetTimes, TimesNow
-from heartbeat.ha_cf_editing import with_times
 from manage.actions.timing import keepalive_for, missing_ms, propose, set_times
 
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import msgspec
 
-from heartbeat.authkeys import parse_authkeys
-from heartbeat.ha_cf import HaConfig, parse_ha_cf
+from heartbeat.config.authkeys import parse_authkeys
+from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from host.joining.links import offers, translated
 from host.joining.messages import Interface, LinkOffer
 from host.joining.new_cluster import authkeys, ha_cf

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from heartbeat.daemon.state_file import read_state, write_state
 from heartbeat.events import DurableState
-from heartbeat.state_file import read_state, write_state
 from host.joining.messages import File
 from host.joining.node_files import JoinFiles, shared_files
 from ipc.directories import NodeDirectories

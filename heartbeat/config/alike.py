@@ -1,0 +1,66 @@
+"""What ha.cf has to say alike on all nodes, and who differs in it.
+
+A node with a longer deadtime than the others runs its services on while they start them. So it is with all that
+decides who goes on when the nodes lose each other.
+"""
+
+from collections.abc import Iterator, Mapping
+
+from heartbeat.addresses import is_ipv6, without_zone
+from heartbeat.config.ha_cf import HaConfig
+from heartbeat.config.links import Mcast
+from heartbeat.file_changes import Setting
+
+OF_STARTS = ("auto_failback", "wait_for_all")
+"""They count when a cluster or a node begins. No running node works with them, so none is to be restarted for them."""
+
+
+def settings_of(running: HaConfig, file: HaConfig) -> tuple[Setting, ...]:
+    """What a node works with, and what it would after a restart."""
+    in_force, in_file = alike_values(running), alike_values(file)
+    return tuple(
+        Setting(name, value if name in OF_STARTS else in_force[name], value) for name, value in in_file.items()
+    )
+
+
+def alike_values(config: HaConfig) -> dict[str, str]:
+    """By directive, in words that are equal where the meaning is."""
+    groups = {link.group for link in config.links if isinstance(link, Mcast)}
+    return {
+        "keepalive": _duration(config.keepalive),
+        "deadtime": _duration(config.deadtime),
+        "initdead": _duration(config.initdead),
+        "crmd-restart-bound": _duration(config.crmd_restart_bound),
+        "stop-grace": _duration(config.stop_grace),
+        "auto_failback": "off" if config.auto_failback == "off" else "on",
+        "wait_for_all": "on" if config.wait_for_all else "off",
+        "arbiter": config.arbiter.name if config.arbiter is not None else "none",
+        "ping": " ".join(sorted(set(map(without_zone, config.ping)))) or "none",
+        "udpport": " ".join(map(str, sorted({link.port for link in config.links}))),
+        "streamport": str(config.streamport or "none"),
+        "mcast": " ".join(sorted(group for group in groups if not is_ipv6(group))) or "none",
+        "mcast6": " ".join(sorted(filter(is_ipv6, groups))) or "none",
+    }
+
+
+def _duration(ms: int) -> str:
+    return f"{ms}ms" if ms % 1000 else f"{ms // 1000}s"
+
+
+def differences(values: Mapping[str, Mapping[str, str]]) -> Iterator[tuple[str, str]]:
+    """Of the nodes' values, each directive that is not alike, with a sentence. A node that lacks one is left out."""
+    for name in dict.fromkeys(name for own in values.values() for name in own):
+        having: dict[str, list[str]] = {}
+        for node in sorted(values):
+            if name in values[node]:
+                having.setdefault(values[node][name], []).append(node)
+        (usual, most), *others = sorted(having.items(), key=lambda item: -len(item[1]))
+        if others:
+            odd = [node for _, nodes in others for node in nodes]
+            told = ", ".join(value for value, _ in others)
+            has = "has" if len(odd) == 1 else "have"
+            yield name, f"{_listed(odd)} {has} another {name} than {_listed(most)} ({told}, not {usual})"
+
+
+def _listed(nodes: list[str]) -> str:
+    return f"{', '.join(nodes[:-1])} and {nodes[-1]}" if nodes[1:] else nodes[0]

@@ -1,0 +1,54 @@
+"""Keys in authkeys, with everything else in the file as somebody wrote it."""
+
+import re
+
+from heartbeat.config.authkeys import AuthKeys
+from heartbeat.config.ha_cf_editing import CannotChange
+
+METHOD = "aes256-gcm"
+"""Of the keys that are added."""
+
+
+def with_key(data: bytes, keys: AuthKeys, number: int, secret: bytes) -> bytes:
+    """The file with another key. Raises CannotChange."""
+    known = keys.keys.get(number)
+    if known is not None:
+        if known.method == METHOD and known.secret == secret:
+            return data
+        raise CannotChange(f"key {number} is another one here")
+    lines = data.splitlines(keepends=True)
+    last = max(index for index, line in enumerate(lines) if _number(line) is not None)
+    end = b"\r\n" if lines[last].endswith(b"\r\n") else b"\n"
+    if not lines[last].endswith((b"\n", b"\r")):
+        lines[last] += end
+    lines.insert(last + 1, f"{number} {METHOD} ".encode() + secret + end)
+    return b"".join(lines)
+
+
+def sealing_with(data: bytes, keys: AuthKeys, number: int) -> bytes:
+    """The file with this key as the one to seal with. Raises CannotChange."""
+    if number not in keys.keys:
+        raise CannotChange(f"there is no key {number} here")
+    if number == keys.active.number:
+        return data
+    lines = data.splitlines(keepends=True)
+    place = next(index for index, line in enumerate(lines) if _first_word(line) == b"auth")
+    lines[place] = re.sub(rb"(auth\s+)\d+", rb"\g<1>" + str(number).encode(), lines[place], count=1)
+    return b"".join(lines)
+
+
+def without_others(data: bytes, keys: AuthKeys, but: int) -> bytes:
+    """The file with this key alone, which must be the one to seal with. Raises CannotChange."""
+    if but != keys.active.number:
+        raise CannotChange(f"key {keys.active.number} is sealed with here, not {but}")
+    return b"".join(line for line in data.splitlines(keepends=True) if _number(line) in (None, but))
+
+
+def _number(line: bytes) -> int | None:
+    """Of the key that stands in a line."""
+    word = _first_word(line)
+    return int(word) if word.isdigit() else None
+
+
+def _first_word(line: bytes) -> bytes:
+    return (line.removeprefix(b"\xef\xbb\xbf").split() or [b""])[0]

@@ -1,0 +1,162 @@
+"""Keeps a process ready that speaks for this one after its death (`last_words`), and tells it what to say and where."""
+
+import os
+import signal
+import socket
+import subprocess
+from collections.abc import Callable, Iterable
+from itertools import repeat
+from pathlib import Path
+
+import msgspec
+
+from heartbeat import last_words
+from heartbeat.crypto.datagram_seal import DatagramSealer
+from heartbeat.daemon.log import Log
+from heartbeat.last_words_plan import DISMISSAL, EMPTYING_WORDS, FINAL_WORDS, HOLDS_MS, LastWordsPlan
+from heartbeat.lock_file import take_lock
+from heartbeat.messages import Member
+from heartbeat.network.link_sender import way_of
+from heartbeat.network.links import UdpLink
+from heartbeat.packets import LastWord
+from heartbeat.supervision.children import LAST_WORDS_LOCK
+from ipc.directories import NodeDirectories
+from ipc.module_command import module_command
+from ipc.note import Note
+from ipc.output import OUTPUT_VARIABLE, rotation_waits
+from ipc.units import Milliseconds
+
+AGAIN_MS = 10_000
+"""A process that ended, or could not be started, is started again after this time."""
+
+END_S_MAX = 1.0
+
+
+class LastWordsProcess:
+    """Invariant: the process has the newest testament, and the lock that keeps a later life silent while it speaks."""
+
+    def __init__(self, directories: NodeDirectories, priority: int | None, log: Log) -> None:
+        """`priority`: of the real-time class to speak in."""
+        self._directories = directories
+        self._priority = priority
+        self._log = log
+        self._words: tuple[tuple[bytes, ...], ...] = ()
+        self._told: LastWordsPlan | None = None
+        self._process: subprocess.Popen[bytes] | None = None
+        self._connection: socket.socket | None = None
+        self._not_before = Milliseconds(0)
+
+    def seal(self, sealer: DatagramSealer, me: Member, encode: Callable[[LastWord], bytes]) -> None:
+        """A new life: these are its last words."""
+        emptying, empty, failed = (
+            encode(LastWord(me, "emptying", HOLDS_MS)),
+            encode(LastWord(me, "empty", 0)),
+            encode(LastWord(me, "failed", 0)),
+        )
+        counts = EMPTYING_WORDS, FINAL_WORDS, FINAL_WORDS
+        kinds = zip((emptying, empty, failed), counts, strict=True)
+        sealed = sealer.seal_last(word for kind, count in kinds for word in repeat(kind, count))
+        first, second = EMPTYING_WORDS, EMPTYING_WORDS + FINAL_WORDS
+        self._words = sealed[:first], sealed[first:second], sealed[second:]
+
+    def keep(self, node: str, links: Iterable[UdpLink], now: Milliseconds, *, understood: bool) -> None:
+        """To be called often: start the process where it is missing, and tell it what changed.
+
+        `understood`: all that listen know last words; others would take them for damaged packets.
+        """
+        if not self._words:
+            return
+        if self._process is None or self._process.poll() is not None:
+            self._start(now)
+        emptying, empty, failed = self._words if understood else ((), (), ())
+        plan = LastWordsPlan(node, tuple(map(way_of, links)), emptying, empty, failed, self._priority)
+        if self._connection is None or plan == self._told:
+            return
+        try:
+            _hand_over(self._connection, plan)
+        except OSError:  # it ended just now, or has not read the ones before yet: the next time
+            return
+        if understood and (self._told is None or not self._told.emptying):
+            text = "Should this process die, the others are told how far this node has stopped what it runs"
+            self._log.note(Note("info", "last_will.ready", text))
+        self._told = plan
+
+    def reopen_log(self) -> None:
+        """The file that the process would write to was renamed."""
+        if self._process is not None:
+            self._process.send_signal(signal.SIGHUP)
+
+    def dismiss(self) -> None:
+        """This process ends in good order: nothing is to be said."""
+        self._words = ()  # so that `keep`, called once more before the end, makes nobody ready
+        connection, self._connection = self._connection, None
+        process, self._process = self._process, None
+        if connection is None or process is None:
+            return
+        with connection:
+            try:
+                connection.send(DISMISSAL)
+                process.wait(END_S_MAX)
+            except (OSError, subprocess.TimeoutExpired):
+                process.kill()
+                process.wait()
+
+    def _start(self, now: Milliseconds) -> None:
+        if now < self._not_before:
+            return
+        if self._process is not None:
+            text = f"The process that would speak for this one after its death ended ({self._process.returncode})"
+            self._log.note(Note("warning", "last_will.ended", text))
+        self._not_before = Milliseconds(now + AGAIN_MS)
+        if self._connection is not None:
+            self._connection.close()
+        self._process = self._connection = self._told = None
+        try:
+            self._spawn()
+        except OSError as error:
+            text = f"Nobody will speak for this process after its death: {error}"
+            self._log.note(Note("warning", "last_will.refused", text))
+
+    def _spawn(self) -> None:
+        lock = take_lock(self._directories.run / LAST_WORDS_LOCK)
+        if lock is None:  # somebody tries it in this instant
+            self._not_before = Milliseconds(0)
+            return
+        # By its file, not as `-m heartbeat...`: whoever looks for the messaging process shall find that one alone.
+        command, environment = module_command("heartbeat")
+        output = self._log.children_output()
+        mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        try:
+            with its, rotation_waits():
+                self._process = subprocess.Popen(
+                    [*command[:-2], str(Path(last_words.__file__)), str(its.fileno())],
+                    stdin=subprocess.DEVNULL,
+                    stdout=output,
+                    stderr=output,
+                    cwd="/",
+                    env={
+                        **os.environ,
+                        OUTPUT_VARIABLE: str(self._log.children),
+                        **self._directories.environment(),
+                        **environment,
+                    },
+                    start_new_session=True,
+                    pass_fds=(its.fileno(), lock),
+                )
+        except OSError:
+            mine.close()
+            raise
+        finally:
+            os.close(output)
+            os.close(lock)
+        mine.setblocking(False)
+        self._connection = mine
+
+
+def _hand_over(connection: socket.socket, plan: LastWordsPlan) -> None:
+    """As a file in memory: it has no largest size, comes as a whole or not at all, and is read only when needed."""
+    descriptor = os.memfd_create("testament", os.MFD_CLOEXEC)
+    with open(descriptor, "wb") as file:
+        file.write(msgspec.msgpack.encode(plan))
+        file.flush()
+        socket.send_fds(connection, [b"testament"], [descriptor])

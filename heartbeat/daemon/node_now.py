@@ -1,0 +1,58 @@
+"""How this node sees the others at this moment, for a comparison of all nodes."""
+
+import os
+import time
+from collections.abc import Iterable
+from pathlib import Path
+
+from heartbeat.config.ha_cf import HaConfig
+from heartbeat.file_changes import Death, LinkNow, NodeNow, RefusedSender
+from heartbeat.network.links import UdpLink
+from heartbeat.network.streams import StreamHub
+from heartbeat.realtime import boot_clock
+from ipc.units import Milliseconds
+from ipc.version import VERSION
+
+
+def node_now(
+    config: HaConfig,
+    links: Iterable[UdpLink],
+    streams: StreamHub,
+    state: Path,
+    refused: tuple[RefusedSender, ...],
+    deaths: tuple[Death, ...],
+) -> NodeNow:
+    """Look at the clock, the links and the connections beside them, and the disk."""
+    since = Milliseconds(boot_clock() - config.deadtime)
+    ipv4: list[LinkNow] = []
+    ipv6: list[LinkNow] = []
+    for link in links:
+        if not link.retired:
+            named = tuple(address for address, _ in link.targets if link.directed)
+            heard, connected = link.peers_heard(since), streams.peers_beside(link)
+            told = LinkNow(link.name, link.local, heard, connected, named, link.narrow_paths())
+            (ipv6 if link.plan.is_ipv6 else ipv4).append(told)
+    clock_ms = time.time_ns() // 1_000_000
+    return NodeNow(VERSION, clock_ms, config.nodes, tuple(ipv4), disk_trouble(state), refused, deaths, tuple(ipv6))
+
+
+# Whether what a node has to remember still fits on its disk.
+
+
+ROOM_MIN = 1024 * 1024
+"""With less, a configuration or a log may not fit any more."""
+
+
+def disk_trouble(directory: Path) -> str:
+    """Why nothing more can be kept in a directory; empty where there is room."""
+    try:
+        disk = os.statvfs(directory)
+    except OSError as error:
+        return error.strerror or str(error)
+    if disk.f_flag & os.ST_RDONLY:
+        return "its file system is read-only"
+    if disk.f_bfree * disk.f_frsize < ROOM_MIN:
+        return "its disk is full"
+    if disk.f_files and not disk.f_ffree:
+        return "its file system has no inode left"
+    return ""

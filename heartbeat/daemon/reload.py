@@ -1,0 +1,182 @@
+"""Changed files of a running node: read, checked, and changed where that is asked for, beside the daemon's loop.
+
+Nothing here touches what is at work. What comes out is either an answer that says why nothing is to be taken, or all
+that the daemon needs to go on with the new files.
+"""
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from heartbeat.checks import CheckedFiles, check_files
+from heartbeat.config import authkeys_editing
+from heartbeat.config.alike import settings_of
+from heartbeat.config.authkeys import AuthKeys, parse_authkeys
+from heartbeat.config.comparison import compare_config, compare_keys
+from heartbeat.config.ha_cf import HaConfig
+from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node, with_times, without_node
+from heartbeat.config.links import Ucast
+from heartbeat.crypto.key_box import BadBox, KeyLock
+from heartbeat.file_changes import (
+    AddKey,
+    AddNode,
+    DropKeys,
+    FileChange,
+    FilesTaken,
+    MeasureTimes,
+    MoveAddress,
+    RemoveNode,
+    SealWith,
+    SetTimes,
+    TakeFiles,
+)
+from heartbeat.network.link_changes import LinkChanges, prepare
+from heartbeat.network.links import LinkError, UdpLink, address_of
+from heartbeat.network.pings import Pings
+from ipc.directories import NodeDirectories
+from ipc.saved_text import as_utf8
+from ipc.whole_files import replace_file
+
+
+@dataclass(frozen=True, slots=True)
+class FilesInForce:
+    """What the node works with."""
+
+    node: str
+    bind: str | None
+    directories: NodeDirectories
+    config: HaConfig
+    keys: AuthKeys
+    links: tuple[UdpLink, ...]
+    only_ipv4: tuple[str, ...] = ()
+    """The peers whose version knows nothing else."""
+
+
+@dataclass(frozen=True, slots=True)
+class Ready:
+    """What the node is to go on with."""
+
+    config: HaConfig
+    keys: AuthKeys
+    links: LinkChanges
+    pings: Pings | None
+    """None: the same addresses as before."""
+    answer: FilesTaken
+
+
+def read_again(
+    take: TakeFiles, running: FilesInForce, lock: KeyLock, open_pings: Callable[[HaConfig], Pings]
+) -> Ready | FilesTaken:
+    """Make the change that is asked for, if any, and prepare what the files say then. It may take a while."""
+    directory = running.directories.config
+    try:
+        changed = {} if take.change is None else _changed(take.change, running, lock)
+    except (CannotChange, BadBox) as error:
+        return FilesTaken(take.number, ok=False, problems=(f"{directory}: {error}",))
+    except OSError as error:
+        return FilesTaken(take.number, ok=False, problems=(f"{error.filename}: cannot be read: {error.strerror}",))
+    checked = check_files(running.directories, running.node, changed, running.only_ipv4)
+    if checked.config is None or checked.keys is None:
+        return FilesTaken(take.number, ok=False, problems=checked.lines)
+    answer = _answer(take, running, checked, checked.config, checked.keys, lock)
+    if take.trial:
+        return answer
+    try:
+        links = prepare(running.links, checked.config.links, running.bind)
+    except LinkError as error:
+        return FilesTaken(take.number, ok=False, problems=(f"{directory / 'ha.cf'}: {error}",))
+    try:
+        for name, data in changed.items():
+            replace_file(directory / name, data)
+    except OSError as error:
+        links.undo()
+        return FilesTaken(take.number, ok=False, problems=(f"{directory}: cannot be written: {error.strerror}",))
+    config = compare_config(running.config, checked.config, times=isinstance(take.change, SetTimes)).config
+    pings = None if config.ping == running.config.ping else open_pings(config)
+    return Ready(config, checked.keys, links, pings, answer)
+
+
+def _answer(
+    take: TakeFiles, running: FilesInForce, checked: CheckedFiles, config: HaConfig, keys: AuthKeys, lock: KeyLock
+) -> FilesTaken:
+    compared = compare_config(running.config, config, times=isinstance(take.change, SetTimes))
+    changes = (*compared.changes, *compare_keys(running.keys, keys))
+    settings = settings_of(running.config, config) if take.trial else ()
+    return FilesTaken(take.number, True, changes, compared.later, checked.lines, lock.show(keys), settings=settings)
+
+
+def _changed(change: FileChange, running: FilesInForce, lock: KeyLock) -> Mapping[str, bytes]:
+    """The new content of the file that the change is about; none if it is so already. Raises CannotChange, BadBox."""
+    if isinstance(change, RemoveNode) and change.node == running.node:
+        return {}  # this node is still there to say that it leaves, and needs its own file until then
+    if isinstance(change, MeasureTimes):
+        return {}
+    if isinstance(change, AddNode | RemoveNode | MoveAddress | SetTimes):
+        return _edited(running.directories.config / "ha.cf", lambda data: _ha_cf(data, change, running))
+    path = running.directories.config / "authkeys"
+    return _edited(path, lambda data: changed_keys(data, parse_authkeys(data, path).keys, change, running.node, lock))
+
+
+def _edited(path: Path, edit: Callable[[bytes], bytes]) -> Mapping[str, bytes]:
+    data = as_utf8(path.read_bytes())
+    new = edit(data)
+    return {} if new == data else {path.name: new}
+
+
+def _ha_cf(data: bytes, change: AddNode | RemoveNode | MoveAddress | SetTimes, running: FilesInForce) -> bytes:
+    text = data.decode("utf-8", errors="surrogateescape")
+    match change:
+        case AddNode(node, addresses):
+            text = with_node(text, node, addresses)
+        case RemoveNode(node):
+            own = [(link.device, link.local) for link in running.links if link.directed]
+            text = without_node(text, node, _addresses(change, running), own)
+        case MoveAddress(old, new):
+            text = with_moved_address(text, old, new)
+        case SetTimes():
+            text = with_times(text, _times(change, running.config))
+    return text.encode("utf-8", errors="surrogateescape")
+
+
+def _times(change: SetTimes, config: HaConfig) -> dict[str, int]:
+    """initdead is written too: it would follow deadtime, and a node that boots would wait for nobody."""
+    bound = {"watchdog": config.watchdog, "arbiter": config.arbiter, "ping": config.ping}
+    if names := [name for name, value in bound.items() if value]:
+        raise CannotChange(
+            f"what {names[0]} promises rests on the times: stop the cluster, and change them in ha.cf on each node"
+        )
+    keepalive, deadtime = change.keepalive_ms, change.deadtime_ms
+    warntime = deadtime // 2 if deadtime // 2 > keepalive else (keepalive + deadtime) // 2
+    initdead = max(config.initdead, deadtime)
+    return {"keepalive": keepalive, "warntime": warntime, "deadtime": deadtime, "initdead": initdead}
+
+
+def _addresses(change: RemoveNode, running: FilesInForce) -> set[str]:
+    """What ucast lines may call a node that goes; never where another one is."""
+    heard = [(name, each.address) for link in running.links for name, each in list(link.heard.items())]
+    found = {address for name, address in heard if name == change.node} | set(change.addresses)
+    found -= {address for name, address in heard if name != change.node} | {link.local for link in running.links}
+    for link in running.config.links:
+        with suppress(LinkError):
+            if isinstance(link, Ucast) and address_of(link) in found:
+                found.add(link.address)
+    return found
+
+
+def changed_keys(
+    data: bytes, keys: AuthKeys | None, change: AddKey | SealWith | DropKeys, node: str, lock: KeyLock
+) -> bytes:
+    """authkeys after a change, on this node. Raises CannotChange, BadBox."""
+    if keys is None:
+        return data  # the check says what is wrong
+    match change:
+        case AddKey(number, boxes):
+            box = next((box.content for box in boxes if box.node == node), None)
+            if box is None:
+                raise CannotChange(f"key {number} was not locked for this node")
+            return authkeys_editing.with_key(data, keys, number, lock.open(box))
+        case SealWith(number):
+            return authkeys_editing.sealing_with(data, keys, number)
+        case DropKeys(but):
+            return authkeys_editing.without_others(data, keys, but)

@@ -1,0 +1,138 @@
+"""When the watchdog of a node is armed, fed and let go, and what the next heartbeat of the same boot has to know of it.
+
+A heartbeat that dies leaves its watchdog running, and services too. One that is started in its place must not feed that
+watchdog: the others wait for the reset, and then start what runs here. So that promise is written down.
+"""
+
+import asyncio
+import os
+from collections.abc import Callable
+from pathlib import Path
+
+from heartbeat.config.ha_cf import HaConfig
+from heartbeat.daemon.watchdog import FEED_S, Watchdog, arm
+from heartbeat.node import HeartbeatNode
+from heartbeat.realtime import boot_clock
+from ipc.note import Note
+from ipc.reboot import WATCHDOG_VARIABLE
+
+_FILE = "resets-itself"
+_BOOT = Path("/proc/sys/kernel/random/boot_id")
+FAILED = 0
+"""Instead of a time: the watchdog did not reset this machine when it should have, and is not relied on again."""
+
+
+class WatchdogFeeder:
+    """Feeds it for as long as the node's core allows that."""
+
+    def __init__(
+        self, run: Path, node: HeartbeatNode, note: Callable[[Note], None], reboot: Callable[[str], None]
+    ) -> None:
+        self._run, self._node, self._note, self._reboot = run, node, note, reboot
+        self._watchdog: Watchdog | None = None
+        self._timer: asyncio.TimerHandle | None = None
+        self._unfed = False
+        self.resets_after_ms = 0
+        """The time after which it resets this machine, where that is certain."""
+
+    @property
+    def is_armed(self) -> bool:
+        """Whether a device is open."""
+        return self._watchdog is not None
+
+    async def await_promised_reset(self) -> None:
+        """An earlier heartbeat died here: the others wait until the watchdog has reset this machine, and so does this
+        one. To feed it again would leave running what they start."""
+        time_ms = kept(self._run)
+        if not time_ms:
+            return
+        text = f"An earlier heartbeat died, and the others count on a reset: waiting {time_ms} ms for the watchdog"
+        self._note(Note("critical", "watchdog.awaited", text))
+        await asyncio.sleep(time_ms / 1000 + FEED_S)
+        text = "The watchdog did not reset this machine: it is not relied on again"
+        self._note(Note("error", "watchdog.broken", text))
+        keep(self._run, FAILED)
+
+    def arm(self, config: HaConfig, *, is_machine: bool) -> None:
+        """As ha.cf asks for. Where that is not possible the node goes on without, as the classic program does."""
+        device = config.watchdog
+        if device is None:
+            return
+        if not is_machine:
+            self._note(Note("warning", "watchdog.shared", f"{device} is not armed: several nodes share this machine"))
+            return
+        self._watchdog, notes = arm(device, config.deadtime, config.stop_grace)
+        for note in notes:
+            self._note(note)
+        if self._watchdog is None:
+            return
+        os.environ[WATCHDOG_VARIABLE] = device  # for the children
+        if kept(self._run) != FAILED:
+            self.resets_after_ms = self._watchdog.resets_after_ms
+        self._feed(self._watchdog)
+
+    def promise(self, *, given: bool) -> None:
+        """The others count on this machine's reset, or do so no more."""
+        if given:
+            keep(self._run, self.resets_after_ms)
+        else:
+            forget(self._run)
+
+    def node_left(self) -> None:
+        """In good order: no reset follows, unless the others count on one."""
+        if self._watchdog is None:
+            return
+        if self._node.keeps_watchdog:
+            left = ", ".join(self._node.left_running)
+            text = f"The watchdog resets this machine: the others count on that, and can't know that {left} runs on"
+            self._note(Note("critical", "watchdog.kept", text))
+        else:
+            self._watchdog.disarm()
+            self._watchdog = None
+            if self._node.resets_itself:
+                forget(self._run)
+        self.close()
+
+    def close(self) -> None:
+        """A watchdog that is still armed resets the machine."""
+        if self._timer is not None:
+            self._timer.cancel()
+        if self._watchdog is not None:
+            self._watchdog.abandon()
+            self._watchdog = None
+
+    def _feed(self, watchdog: Watchdog) -> None:
+        before = boot_clock()
+        may_feed = self._node.may_feed_watchdog(before)
+        if not may_feed and not self._unfed:
+            text = "This node does not hear enough others, which may go on without it: its watchdog is not fed"
+            self._note(Note("error", "watchdog.unfed", text))
+        self._unfed = not may_feed
+        try:
+            if may_feed:
+                watchdog.feed()
+        except OSError as error:
+            self._note(Note("error", "watchdog.failed", f"{watchdog.device} can't be fed: {error.strerror}"))
+        after = boot_clock()
+        if may_feed and after - before > FEED_S * 1000 and not self._node.may_feed_watchdog(after):
+            self._reboot("this process stood still while it fed the watchdog, and the others may have gone on")
+        self._timer = asyncio.get_running_loop().call_later(FEED_S, self._feed, watchdog)
+
+
+def keep(run: Path, watchdog_ms: int) -> None:
+    """Write it down: a reset follows when nobody feeds the watchdog for so long. Raises OSError."""
+    (run / _FILE).write_text(f"{_BOOT.read_text(encoding='ascii').strip()} {watchdog_ms}\n", encoding="ascii")
+
+
+def forget(run: Path) -> None:
+    """Nobody counts on it any more."""
+    (run / _FILE).unlink(missing_ok=True)
+
+
+def kept(run: Path) -> int | None:
+    """What an earlier heartbeat of this boot promised: the watchdog's time in ms, or FAILED; None: nothing."""
+    try:
+        boot, _, time = (run / _FILE).read_text(encoding="ascii").partition(" ")
+        return int(time) if boot == _BOOT.read_text(encoding="ascii").strip() else None
+    except (OSError, ValueError):
+        return None

@@ -1,0 +1,94 @@
+"""What a changed ha.cf makes of the open links: those that stay keep their sockets, so that nothing is lost on them."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from functools import partial
+
+from heartbeat.config.links import Bcast, Link, Mcast, Ucast
+from heartbeat.network.links import LinkError, LinkPlan, UdpLink, open_planned, planned, set_multicast, ucast_ends
+
+
+@dataclass(slots=True)
+class LinkChanges:
+    """Made beside the daemon's loop, since names are resolved for it; `perform` belongs into the loop."""
+
+    opened: list[UdpLink] = field(default_factory=list)
+    _stay: list[Callable[[], None]] = field(default_factory=list)
+    _retired: list[UdpLink] = field(default_factory=list)
+
+    def perform(self) -> list[UdpLink]:
+        """Change the links that stay, and mark those that go; returns the new ones."""
+        for change in self._stay:
+            change()
+        for link in self._retired:
+            link.retired = True
+        return self.opened
+
+    def undo(self) -> None:
+        """They are not wanted after all."""
+        for link in self.opened:
+            link.close()
+
+    def stays(self, change: Callable[[], None]) -> None:
+        """A link stays, and this is to be done with it."""
+        self._stay.append(change)
+
+    def goes(self, link: UdpLink) -> None:
+        """A link is not wanted any more."""
+        self._retired.append(link)
+
+
+def prepare(present: Iterable[UdpLink], links: tuple[Link, ...], bind: str | None) -> LinkChanges:
+    """What is to be done so that these links are open. Raises LinkError; then nothing is."""
+    wanted = {_identity(plan): plan for plan in planned(links)}
+    changes = LinkChanges()
+    names = []
+    for link in present:
+        plan = wanted.pop(_identity(link.plan), None)
+        names.append(link.name)
+        if plan is None:
+            changes.goes(link)
+        else:
+            changes.stays(_change(link, plan, bind))
+    changes.opened = open_planned(wanted.values(), bind, names)
+    return changes
+
+
+def _identity(plan: LinkPlan) -> tuple[str, str, int]:
+    match plan.lines[0]:
+        case Bcast(device, port):
+            return "bcast", device, port
+        case Mcast(device, group, port):
+            return f"mcast {group}", device, port
+        case Ucast(device, _, port):
+            return "ucast6" if plan.is_ipv6 else "ucast", device, port
+
+
+def _change(link: UdpLink, plan: LinkPlan, bind: str | None) -> Callable[[], None]:
+    if plan == link.plan:
+        return partial(_keep, link)
+    line = plan.lines[0]
+    if isinstance(line, Mcast):
+        return partial(_set_multicast, link, line)
+    return partial(_set_targets, link, plan, *ucast_ends(plan, bind))
+
+
+def _keep(link: UdpLink) -> None:
+    link.retired = False
+
+
+def _set_multicast(link: UdpLink, line: Mcast) -> None:
+    _keep(link)
+    link.plan = LinkPlan((line,))
+    set_multicast(link.socket, line.ttl, loop=line.loop)
+
+
+def _set_targets(link: UdpLink, plan: LinkPlan, targets: tuple[tuple[str, int], ...], local: str) -> None:
+    """Who is heard at an address that is gone from the file stays a guest: see `heartbeat.network.link_watch`."""
+    _keep(link)
+    gone = {address for address, _ in link.targets} - {address for address, _ in targets}
+    link.guests |= {name: heard.address for name, heard in link.heard.items() if heard.address in gone}
+    link.plan, link.targets, link.local = plan, targets, local
+
+
+__all__ = ["LinkChanges", "LinkError", "prepare"]

@@ -1,0 +1,127 @@
+"""Sends and takes the probes of `heartbeat.network.link_mtu` on all links, and tells what they show."""
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+
+from heartbeat.addresses import UDP_HEADER_BYTES, ip_header_bytes
+from heartbeat.file_changes import NarrowPath
+from heartbeat.messages import Member
+from heartbeat.network.interfaces import mtu_of, uncut
+from heartbeat.network.link_mtu import HURRY, LinkSizes, round_ms
+from heartbeat.network.link_watch import LinkWatch
+from heartbeat.network.links import UdpLink
+from heartbeat.packets import SizeProbe, SizeReport
+from heartbeat.realtime import boot_clock
+from ipc.note import Note
+from ipc.units import Milliseconds
+
+_PADDING_MIN = 256
+"""From here on its length takes the same number of bytes on the wire."""
+
+
+class LinkProbes:
+    """Keeps `UdpLink.narrow` true; every change of it is told once."""
+
+    def __init__(
+        self,
+        name: str,
+        watch: LinkWatch,
+        seal: Callable[[SizeProbe | SizeReport], bytes | None],
+        note: Callable[[Note], None],
+        changed: Callable[[], None],
+    ) -> None:
+        """`changed` is called after something else is known of a path."""
+        self._name = name
+        self._watch = watch
+        self._seal = seal
+        self._note = note
+        self._changed = changed
+        self.me: Member | None = None
+        """This node's life; without one nothing is sent."""
+        self._sizes: dict[str, LinkSizes] = {}
+        self._timer: asyncio.TimerHandle | None = None
+
+    def begin(self) -> None:
+        """Send from now on. It is looked as often as rounds can follow each other."""
+        now, nodes = boot_clock(), len(self._watch.nodes)
+        self._sizes = {link.name: self._of(link) for link in self._watch.links}
+        for link in self._watch.links:
+            sizes = self._sizes[link.name]
+            sizes.forget_silent(nodes, now)
+            for peer in list(link.narrow):
+                self._tell(link, peer)
+            if now >= sizes.due_at(nodes):
+                self._send(link, sizes, now)
+        self._timer = asyncio.get_running_loop().call_later((round_ms(nodes) // HURRY + 1) / 1000, self.begin)
+
+    def close(self) -> None:
+        """Send nothing any more."""
+        if self._timer is not None:
+            self._timer.cancel()
+
+    def came(self, link: UdpLink, packet: SizeProbe | SizeReport, length: int, address: str) -> None:
+        """An authenticated datagram of so many bytes came from there."""
+        if isinstance(packet, SizeProbe):
+            self._of(link).probe_came(packet.sender.name, length + _headers(address), boot_clock())
+        else:
+            self._of(link).report_came(packet, boot_clock())
+            self._tell(link, packet.sender.name)
+
+    def _of(self, link: UdpLink) -> LinkSizes:
+        if link.name not in self._sizes:
+            self._sizes[link.name] = LinkSizes(self._name)
+        return self._sizes[link.name]
+
+    def _send(self, link: UdpLink, sizes: LinkSizes, now: Milliseconds) -> None:
+        to = self._receivers(link, sizes, now)
+        empty = self._seal(SizeProbe(self.me, bytes(_PADDING_MIN))) if self.me is not None and to else None
+        if self.me is None or empty is None:
+            return
+        unpadded = len(empty) - _PADDING_MIN + _headers(link.heard[to[0]].address)
+        with contextlib.suppress(OSError):  # the interface is gone, which is told elsewhere
+            probes, report = sizes.round(self.me, mtu_of(link.device, link.plan.family), to, now)
+            with uncut(link.socket):
+                for size, names in probes:
+                    if size - unpadded >= _PADDING_MIN:
+                        self._put(link, SizeProbe(self.me, bytes(size - unpadded)), names)
+            if report.whole - unpadded >= _PADDING_MIN:
+                self._put(link, report, to)
+
+    def _receivers(self, link: UdpLink, sizes: LinkSizes, now: Milliseconds) -> tuple[str, ...]:
+        """Those who are there, and know probes. An earlier version would take them for damaged packets."""
+        there = sorted({*self._watch.heard_lately(link, now), *sizes.peers} & link.heard.keys())
+        knowing = tuple(name for name in there if self._watch.knows_ipv6.get(name))
+        return knowing if link.directed or len(knowing) == len(there) else ()
+
+    def _put(self, link: UdpLink, packet: SizeProbe | SizeReport, to: tuple[str, ...]) -> None:
+        if (data := self._seal(packet)) is not None:
+            link.send(data, to)
+
+    def _tell(self, link: UdpLink, peer: str) -> None:
+        sizes = self._of(link)
+        path = sizes.narrow_to(peer)
+        if path == link.narrow.get(peer):
+            return
+        fields: dict[str, str | int | bool] = {"link": link.name, "peer": peer}
+        if path is not None:
+            link.narrow[peer] = path
+            self._note(_narrow(link, path, fields))
+        else:
+            del link.narrow[peer]
+            if peer in sizes.peers:
+                text = f"On {link.name} whole packets get through between this node and {peer} again"
+                self._note(Note("notice", "link.wide", text, fields))
+        self._changed()
+
+
+def _headers(address: str) -> int:
+    return ip_header_bytes(address) + UDP_HEADER_BYTES
+
+
+def _narrow(link: UdpLink, path: NarrowPath, fields: dict[str, str | int | bool]) -> Note:
+    text = (
+        f"On {link.name} packets of {path.lost} bytes do not get through between this node and {path.peer}, those of "
+        f"{path.passes} do: repair the way, or 'ip link set {link.device} mtu {path.passes}' on all nodes"
+    )
+    return Note("warning", "link.narrow", text, {**fields, "lost": path.lost, "passes": path.passes})

@@ -1,0 +1,27 @@
+"""Sending on a link of ha.cf without being the process that listens there."""
+
+import socket
+
+from heartbeat.config.links import Mcast
+from heartbeat.last_words_plan import LinkTarget
+from heartbeat.network.interfaces import family_of
+from heartbeat.network.links import UdpLink, aim_multicast, set_multicast, udp_socket
+
+
+def way_of(link: UdpLink) -> LinkTarget:
+    """What another process needs to know, to reach those whom this link reaches."""
+    line = link.plan.lines[0]
+    return LinkTarget(link.device, link.reaches, line.ttl if isinstance(line, Mcast) else 1)
+
+
+def open_way(way: LinkTarget) -> socket.socket:
+    """A socket to send with. It has a port of its own: what comes for the link is its successor's. Raises OSError."""
+    sock = udp_socket(way.device, family_of(way.targets[0][0]) if way.targets else socket.AF_INET)
+    try:
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+        aim_multicast(sock, socket.if_nametoindex(way.device))
+        set_multicast(sock, way.hops, loop=True)
+    except OSError:
+        sock.close()
+        raise
+    return sock

@@ -1,0 +1,202 @@
+"""The open links of the daemon: read from, sent on, renewed when an interface came back, and told about when silent."""
+
+import asyncio
+from collections.abc import Callable
+
+from heartbeat.addresses import without_zone, zone_of
+from heartbeat.network.link_buffers import fit_buffers
+from heartbeat.network.links import LastHeard, LinkError, Receive, UdpLink
+from ipc.note import Note
+from ipc.units import Milliseconds
+
+
+class LinkWatch:
+    """Knows what people were told of each link; every change is told once."""
+
+    def __init__(
+        self, silent_after: Milliseconds, receive: Receive, note: Callable[[Note], None], renewed: Callable[[], None]
+    ) -> None:
+        """`receive` gets each datagram; `renewed` is called after links got new sockets, or were closed."""
+        self.silent_after = silent_after
+        self._receive = receive
+        self._note = note
+        self._renewed = renewed
+        self.links: list[UdpLink] = []
+        self.nodes: tuple[str, ...] = ()
+        """Those of ha.cf."""
+        self.knows_ipv6: dict[str, bool] = {}
+        """By peer, as its newest heartbeat says."""
+        self.rest_ms = 0
+        """After datagrams were read, the next ones wait so long, and are read together."""
+        self._resting: dict[UdpLink, asyncio.TimerHandle] = {}
+        self._lacking: list[str] = []
+        """The settings of the system that larger buffers need."""
+        self._failing: set[str] = set()
+        """Links on which sending fails."""
+        self._hears: dict[tuple[str, str], bool] = {}
+        """(link, peer) -> whether the peer is heard there."""
+
+    def begin(self, links: list[UdpLink], nodes: tuple[str, ...]) -> None:
+        """Read from these links from now on, too, in a cluster of these nodes."""
+        self.links, self.nodes = [*self.links, *links], nodes
+        self._fit_buffers()
+        for link in links:
+            self._listen(link)
+
+    def _listen(self, link: UdpLink) -> None:
+        asyncio.get_running_loop().add_reader(link.socket.fileno(), self._read, link)
+
+    def _stop_listening(self, link: UdpLink) -> None:
+        asyncio.get_running_loop().remove_reader(link.socket.fileno())
+        if (timer := self._resting.pop(link, None)) is not None:
+            timer.cancel()
+
+    def _read(self, link: UdpLink) -> None:
+        if link.receive(self._receive) and self.rest_ms:
+            self._stop_listening(link)
+            self._resting[link] = asyncio.get_running_loop().call_later(self.rest_ms / 1000, self._end_rest, link)
+
+    def _end_rest(self, link: UdpLink) -> None:
+        self._resting.pop(link).cancel()
+        self._listen(link)
+
+    def catch_up(self) -> None:
+        """Read at once what waits only for the end of a rest."""
+        for link in list(self._resting):
+            self._end_rest(link)
+            self._read(link)
+
+    def _fit_buffers(self) -> None:
+        lacking = sorted({setting for link in self.links for setting in fit_buffers(link.socket, self.nodes)})
+        if lacking and lacking != self._lacking:
+            text = (
+                f"The heartbeats of {len(self.nodes)} nodes do not fit the buffers that this process may have, so some "
+                f"may be lost: 'sysctl -w {' '.join(lacking)}', then 'heartbeat reload'"
+            )
+            self._note(Note("warning", "link.buffers", text))
+        self._lacking = lacking
+
+    def close(self) -> None:
+        """Close all links."""
+        for link in self.links:
+            self._stop_listening(link)
+            link.close()
+
+    def send(self, data: bytes, to: tuple[str, ...]) -> None:
+        """Send on every link."""
+        for link in self.links:
+            error = link.send(data, to)
+            if error is None and link.name in self._failing:
+                self._failing.discard(link.name)
+                self._note(Note("notice", "link.sends_again", f"Sending on {link.name} works again"))
+            elif error is not None and link.name not in self._failing:
+                self._failing.add(link.name)
+                text = f"Sending on {link.name} fails: {error.strerror}"
+                self._note(Note("warning", "link.send_failed", text, {"link": link.name}))
+
+    def heard(self, link: UdpLink, peer: str, address: str, now: Milliseconds, *, hears_me: bool | None) -> None:
+        """An authenticated datagram of this peer came on this link. `hears_me`: whether it says so; None: it does not
+        speak of that."""
+        before = link.heard.get(peer)
+        heard = link.heard[peer] = LastHeard(address, now)
+        if link.directed:
+            if hears_me is not True and before is not None:
+                heard.unheard_since = before.unheard_since
+            if hears_me is False and heard.unheard_since is None:
+                heard.unheard_since = now
+            self._answer(link, peer, before, heard)
+        self._tell(link, peer, hears=True)
+
+    def _answer(self, link: UdpLink, peer: str, before: LastHeard | None, heard: LastHeard) -> None:
+        """Who comes from an address that ha.cf does not name is answered there.
+
+        So a node that has got another address, or was off while ha.cf changed, and those that know it better hear each
+        other. Not at the first word: a node may have several addresses, and be reached by the one that is named.
+        """
+        if (heard.address, link.port) in link.targets:
+            link.guests.pop(peer, None)
+            return
+        since = heard.unheard_since
+        moved = before is not None and before.address != heard.address
+        if peer in link.guests or moved or (since is not None and heard.at - since >= self.silent_after // 2):
+            link.guests[peer] = heard.address
+
+    def heard_lately(self, link: UdpLink, now: Milliseconds) -> tuple[str, ...]:
+        """The peers that are not silent there."""
+        return link.peers_heard(Milliseconds(now - self.silent_after))
+
+    @property
+    def only_ipv4(self) -> tuple[str, ...]:
+        """The peers whose version knew nothing else when they were heard last, while a link could lead to them."""
+        if all(link.plan.is_ipv6 for link in self.links):
+            return ()
+        return tuple(sorted(name for name, knows in self.knows_ipv6.items() if not knows))
+
+    def is_peers_address(self, address: str) -> bool:
+        """Whether a peer was heard from there."""
+        links = [link for link in self.links if zone_of(address) in ("", link.device)]
+        return any(heard.address == without_zone(address) for link in links for heard in link.heard.values())
+
+    def look(self, now: Milliseconds) -> None:
+        """From time to time: renew links whose interface came back, and tell which peers are silent where.
+
+        (With a second link, nothing else shows that the first is dead, until it is needed.)
+        """
+        self._renew()
+        for link in self.links:
+            for peer, heard in link.heard.items():
+                hears = now - heard.at <= self.silent_after
+                self._tell(link, peer, hears=hears)
+                if not hears:
+                    link.guests.pop(peer, None)
+        self._let_go(now)
+
+    def _let_go(self, now: Milliseconds) -> None:
+        """Close links that ha.cf does not name any more, once nobody is heard there alone.
+
+        The nodes get a new ha.cf one after the other: until the last has it, the old links are all that they share.
+        """
+        retired = [link for link in self.links if link.retired]
+        if not retired:
+            return
+        since = Milliseconds(now - self.silent_after)
+        elsewhere = {peer for link in self.links if not link.retired for peer in link.peers_heard(since)}
+        gone = [link for link in retired if elsewhere.issuperset(link.peers_heard(since))]
+        for link in gone:
+            self._stop_listening(link)
+            link.close()
+            self._note(Note("notice", "link.closed", f"{link.name} is closed, as ha.cf says", {"link": link.name}))
+        if gone:
+            self.links = [link for link in self.links if link not in gone]
+            self._hears = {key: hears for key, hears in self._hears.items() if key[0] in {x.name for x in self.links}}
+            self._renewed()
+
+    def _tell(self, link: UdpLink, peer: str, *, hears: bool) -> None:
+        if self._hears.get((link.name, peer), False) == hears:
+            return
+        self._hears[link.name, peer] = hears
+        fields: dict[str, str | int | bool] = {"link": link.name, "peer": peer}
+        if hears:
+            self._note(Note("info", "link.up", f"{peer} is heard on {link.name}", fields))
+        else:
+            self._note(Note("warning", "link.silent", f"{peer} is not heard on {link.name} any more", fields))
+
+    def _renew(self) -> None:
+        """An interface that was taken away and came back (or got its address late) needs new sockets."""
+        renewed = False
+        for link in self.links:
+            if not link.is_stale():
+                continue
+            self._stop_listening(link)
+            try:
+                link.renew()
+                renewed = True
+                self._note(Note("notice", "link.renewed", f"{link.name} is opened again", {"link": link.name}))
+            except LinkError as error:
+                if link.name not in self._failing:
+                    self._failing.add(link.name)
+                    self._note(Note("warning", "link.lost", str(error), {"link": link.name}))
+            self._listen(link)
+        if renewed:
+            self._fit_buffers()
+            self._renewed()

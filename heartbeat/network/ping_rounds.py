@@ -1,0 +1,43 @@
+"""Asks the addresses of `ping` again and again."""
+
+import asyncio
+
+from heartbeat.network.pings import Pings
+from heartbeat.realtime import boot_clock
+
+
+class PingRounds:
+    """The newest list of addresses at work."""
+
+    def __init__(self, pings: Pings) -> None:
+        self._pings = pings
+        self._timer: asyncio.TimerHandle | None = None
+
+    def begin(self) -> None:
+        """Ask from now on."""
+        for sock in self._pings.sockets:
+            asyncio.get_running_loop().add_reader(sock.fileno(), lambda: self._pings.receive(boot_clock()))
+        if self._pings.sockets:
+            self._ask()
+
+    def replace(self, pings: Pings) -> None:
+        """Ask these instead."""
+        self.close()
+        self._pings = pings
+        self.begin()
+
+    def status(self) -> list[tuple[str, bool]]:
+        """Each name, and whether it answered lately."""
+        return self._pings.status(boot_clock())
+
+    def close(self) -> None:
+        """Ask nobody any more."""
+        if self._timer is not None:
+            self._timer.cancel()
+        for sock in self._pings.sockets:
+            asyncio.get_running_loop().remove_reader(sock.fileno())
+        self._pings.close()
+
+    def _ask(self) -> None:
+        self._pings.ask(boot_clock())
+        self._timer = asyncio.get_running_loop().call_later(self._pings.every_ms / 1000, self._ask)

@@ -1,0 +1,372 @@
+"""Stream connections between nodes: TCP, the handshake of `stream_seal`, and the session's segments in sealed frames.
+
+Beside each UDP link on which a peer is heard runs one connection; of two nodes the one with the lower name connects.
+Its address comes from the peer's authenticated datagrams. A connection whose link went silent is closed, so that the
+session goes on over another one. So is one whose packets are too large for its way; it is made anew with smaller ones,
+and used when no older one is left.
+"""
+
+import asyncio
+import contextlib
+import socket
+from collections.abc import Callable
+from functools import partial
+
+import msgspec
+
+from heartbeat.addresses import TCP_HEADER_BYTES, ip_header_bytes, is_link_local, with_port
+from heartbeat.config.authkeys import AuthKeys, Key
+from heartbeat.crypto.seal import BadSeal
+from heartbeat.crypto.stream_seal import FRAME_BYTES_MAX, NONCE_BYTES, HandshakeFailed, StreamHandshake, StreamSeals
+from heartbeat.messages import Member
+from heartbeat.network.interfaces import SocketAddress, family_of, is_local, socket_address
+from heartbeat.network.links import UdpLink
+from heartbeat.session.messages import PeerLinkDown, PeerLinkUp, Segment, SegmentReceived
+from ipc.frames import FrameReader, FrameTooLarge, encode_frame
+from ipc.units import Milliseconds
+from ipc.unix import read_in_pieces
+
+HANDSHAKE_S_MAX = 2.0
+"""For each twenty nodes that are heard, which may all connect at the same time."""
+UNPROVEN_MAX = 32
+"""Connections that may be in their handshake; more are closed at once."""
+
+CONNECT_EVERY_MS = 200
+"""The pause between two attempts to connect to a peer on a link."""
+
+_PACKET_BYTES_MAX = 65_535
+
+Give = Callable[[PeerLinkUp | PeerLinkDown | SegmentReceived], None]
+Refuse = Callable[[str, str], None]
+"""Called with the source and the reason when somebody is turned away."""
+
+_encode = msgspec.msgpack.Encoder().encode
+_decode = msgspec.msgpack.Decoder(Segment).decode
+
+
+class StreamHub:
+    """All stream connections of this node's current life."""
+
+    def __init__(
+        self,
+        keys: AuthKeys,
+        streamport: int | None,
+        user_timeout_ms: int,
+        give: Give,
+        refuse: Refuse,
+        random_bytes: Callable[[int], bytes],
+    ) -> None:
+        self._keys = keys
+        self._streamport = streamport
+        self.user_timeout_ms = user_timeout_ms
+        self._give = give
+        self._refuse = refuse
+        self._random_bytes = random_bytes
+        self._me: Member | None = None
+        self._links: list[UdpLink] = []
+        self._ends: dict[int, StreamEnd] = {}
+        """Established connections by link number."""
+        self._unproven: set[StreamEnd] = set()
+        self._numbers = 0
+        self._servers: dict[SocketAddress, asyncio.Server] = {}
+        self._opening = asyncio.Lock()
+        self._tried: dict[tuple[str, str], Milliseconds] = {}
+        """(UDP link, peer) -> when a connection was last attempted."""
+        self._connecting: dict[tuple[str, str], asyncio.Task[None]] = {}
+        self._addresses: dict[tuple[str, str], str] = {}
+        """(UDP link, peer) -> from where its datagrams come."""
+
+    # what the daemon calls
+
+    async def listen(self, links: list[UdpLink]) -> None:
+        """Listen on the local address of each link, and nowhere else. Raises OSError.
+
+        Connections beside other links end, and those from an address that this node has no more, which would hang.
+        """
+        self._links = links
+        for end in list(self._ends.values()):
+            if (end.udp is not None and end.udp not in links) or not self._has(end.own):
+                end.abort()
+        async with self._opening:
+            places = dict.fromkeys(self._place(link, link.local) for link in self._links if link.local)
+            for place in self._servers.keys() - places.keys():
+                self._servers.pop(place).close()
+            loop = asyncio.get_running_loop()
+            for place in places:
+                if place not in self._servers:
+                    sock = socket.create_server(place, family=family_of(place[0]))
+                    self._servers[place] = await loop.create_server(self._accepted, sock=sock, backlog=16)
+
+    def take(self, keys: AuthKeys) -> None:
+        """Connect with these keys from now on. Connections made with one that is gone are made anew: who has the old
+        key and listened could read them."""
+        self._keys = keys
+        for end in [*self._ends.values(), *self._unproven]:
+            if end.key is not None and keys.keys.get(end.key.number) != end.key:
+                end.abort()
+
+    def new_life(self, me: Member | None) -> None:
+        """From now on this node is `me` (None: not yet anybody); connections of the life before are closed."""
+        self._me = me
+        for end in [*self._ends.values(), *self._unproven]:
+            end.abort()
+        self._ends.clear()
+        self._tried.clear()
+
+    def heard(self, link: UdpLink, peer: Member, now: Milliseconds) -> None:
+        """A datagram of this peer came on this link: connect, if that is ours to do and not done."""
+        where, address = (link.name, peer.name), link.heard[peer.name].address
+        if self._addresses.get(where, address) != address:
+            for end in [end for end in self._ends.values() if end.peer == peer and end.udp is link]:
+                end.abort()  # it leads to where the peer was before
+        self._addresses[where] = address
+        if self._me is None or self._me.name >= peer.name or not link.local:
+            return
+        tried = self._tried.get(where)
+        if where in self._connecting or (tried is not None and now - tried < CONNECT_EVERY_MS):
+            return
+        if any(end.peer == peer and end.udp is link for end in self._ends.values()):
+            return
+        self._tried[where] = now
+        task = asyncio.get_running_loop().create_task(self._connect(link, peer.name))
+        self._connecting[where] = task
+        task.add_done_callback(partial(self._connected, where))
+
+    def _connected(self, where: tuple[str, str], task: asyncio.Task[None]) -> None:
+        self._connecting.pop(where, None)
+        if not task.cancelled():
+            task.result()  # what `_connect` does not expect is a mistake in the program
+
+    def send(self, number: int, segment: Segment) -> None:
+        """Put a segment on a connection; on one that is gone it is lost, and the session knows already or soon."""
+        end = self._ends.get(number)
+        if end is not None:
+            end.send(segment)
+
+    def close_link(self, number: int) -> None:
+        """The session does not want this connection any more."""
+        end = self._ends.pop(number, None)
+        if end is not None:
+            end.abort()
+
+    def close_silent(self, since: Milliseconds) -> None:
+        """Close connections whose peer was not heard on their link since then."""
+        for end in list(self._ends.values()):
+            if end.udp is not None and end.peer is not None:
+                heard = end.udp.heard.get(end.peer.name)
+                if heard is None or heard.at < since:
+                    end.abort()
+
+    def close_too_large(self) -> None:
+        """Close connections that this node has made with larger packets than get through, as is known by now."""
+        for end in list(self._ends.values()):
+            path = end.udp.narrow.get(end.peer.name) if end.udp is not None and end.peer is not None else None
+            if path is not None and end.packet_max is not None and end.packet_max > path.passes:
+                end.abort()
+
+    def count(self) -> int:
+        """How many connections are established."""
+        return len(self._ends)
+
+    def peers_beside(self, link: UdpLink) -> tuple[str, ...]:
+        """With whom a connection runs beside this link, sorted."""
+        return tuple(sorted({end.peer.name for end in self._ends.values() if end.udp is link and end.peer is not None}))
+
+    def close(self) -> None:
+        """Close everything, what is queued included."""
+        for server in self._servers.values():
+            server.close()
+        for task in list(self._connecting.values()):
+            task.cancel()
+        self.new_life(None)
+
+    # what connections call
+
+    @property
+    def handshake_s(self) -> float:
+        """How long one may take."""
+        return HANDSHAKE_S_MAX * (1 + max((len(link.heard) for link in self._links), default=0) // 20)
+
+    def established(self, end: "StreamEnd", peer: Member) -> None:
+        """Both sides are proven: the session may use it."""
+        self._unproven.discard(end)
+        self._numbers += 1
+        end.number = self._numbers
+        self._ends[end.number] = end
+        self._give(PeerLinkUp(peer, end.number))
+        if end.udp is not None and peer.name in end.udp.narrow:
+            self.close_too_large()  # it became known during the handshake
+
+    def received(self, end: "StreamEnd", segment: Segment) -> None:
+        """A segment came on an established connection."""
+        if end.peer is not None and self._ends.get(end.number) is end:
+            self._give(SegmentReceived(end.peer, end.number, segment))
+
+    def ended(self, end: "StreamEnd") -> None:
+        """A connection is gone, whoever closed it."""
+        self._unproven.discard(end)
+        if self._ends.get(end.number) is end and end.peer is not None:
+            del self._ends[end.number]
+            self._give(PeerLinkDown(end.peer, end.number))
+
+    def refused(self, source: str, reason: str) -> None:
+        """Somebody was turned away."""
+        self._refuse(source, reason)
+
+    # the details
+
+    def _port(self, link: UdpLink) -> int:
+        return self._streamport or link.port
+
+    def _place(self, link: UdpLink, address: str) -> SocketAddress:
+        """Where the node with this address on a link takes connections, as a socket tells it."""
+        if link.plan.is_ipv6:
+            return address, self._port(link), 0, link.index if is_link_local(address) else 0
+        return address, self._port(link)
+
+    def _has(self, own: SocketAddress) -> bool:
+        """Whether a connection's own address is still this node's."""
+        device = next((link.device for link in self._links if own[3:] == (link.index,)), "")
+        return is_local(own[0], device)
+
+    def _handshake(self, expected: str | None) -> StreamHandshake | None:
+        if self._me is None:
+            return None
+        return StreamHandshake(self._keys, self._me, self._random_bytes(NONCE_BYTES), expected)
+
+    def _accepted(self) -> "StreamEnd":
+        handshake = self._handshake(None) if len(self._unproven) < UNPROVEN_MAX else None
+        end = StreamEnd(self, handshake, None, self.user_timeout_ms)
+        if handshake is not None:
+            self._unproven.add(end)
+        return end
+
+    async def _connect(self, link: UdpLink, name: str) -> None:
+        heard = link.heard.get(name)
+        handshake = self._handshake(name)
+        if heard is None or handshake is None:
+            return
+        loop = asyncio.get_running_loop()
+        path = link.narrow.get(name)
+        sock = socket.socket(link.plan.family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC)
+        try:
+            with contextlib.suppress(PermissionError):
+                sock.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, link.device.encode() + b"\0")
+            if path is not None:  # the peer is told, and keeps to it too
+                segment = path.passes - ip_header_bytes(heard.address) - TCP_HEADER_BYTES
+                sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, segment)
+            sock.bind(socket_address(link.local, 0, link.device))
+            async with asyncio.timeout(self.handshake_s):
+                await loop.sock_connect(sock, self._place(link, heard.address))
+        except (OSError, TimeoutError, asyncio.CancelledError):
+            sock.close()  # tried again with a later datagram of the peer
+            return
+        end = StreamEnd(self, handshake, link, self.user_timeout_ms)
+        end.packet_max = _PACKET_BYTES_MAX if path is None else path.passes
+        self._unproven.add(end)
+        await loop.create_connection(lambda: end, sock=sock)
+
+    def link_of(self, own: SocketAddress, address: str, peer: str) -> UdpLink | None:
+        """The UDP link that an accepted connection runs beside; None when the peer was not heard there yet.
+
+        Where it came in counts first: a peer may have one link-local address on several interfaces.
+        """
+        heard = [link for link in self._links if peer in link.heard and link.heard[peer].address == address]
+        here = [link for link in heard if self._place(link, link.local) == own]
+        return next(iter(here if is_link_local(address) else here or heard), None)
+
+
+class StreamEnd(asyncio.Protocol):
+    """One connection: handshake first, then sealed segments."""
+
+    def __init__(
+        self, hub: StreamHub, handshake: StreamHandshake | None, udp: UdpLink | None, user_timeout_ms: int
+    ) -> None:
+        self.peer: Member | None = None
+        self.number = 0
+        self.udp = udp
+        self.packet_max: int | None = None
+        """The size that its packets keep to; None: the peer has made it, and sees to that."""
+        self._hub = hub
+        self._handshake = handshake
+        self._seals: StreamSeals | None = None
+        self._greeted = False
+        self._frames = FrameReader(FRAME_BYTES_MAX)
+        self._transport: asyncio.Transport | None = None
+        self._source = "?"
+        self._address = ""
+        self.own: SocketAddress = ("", 0)
+        """This node's address."""
+        self._user_timeout_ms = user_timeout_ms
+        self._limit: asyncio.TimerHandle | None = None
+
+    @property
+    def key(self) -> Key | None:
+        """The key that the connection is made with, as soon as that is known."""
+        return self._handshake.key if self._handshake is not None else None
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        assert isinstance(transport, asyncio.Transport)
+        self._transport = transport
+        if self._handshake is None:
+            transport.abort()  # not in the cluster yet, or too many who knock
+            return
+        read_in_pieces(transport)
+        address = transport.get_extra_info("peername")
+        if address:
+            self._address, self._source = address[0], with_port(*address[:2])
+        self.own = transport.get_extra_info("sockname")
+        sock = transport.get_extra_info("socket")
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, self._user_timeout_ms)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        # asyncio does this only for sockets that were made with the protocol's number. Otherwise a small segment waits
+        # until the one before it is acknowledged, which the peer's kernel delays by 40 ms.
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self._limit = asyncio.get_running_loop().call_later(self._hub.handshake_s, self._handshake_took_too_long)
+        transport.write(encode_frame(self._handshake.hello))
+
+    def data_received(self, data: bytes) -> None:
+        try:
+            for frame in self._frames.feed(data):
+                self._frame(frame)
+        except (FrameTooLarge, HandshakeFailed, BadSeal, msgspec.MsgspecError) as error:
+            self._hub.refused(self._source, str(error))
+            self.abort()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        if self._limit is not None:
+            self._limit.cancel()
+        self._hub.ended(self)
+
+    def send(self, segment: Segment) -> None:
+        """Queue one segment; the session's window bounds what is queued."""
+        if self._transport is not None and self._seals is not None and not self._transport.is_closing():
+            self._transport.write(encode_frame(self._seals.seal(_encode(segment))))
+
+    def abort(self) -> None:
+        """End the connection at once; `connection_lost` follows."""
+        if self._transport is not None:
+            self._transport.abort()
+
+    def _frame(self, frame: bytes) -> None:
+        if self._transport is None or self._transport.is_closing() or self._handshake is None:
+            return
+        if self._seals is not None:
+            self._hub.received(self, _decode(self._seals.open(frame)))
+        elif not self._greeted:
+            self._greeted = True
+            self._transport.write(encode_frame(self._handshake.take_hello(frame)))
+        else:
+            self._seals = self._handshake.take_proof(frame)
+            self.peer = self._handshake.peer
+            assert self.peer is not None
+            if self._limit is not None:
+                self._limit.cancel()
+            if self.udp is None:
+                self.udp = self._hub.link_of(self.own, self._address, self.peer.name)
+            self._hub.established(self, self.peer)
+
+    def _handshake_took_too_long(self) -> None:
+        if self._seals is None:
+            self._hub.refused(self._source, f"no complete handshake within {self._hub.handshake_s:g} s")
+            self.abort()

@@ -1,0 +1,317 @@
+"""What this node may do in its view: quorum, with all that is known of the nodes that are not in it (pure core)."""
+
+from heartbeat.events import AskArbiter, Effect
+from heartbeat.messages import Member, Quorum, QuorumChanged, View
+from heartbeat.packets import NO_ARBITER, Heartbeat, view_id
+from heartbeat.quorum.votes import QuorumCore
+from heartbeat.supervision.events import ToController
+from heartbeat.tiebreak.evidence import Evidence, Tiebreakers
+from heartbeat.tiebreak.messages import ArbiterAnswer
+from heartbeat.tiebreak.ping_node import PingNode
+from heartbeat.tiebreak.vote import ArbitersVote
+from heartbeat.timing import Timing
+from heartbeat.views.detector import Detector
+from ipc.note import Note
+from ipc.timers import SetTimer
+from ipc.units import Milliseconds
+
+TIMER_PREFIX = "quorum."
+ALONE_TIMER = "quorum.alone"
+ASK_TIMER = "quorum.ask"
+ASK_MS_MAX = 1000
+
+
+class QuorumState:
+    """Owns what the view is worth. It is looked at again whenever something was found out that may change it."""
+
+    def __init__(
+        self, name: str, nodes: tuple[str, ...], timing: Timing, ties: Tiebreakers, *, contested: bool
+    ) -> None:
+        """`contested`: as the disk has it."""
+        self._name = name
+        self._ties = ties
+        self._core = QuorumCore(name, nodes, timing.initdead_ms, waits_for_all=ties.wait_for_all, contested=contested)
+        self._ask_every_ms = max(timing.keepalive_ms, min(ASK_MS_MAX, (timing.deadtime_ms - timing.warntime_ms) // 3))
+        self._vote = ArbitersVote(bool(ties.arbiter), max(3 * self._ask_every_ms, timing.deadtime_ms))
+        self._ping_node = PingNode(ties.pings, timing.deadtime_ms)
+        self._detector = Detector(timing.deadtime_ms, timing.warntime_ms)
+        self._me = Member(name, 0)
+        self._began_at = Milliseconds(0)
+        self._view: View | None = None
+        self._together = 0
+        """The newest view of which this node knows that the other of two has installed it as well."""
+        self._down: tuple[str, ...] = ()
+        self._fencing = True
+        self._arbiter_told = True
+        self._one_sided = False
+        self.result = self._core.result(self._began_at, self._began_at)
+        """What the view is worth."""
+
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """The nodes with a vote."""
+        return self._core.nodes
+
+    def is_contested(self, before: bool) -> bool:
+        """Whether this one of two nodes goes on while the other one may have it reset. `before`: as it was."""
+        other = self._other()
+        if self._view is None or not other:
+            return before
+        if other in self._view.names or other in self._down:
+            return False
+        return before or (self.result.quorate and self._fencing)
+
+    # what happens to the node
+
+    def live(self, me: Member, detector: Detector, now: Milliseconds) -> list[Effect]:
+        """A life begins."""
+        self._me, self._detector, self._began_at = me, detector, now
+        self._together = 0
+        self._vote.new_life()
+        self._ping_node.other_reaches = False
+        return [SetTimer(ASK_TIMER, Milliseconds(now + self._ask_every_ms))] if self._ties.arbiter else []
+
+    def end_life(self) -> None:
+        """The others went on without this node."""
+        self._core.new_life()
+
+    def installed(self, view: View, still_heard: tuple[str, ...], down: tuple[str, ...], now: Milliseconds) -> None:
+        """A view holds. `down`: those outside it that are off for certain."""
+        self._view, self._down = view, down
+        self._core.installed(view, still_heard)
+        self._meet_quorate()
+        self.result = self._judge(now)
+
+    def after_installed(self, still_heard: tuple[str, ...], now: Milliseconds) -> list[Effect]:
+        """What follows once the controller knows the view."""
+        effects: list[Effect] = []
+        if self._core.is_left_behind and not self.result.quorate and len(self.nodes) == 2:
+            others = ", ".join(still_heard or self._core.absent_voters())
+            text = f"{others} does not hear this node and went on without it: no quorum here until both are in one view"
+            effects.append(Note("warning", "quorum.left_behind", text, {"peer": others}))
+        elif self.result.why:
+            effects.append(_told(self.result))
+        return [*effects, *self._ask(now), *self._wait_alone(now)]
+
+    def left_view(self) -> None:
+        """This node is in no view."""
+        self._view = None
+        self._core.left_view()
+        self.result = self._core.result(self._began_at, self._began_at)
+
+    def notes(self, configured: tuple[str, ...]) -> list[Effect]:
+        """What is to be said of the votes at each start."""
+        effects: list[Effect] = []
+        if unlisted := [name for name in configured if name not in self.nodes]:
+            text = f"ha.cf names {', '.join(unlisted)}, without a vote so far; `crm node add NAME` gives one"
+            effects.append(Note("warning", "quorum.unlisted", text))
+        votes = len(self.nodes)
+        if votes % 2 == 0 and not (votes == 2 and self._ties.arbiter):
+            fate = "both halves go on" if votes == 2 else "neither half goes on"
+            text = f"With {votes} votes, {fate} after an even split: without fencing its loser can't be known"
+            effects.append(Note("notice", "quorum.even", text, {"expected": votes}))
+        if self._ties.arbiter and votes != 2:
+            text = (
+                f"The arbiter {self._ties.arbiter} is not asked: it decides between two nodes, and {votes} have a vote"
+            )
+            effects.append(Note("warning", "arbiter.needless", text))
+        return effects
+
+    # what it hears
+
+    def heard(self, heartbeat: Heartbeat, now: Milliseconds) -> list[Effect]:
+        """A peer's heartbeat."""
+        view = self._view
+        if view is None or heartbeat.sender not in view.members:
+            return []
+        if heartbeat.sender.name in self._pair() and heartbeat.view == view_id(view):
+            self._together = view.number
+            self._ping_node.other_reaches = heartbeat.reaches
+            answers = dict(zip(heartbeat.hears, heartbeat.answers, strict=False))
+            self._vote.other_said(heartbeat.arbiter, answers.get(self._me, 0))
+        news = self._meet_quorate()
+        judged = self.look(now) if news or self._follows() else []
+        return [*self._compare(heartbeat), *judged]
+
+    def _compare(self, heartbeat: Heartbeat) -> list[Effect]:
+        """An arbiter that only one of the two asks decides nothing."""
+        one_sided = self._vote.configured and heartbeat.arbiter == NO_ARBITER and heartbeat.sender.name == self._other()
+        if one_sided == self._one_sided:
+            return []
+        self._one_sided = one_sided
+        if not one_sided:
+            return []
+        name, other = self._ties.arbiter, heartbeat.sender.name
+        text = f"{other} does not ask the arbiter {name}, so it decides nothing: give both nodes the same ha.cf"
+        return [Note("warning", "arbiter.one_sided", text, {"peer": other})]
+
+    def _follows(self) -> bool:
+        """Whether this node has no vote, and goes by what the one of the two says that is in its view."""
+        return self._vote.configured and len(self.nodes) == 2 and self._name not in self.nodes
+
+    def _meet_quorate(self) -> bool:
+        """A member that has quorum was with all, or with one that was. True if that is news."""
+        if self._view is None or self._core.is_complete:
+            return False
+        heard = self._detector.heard
+        if any(member.name in heard and heard[member.name].quorate for member in self._view.members):
+            self._core.met_complete()
+            return True
+        return False
+
+    def known_down(self, down: tuple[str, ...], now: Milliseconds) -> list[Effect]:
+        """A node was fenced, or a person says that it is off."""
+        self._down = down
+        return self.look(now)
+
+    def fences(self, fencing: bool, now: Milliseconds) -> list[Effect]:
+        """Whether the cluster fences."""
+        if fencing == self._fencing:
+            return []
+        self._fencing = fencing
+        return self.look(now)
+
+    def count_by(self, nodes: tuple[str, ...], now: Milliseconds) -> list[Effect]:
+        """The list of nodes with a vote counts once it is on disk."""
+        if not nodes or nodes == self.nodes:
+            return []
+        self._core.count_by(nodes)
+        note = Note("notice", "quorum.nodes", "The nodes with a vote changed", {"nodes": ",".join(nodes)})
+        return [note, *self.look(now)]
+
+    def asks_addresses(self, pings: bool) -> None:
+        """ha.cf has other `ping` lines."""
+        self._ping_node.configured = pings
+
+    def address_answered(self, asked_at: Milliseconds, now: Milliseconds) -> list[Effect]:
+        """An address of ha.cf's `ping` lines answers what it was asked then."""
+        self._ping_node.answered(asked_at)
+        return [] if self.result.quorate or self._view is None else self.look(now)
+
+    def timer(self, name: str, now: Milliseconds) -> list[Effect]:
+        """One of the timers named `quorum.*` fired."""
+        if name == ASK_TIMER:
+            return [*self._ask(now), SetTimer(ASK_TIMER, Milliseconds(now + self._ask_every_ms))]
+        return self.look(now)
+
+    # what heartbeats say of it
+
+    @property
+    def stance(self) -> int:
+        """To the arbiter."""
+        return self._vote.stance
+
+    @property
+    def agreed_stance(self) -> int:
+        """The same, as far as the other node knows it."""
+        return self._vote.agreed_stance
+
+    @property
+    def needs_answers(self) -> bool:
+        """Whether heartbeats have to answer those of the other node."""
+        return self._vote.configured
+
+    def reaches(self, now: Milliseconds) -> bool:
+        """Whether an address of `ping` answers."""
+        return self._ping_node.reaches(now)
+
+    def sent(self, sequence: int) -> None:
+        """A heartbeat went out."""
+        self._vote.sent(sequence)
+
+    # the arbiter
+
+    def _pair(self) -> tuple[str, ...]:
+        """The two nodes between whom an arbiter or an address decides."""
+        return tuple(sorted(self.nodes)) if len(self.nodes) == 2 else ()
+
+    def _other(self) -> str:
+        return next((name for name in self._pair() if name != self._name), "")
+
+    def _ask(self, now: Milliseconds) -> list[Effect]:
+        pair, view = self._pair(), self._view
+        if not self._vote.configured or self._name not in pair or view is None:
+            return []
+        other = self._other()
+        alone = other not in view.names and not self._core.is_left_behind
+        late = other in view.names and self._detector.is_late(other, now)
+        question = self._vote.ask(
+            self._me, pair, view.number, self._together, wants=alone or late, down=other in self._down, now=now
+        )
+        return [AskArbiter(question), *self._tell_arbiter(now)]
+
+    def arbiter_said(self, answer: ArbiterAnswer, now: Milliseconds) -> list[Effect]:
+        """An answer of the arbiter."""
+        if self._vote.answer(answer, self._name, now):
+            return self._ask(now)
+        return [*self._tell_arbiter(now), *self.look(now)]
+
+    def _tell_arbiter(self, now: Milliseconds) -> list[Effect]:
+        answers = not self._vote.is_silent(now)
+        if answers == self._arbiter_told:
+            return []
+        self._arbiter_told = answers
+        name = self._ties.arbiter
+        if answers:
+            return [Note("notice", "arbiter.answers", f"The arbiter {name} answers again", {"arbiter": name})]
+        text = f"The arbiter {name} does not answer: without it both nodes go on when they do not hear each other"
+        return [Note("warning", "arbiter.silent", text, {"arbiter": name})]
+
+    def status(self, now: Milliseconds) -> tuple[tuple[str, str], ...]:
+        """What `heartbeat status` tells of the arbiter."""
+        if not self._vote.configured:
+            return ()
+        words = "answers"
+        if self._vote.is_silent(now):
+            words = "no answer" + ("; both nodes do without it" if self._vote.is_dispensed_with else "")
+        elif self._vote.state() == "given":
+            words = "answers, and has given its vote to this node"
+        return ((f"arbiter {self._ties.arbiter}", words),)
+
+    # judging
+
+    def _silent_since(self) -> Milliseconds:
+        heard_at = self._detector.last_heard_of(self._core.absent_voters())
+        return self._began_at if heard_at is None else max(self._began_at, heard_at)
+
+    def _judge(self, now: Milliseconds) -> Quorum:
+        silent_since = self._silent_since()
+        vote = self._vote.state()
+        if self._follows():
+            vote = "given" if any(beat.quorate for beat in self._detector.heard.values()) else "open"
+        decided = vote != "needless"
+        known = Evidence(
+            down=self._down,
+            vote=vote,
+            arbiter=self._ties.arbiter,
+            fencing=self._fencing,
+            survivor_reaches=decided or self._ping_node.speaks_for_survivor(silent_since, now),
+            starter_reaches=decided or self._ping_node.speaks_for_starter(now),
+            reached_since=Milliseconds(0) if decided else self._ping_node.reached_since(now),
+        )
+        return self._core.result(silent_since, now, known)
+
+    def look(self, now: Milliseconds) -> list[Effect]:
+        """Judge again, and tell what changed."""
+        result = self._judge(now)
+        if result == self.result:
+            return self._wait_alone(now)
+        quorate_before, self.result = self.result.quorate, result
+        if self._view is None:
+            return []
+        text = f"The view is {'quorate' if result.quorate else 'not quorate'} now"
+        note = Note("notice", "quorum.changed", text, {"votes": result.votes, "expected": result.expected})
+        notes = [note] if result.quorate != quorate_before or not result.why else []
+        reason = [_told(result)] if result.why else []
+        return [*notes, *reason, ToController(QuorumChanged(result)), *self._wait_alone(now)]
+
+    def _wait_alone(self, now: Milliseconds) -> list[Effect]:
+        if not self._core.may_become_alone(self.result):
+            return []
+        since = max(self._silent_since(), self._ping_node.reached_since(now))
+        at = self._core.alone_at(Milliseconds(since))
+        return [SetTimer(ALONE_TIMER, at)] if at > now else []
+
+
+def _told(result: Quorum) -> Note:
+    return Note("warning", "quorum.waits", f"No quorum: {result.why}", {"votes": result.votes})

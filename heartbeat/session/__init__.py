@@ -1,0 +1,1 @@
+"""Reliable, ordered messages between the members' controllers (pure)."""

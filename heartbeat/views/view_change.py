@@ -1,0 +1,80 @@
+"""From one view to the next: who came along, who left and who was lost."""
+
+from collections.abc import Iterator
+
+import msgspec
+
+from heartbeat.messages import Deaf, Member, View, unheard
+from heartbeat.views.detector import Detector
+from ipc.note import Note
+from ipc.units import Milliseconds
+
+
+class Installed(msgspec.Struct, frozen=True):
+    """This node is in a new view."""
+
+    view: View
+    left: tuple[str, ...]
+    lost: tuple[str, ...]
+    detected_at: Milliseconds
+    still_heard: tuple[str, ...]
+    """Members of the view before that are not in this one, although this node hears them: they went on without it."""
+    deaf: tuple[Deaf, ...] = ()
+
+
+def succeed(
+    me: Member, before: View | None, view: View, origins: tuple[int, ...], detector: Detector, now: Milliseconds
+) -> Installed:
+    """What becomes of the members of the view before.
+
+    `origins`: for each member of the new view, in order, the number of the view that it comes from. One that is here
+    and was elsewhere in between is lost too, and joins: it missed what happened in the view before.
+    """
+    origin = dict(zip(view.members, origins, strict=True))
+    left: list[Member] = []
+    lost: list[Member] = []
+    for member in before.members if before is not None else ():
+        assert before is not None
+        if member != me and origin.get(member) != before.number:
+            (left if detector.said_goodbye(member) else lost).append(member)
+    times = [detector.lost_at(member) for member in lost]
+    return Installed(
+        view=view,
+        left=tuple(member.name for member in left),
+        lost=tuple(member.name for member in lost),
+        detected_at=min((at if at is not None else now for at in times), default=Milliseconds(0)),
+        still_heard=tuple(member.name for member in lost if member not in origin and member in detector.hears),
+        deaf=tuple(_deaf(me, view, [member for member in lost if member not in origin], detector, now)),
+    )
+
+
+def _deaf(me: Member, view: View, gone: list[Member], detector: Detector, now: Milliseconds) -> Iterator[Deaf]:
+    """Who does not hear whom, among the members and those that are gone and still speak.
+
+    One that has died is still heard for a moment by whoever's timer is the last to fire, but it is late.
+    """
+    hears = {each.sender: each.hears for each in detector.heard.values()} | {me: detector.hears}
+    for other in gone:
+        if other in hears and not detector.is_late(other.name, now):
+            found = [(other.name, each.name) for each in view.members if each not in hears[other]]
+            found += [(each.name, other.name) for each in view.members if other not in hears.get(each, (other,))]
+            # Whom the others hear all have been told; the coordinator's view may be here before its own word of that.
+            yield from found or ([(view.coordinator, other.name)] if view.coordinator != me.name else [])
+
+
+def note_installed(installed: Installed) -> Note:
+    """The log line of an installation."""
+    view = installed.view
+    fields: dict[str, str | int | bool] = {
+        "view": view.number,
+        "coordinator": view.coordinator,
+        "members": ",".join(view.names),
+    }
+    if installed.left:
+        fields["left"] = ",".join(installed.left)
+    if installed.lost:
+        fields["lost"] = ",".join(installed.lost)
+    why = "".join(f"; {told}" for node in installed.lost if (told := unheard(node, installed.deaf)))
+    return Note(
+        "notice", "view.installed", f"View {view.number} of {len(view.members)} nodes is installed{why}", fields
+    )
