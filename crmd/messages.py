@@ -421,6 +421,11 @@ class FilesChanged(msgspec.Struct, frozen=True, tag=True):
     off: tuple[str, ...]
     """Configured nodes that are no members now, and have their files as they were."""
 
+    @property
+    def problems(self) -> tuple[str, ...]:
+        """Of the members that did not do it, each behind its name."""
+        return tuple(f"{one.node}: {text}" for one in self.members if not one.taken.ok for text in one.taken.problems)
+
 
 class Divergence(msgspec.Struct, frozen=True):
     """A CIB that was set aside."""

@@ -65,7 +65,6 @@ def _keys(answer: FilesChanged) -> dict[str, Keys]:
 
 def _everywhere(answer: FilesChanged) -> tuple[str, ...]:
     """The nodes that are off. Raises ClientError where a member did not do it."""
-    failed = [f"{each.node}: {text}" for each in answer.members if not each.taken.ok for text in each.taken.problems]
-    if failed:
-        raise ClientError(exit_codes.ERROR, f"not every node could change its keys; {AGAIN}", tuple(failed))
+    if answer.problems:
+        raise ClientError(exit_codes.ERROR, f"not every node could change its keys; {AGAIN}", answer.problems)
     return answer.off

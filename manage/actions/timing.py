@@ -93,7 +93,6 @@ def set_times(client: Client, nodes: Mapping[str, TimesNow], deadtime_ms: int) -
 
 
 def _everywhere(answer: FilesChanged) -> None:
-    failed = [f"{each.node}: {text}" for each in answer.members if not each.taken.ok for text in each.taken.problems]
-    if failed:
+    if answer.problems:
         text = "not every node could do it; all still hear each other: enter it again when that is mended"
-        raise ClientError(exit_codes.ERROR, text, tuple(failed))
+        raise ClientError(exit_codes.ERROR, text, answer.problems)
