@@ -46,26 +46,23 @@ from manage.language.objects import (
     AclTarget,
     AttributeSet,
     Bundle,
-    Colocation,
     ConfigurationObject,
+    Constraint,
     Container,
-    Location,
     Monitor,
     Node,
     Operation,
-    Order,
     Pair,
     Properties,
     RawXml,
     Role,
     Tag,
-    Ticket,
     User,
 )
 from manage.language.parse import parse_line
 from manage.language.translation import build
 
-_NAMING_RESOURCES = (Container, Bundle, Location, Colocation, Order, Ticket, Tag, RawXml)
+_NAMING_RESOURCES = (Container, Bundle, Constraint, Tag, RawXml)
 
 
 class Loading(Struct):
@@ -538,10 +535,7 @@ def _named_by(thing: ConfigurationObject) -> list[str]:
     """What a constraint or a tag names."""
     if isinstance(thing, Tag):
         return list(thing.members)
-    if not isinstance(thing, (Location, Colocation, Order, Ticket)):
-        return []
-    own = [thing.resource] if isinstance(thing, Location) else [member.resource for member in thing.members]
-    return [*own, *(name for each in thing.sets for name in each.members)]
+    return thing.named if isinstance(thing, Constraint) else []
 
 
 def _take_place(document: Document, previous: Element, element: Element) -> None:

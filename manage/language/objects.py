@@ -149,10 +149,24 @@ class ResourceSet(Struct, frozen=True):
     id: str = ""
 
 
-class Location(Struct, frozen=True):
-    """Exactly one of `resource`, `pattern`, `sets`; either `node` with `score`, or `rules`."""
+class Constraint(Struct, frozen=True):
+    """What all kinds of constraints have."""
 
     id: str
+
+    @property
+    def named(self) -> list[str]:
+        """The resources, tags and templates that it names."""
+        raise NotImplementedError
+
+
+def _in_sets(sets: tuple[ResourceSet, ...]) -> list[str]:
+    return [member for each in sets for member in each.members]
+
+
+class Location(Constraint, frozen=True):
+    """Exactly one of `resource`, `pattern`, `sets`; either `node` with `score`, or `rules`."""
+
     resource: str = ""
     pattern: str = ""
     sets: tuple[ResourceSet, ...] = ()
@@ -162,35 +176,48 @@ class Location(Struct, frozen=True):
     node: str = ""
     rules: tuple[Rule, ...] = ()
 
+    @property
+    def named(self) -> list[str]:
+        return [self.resource, *_in_sets(self.sets)]
 
-class Colocation(Struct, frozen=True):
+
+class Colocation(Constraint, frozen=True):
     """Two members, or sets."""
 
-    id: str
     score: str
     members: tuple[ConstraintMember, ...] = ()
     sets: tuple[ResourceSet, ...] = ()
     node_attribute: str = ""
 
+    @property
+    def named(self) -> list[str]:
+        return [*(member.resource for member in self.members), *_in_sets(self.sets)]
 
-class Order(Struct, frozen=True):
+
+class Order(Constraint, frozen=True):
     """Two members, or sets. `kind` empty: not written."""
 
-    id: str
     kind: str = ""
     members: tuple[ConstraintMember, ...] = ()
     sets: tuple[ResourceSet, ...] = ()
     symmetrical: str = ""
 
+    @property
+    def named(self) -> list[str]:
+        return [*(member.resource for member in self.members), *_in_sets(self.sets)]
 
-class Ticket(Struct, frozen=True):
+
+class Ticket(Constraint, frozen=True):
     """A ticket constraint on one member or on sets."""
 
-    id: str
     ticket: str
     members: tuple[ConstraintMember, ...] = ()
     sets: tuple[ResourceSet, ...] = ()
     loss_policy: str = ""
+
+    @property
+    def named(self) -> list[str]:
+        return [*(member.resource for member in self.members), *_in_sets(self.sets)]
 
 
 class Properties(Struct, frozen=True):
