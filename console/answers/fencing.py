@@ -150,7 +150,7 @@ def _attempt(record: FencingView) -> Attempt:
         text = f"{record.target} {record.state.verb} {what}{by}"
     wanted = record.why or (f"wanted by {record.client} on {record.origin}" if record.client != CLUSTER else "")
     at = record.when or record.asked
-    return Attempt(record.target, at, record.state.value, text, record.reason if record.state.failed else "", wanted)
+    return Attempt(record.target, at, record.state.value, text, "" if record.state.succeeded else record.reason, wanted)
 
 
 def _reach(node: NodeView, devices: list[Device], levels: tuple[TopologyLevel, ...]) -> Reach:

@@ -127,7 +127,7 @@ class FactCollector:
         self._fencing.discard(record.key)
         if not is_new or record.action == "on":
             return
-        if record.state.failed:
+        if not record.state.succeeded:
             text = f"attempt to fence {record.target} failed ({record.reason or 'no reason was told'})"
         elif record.device == MANUAL:
             text = f"{record.target} confirmed to be off by {record.client}"

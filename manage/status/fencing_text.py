@@ -23,7 +23,7 @@ def fencing_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
 
 
 def _section_of(state: FencingState) -> str:
-    return "fencing-failed" if state.failed else "fencing-succeeded" if state.is_over else "fencing-pending"
+    return "fencing-succeeded" if state.succeeded else "fencing-failed" if state.is_over else "fencing-pending"
 
 
 def _attempts_line(attempts: Attempts) -> str:
