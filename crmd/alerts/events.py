@@ -101,6 +101,23 @@ def service_event(service: Service, state: str) -> AlertEvent:
     return AlertEvent("service", values)
 
 
+def example_event(kind: Kind, node: str) -> AlertEvent:
+    """Of each kind something that alarms nobody who reads it."""
+    values: dict[Kind, dict[str, str]] = {
+        "node": {"nodeid": node, "desc": "member"},
+        "fencing": {"task": "on", "rc": "0", "desc": f"Operation on of {node}: a test of this alert, nothing was done"},
+        "resource": {
+            "rsc": "test", "task": "start", "interval": "0", "target_rc": "0", "status": "0", "rc": "0",
+            "exec_time": "1", "desc": "ok",
+        },
+        "attribute": {"nodeid": node, "attribute_name": "test", "attribute_value": "1"},
+        "service": {
+            "service": "test", "service_state": "runs", "served": "1", "desc": f"test runs on {node}", "state": "0.0.0",
+        },
+    }  # fmt: skip
+    return AlertEvent(kind, {"node": node, **values[kind]})
+
+
 def _expected(transition_key: str) -> int:
     """The exit code that the transition expects; 0 for an operation that none ordered."""
     parts = transition_key.split(":")

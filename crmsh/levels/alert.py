@@ -7,7 +7,7 @@ from datetime import datetime
 
 from crmd.alerts.configuration import AlertTarget, alerts
 from crmd.alerts.environment import variables
-from crmd.alerts.events import KINDS, AlertEvent, Kind
+from crmd.alerts.events import KINDS, AlertEvent, example_event
 from crmd.alerts.running import AlertRun, run, user
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from ipc.directories import NodeDirectories
@@ -26,7 +26,7 @@ def test(session: ShellSession, arguments: list[str]) -> None:
     kind = next((each for each in KINDS if given == each or (not given and each in chosen[0].kinds)), None)
     if kind is None:
         raise CommandError(f"'{given}' is no kind of event: expected {', '.join(KINDS)}{did_you_mean(given, KINDS)}")
-    event = _example(kind, os.uname().nodename)
+    event = example_event(kind, os.uname().nodename)
     if not chosen[0].wants(event) and kind not in chosen[0].kinds:
         session.warning(f"the cluster does not tell '{chosen[0].id}' of {kind} events: its select leaves them out")
     failed = [alert for number, alert in enumerate(chosen, 1) if not _told(session, alert, event, number)]
@@ -44,23 +44,6 @@ def _told(session: ShellSession, alert: AlertTarget, event: AlertEvent, number: 
     session.out(f"{alert.path}{whom}{rights}: {ended.problem or 'exit code 0'}, after {ended.took_ms} ms")
     session.out(ended.output)
     return not ended.problem
-
-
-def _example(kind: Kind, node: str) -> AlertEvent:
-    """Of each kind something that alarms nobody who reads it."""
-    values = {
-        "node": {"nodeid": node, "desc": "member"},
-        "fencing": {"task": "on", "rc": "0", "desc": f"Operation on of {node}: a test of this alert, nothing was done"},
-        "resource": {
-            "rsc": "test", "task": "start", "interval": "0", "target_rc": "0", "status": "0", "rc": "0",
-            "exec_time": "1", "desc": "ok",
-        },
-        "attribute": {"nodeid": node, "attribute_name": "test", "attribute_value": "1"},
-        "service": {
-            "service": "test", "service_state": "runs", "served": "1", "desc": f"test runs on {node}", "state": "0.0.0",
-        },
-    }  # fmt: skip
-    return AlertEvent(kind, {"node": node, **values[kind]})
 
 
 def _complete(session: ShellSession, before: list[str], text: str) -> list[Completion]:

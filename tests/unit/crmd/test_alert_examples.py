@@ -57,6 +57,19 @@ def test_a_mail_has_one_line_for_each_header(tmp_path: Path) -> None:
     assert (tmp_path / "arguments").read_text() == "-i -f ha@example.com -- admin@example.com\n"
 
 
+@pytest.mark.parametrize("kind", ["service", "of-a-later-version"])
+@pytest.mark.parametrize("example", ["to-file", "to-mail", "to-webhook"])
+def test_any_other_kind_is_told_by_its_sentence(tmp_path: Path, example: str, kind: str) -> None:
+    told, program = tmp_path / "told", tmp_path / "curl"
+    program.write_text(f"#!/bin/sh\ncat >{told}\necho 204\n")
+    program.chmod(0o755)
+    recipient = "http://hook.invalid" if example == "to-webhook" else str(told)
+    event = {"kind": kind, "desc": "db is down", "timestamp": "09:05"}
+    done = run(example, recipient, event, sendmail=str(program), PATH=f"{tmp_path}:{os.environ['PATH']}")
+    assert done.returncode == 0, done.stderr
+    assert any(each in told.read_text() for each in ("09:05 db is down", "Subject: db is down", '"text": "db is down"'))
+
+
 @pytest.mark.skipif(shutil.which("curl") is None, reason="curl is missing")
 def test_a_webhook_gets_json() -> None:
     got: list[dict[str, str]] = []
