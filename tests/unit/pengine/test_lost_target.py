@@ -155,3 +155,15 @@ def test_without_fencing_an_early_stop_is_made_again_before_a_start_and_stays_wh
     assert on_target(quorum="yes", state="lost", last="start", target=target)["stop"] == "n1"
     elsewhere = f"{target}\nnode n4\nhistory n4 vm start 0\nlocation there vm inf n4"
     assert on_target(quorum="yes", state="lost", last="start", target=elsewhere) == {}
+
+
+@pytest.mark.parametrize("fencing", ["true", "false"])
+def test_a_source_of_which_nothing_is_known_may_be_sending(fencing: str) -> None:
+    """The target's controller has begun anew, and was cut off before it had the status of the others."""
+    text = SOURCE.format(quorum="no", state="", last="start", target="monitor 7 migrate_source=n1 migrate_target=n2")
+    root = read(f"option stonith-enabled={fencing}" + text).root
+    for state in root.xpath("status/node_state[@uname!='n2']"):
+        state.getparent().remove(state)
+    outcome = schedule(unpack_element(root, as_run=True), NOW)
+    actions = [each.actions[0] for each in with_early_stops(outcome.graph, outcome.cluster).synapses]
+    assert [each.attributes.get(MAY_ARRIVE_FROM) for each in actions if each.task_key == "vm_stop_0"] == ["n1"]
