@@ -8,8 +8,8 @@ from console.actions.dry_run import MemoryBackend
 from console.actions.kinds import Order, OrderKind, Tell
 from console.actions.without_status import WithoutStatus
 from ipc import exit_codes
+from manage.actions.asking_devices import ask_all_devices
 from manage.actions.editing import ActionError, read_copy, set_property
-from manage.actions.fencing_test import ask_all_devices
 from manage.actions.tickets import change_ticket
 from manage.backend import Backend
 from manage.ground.errors import did_you_mean

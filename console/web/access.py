@@ -23,7 +23,7 @@ from console.privileged.accounts import AccessRegister
 from console.web.account import END, AccountRoutes, Revocation
 from console.web.bodies import body_of, form_of
 from console.web.groups import Groups
-from console.web.page_frame import Head
+from console.web.head_values import Head
 from console.web.pages import render
 from console.web.problems import API
 from console.web.request_context import context_of

@@ -27,7 +27,7 @@ from console.page_thread import Engine
 from console.picture import Picture
 from console.web.bodies import body_of, form_of
 from console.web.confirming import PATIENCE_S, Confirming, NotConfirmed, needs_login
-from console.web.page_frame import Head
+from console.web.head_values import Head
 from console.web.pages import address_of_order, render
 from console.web.problems import API, problem
 from console.web.request_context import RequestContext, context_of

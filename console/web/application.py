@@ -37,10 +37,10 @@ from console.web.draft_editing import Editing
 from console.web.draft_pages import DraftPages
 from console.web.draft_programs import DraftPrograms
 from console.web.elsewhere import Elsewhere
+from console.web.head_values import Head
 from console.web.history_pages import Past
 from console.web.incidents import IncidentRoutes
 from console.web.openapi import describe
-from console.web.page_frame import Head
 from console.web.pages import STATIC, render
 from console.web.problems import API, path_of, problem
 from console.web.request_context import context_of, place_of

@@ -16,8 +16,8 @@ from starlette.routing import Route
 from console.answers.overview import Overview
 from console.page_thread import Engine
 from console.privileged.other_clusters import FILE, OtherCluster
+from console.web.head_values import Head
 from console.web.other_consoles import ask_console
-from console.web.page_frame import Head
 from console.web.pages import render
 from console.web.problems import API
 from console.web.request_context import context_of

@@ -21,7 +21,7 @@ from console.drafts.views import DraftView, told
 from console.page_thread import Engine
 from console.picture import Picture
 from console.web.confirming import Confirming
-from console.web.page_frame import Head
+from console.web.head_values import Head
 from console.web.pages import render
 from console.web.problems import path_of, problem
 from console.web.request_context import context_of

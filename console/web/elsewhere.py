@@ -16,7 +16,7 @@ from console.answers.findings import Health
 from console.answers.nodes import Node
 from console.answers.overview import Overview
 from console.page_thread import Engine
-from console.web.page_frame import Head
+from console.web.head_values import Head
 from console.web.pages import render
 from console.web.problems import API
 from console.web.request_context import RequestContext, context_of

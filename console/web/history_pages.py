@@ -17,8 +17,8 @@ from console.page_thread import Engine
 from console.picture import Picture
 from console.web.asked_time import frame_in, kinds_in
 from console.web.cluster_history import HistoryPlace
+from console.web.head_values import Head
 from console.web.history import HistoryAnswers, ReportDownload
-from console.web.page_frame import Head
 from console.web.pages import render
 from console.web.problems import API, problem
 from console.web.request_context import context_of

@@ -13,8 +13,8 @@ from console.answers.incidents import Record, record, told
 from console.page_thread import Engine
 from console.web.asked_time import frame_in
 from console.web.cluster_history import HistoryPlace, place_of
+from console.web.head_values import Head
 from console.web.history_pages import HISTORY
-from console.web.page_frame import Head
 from console.web.pages import render
 from console.web.problems import API
 from console.web.request_context import context_of

@@ -16,7 +16,7 @@ from cib.values.scalars import INFINITY
 from crmd.dc.abort_reasons import Due
 from crmd.dc.fencing_orders import FENCE_RETRY_TIMER, FencingOrders
 from crmd.dc.foreign_operations import ForeignOperations
-from crmd.dc.in_flight_limits import Load
+from crmd.dc.in_flight_load import Load
 from crmd.dc.outbox import ActionWritten, DcOutbox, Upkeep
 from crmd.dc.pending_operations import UnderWay, under_way_since
 from crmd.dc.repeated_decisions import Repetition

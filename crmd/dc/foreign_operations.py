@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from crmd.dc.in_flight_limits import Load
+from crmd.dc.in_flight_load import Load
 from crmd.dc.outbox import DcOutbox
 from crmd.dc.pending_operations import UnderWay
 from crmd.recorded.orders import nodes_of

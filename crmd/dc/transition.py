@@ -14,7 +14,7 @@ from enum import Enum
 import msgspec
 
 from cib.values.scalars import INFINITY
-from crmd.dc.in_flight_limits import Load
+from crmd.dc.in_flight_load import Load
 from crmd.outbox import Outbox
 from crmd.recorded.orders import RSC_OP, action_timeout_ms, concerned_nodes, migration_nodes, waits_for_result
 from crmd.timers import Timer, Whose

@@ -23,12 +23,12 @@ if TYPE_CHECKING:
         adoption,
         cluster_backup,
         cluster_check,
+        cluster_fence_test,
         cluster_health,
         cluster_init,
         cluster_join,
         cluster_leave,
         cluster_timing,
-        fence_test,
         fencing_wizard,
         key_rotation,
         node_removal,
@@ -43,7 +43,7 @@ else:
     cluster_join = on_demand("crmsh.levels.cluster_join")
     cluster_leave = on_demand("crmsh.levels.cluster_leave")
     cluster_timing = on_demand("crmsh.levels.cluster_timing")
-    fence_test = on_demand("crmsh.levels.fence_test")
+    cluster_fence_test = on_demand("crmsh.levels.cluster_fence_test")
     fencing_wizard = on_demand("crmsh.levels.fencing_wizard")
     key_rotation = on_demand("crmsh.levels.key_rotation")
     node_removal = on_demand("crmsh.levels.node_removal")
@@ -431,7 +431,7 @@ LEVEL = Level(
                 "fence-setup [AGENT [[NODE:]NAME=VALUE…]]",
                 "find a fencing device, try it out, configure it and switch fencing on", changes=True,
                 complete=value_completion.fencing_parameter, example="fence-setup", more=_about_fencing),
-        Command("fence-test", fence_test.fence_test, "fence-test [--reset NODE]",
+        Command("fence-test", cluster_fence_test.fence_test, "fence-test [--reset NODE]",
                 "ask every fencing device from every node whether it would work", maximum=2,
                 arguments=("--reset", "node"), changes=True, example="fence-test", more=_about_fence_test),
         Command("run", run_command, "run [--ssh] COMMAND [NODE…]", "run a command line on all nodes", minimum=1,

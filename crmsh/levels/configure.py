@@ -13,7 +13,7 @@ from manage.language.keywords import is_object_word
 
 if TYPE_CHECKING:
     from crmsh.levels import (
-        agent_tests,
+        agents_by_hand,
         configure_commit,
         configure_load_save,
         configure_queries,
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from manage.configuration import as_json
 else:
     as_json = on_demand("manage.configuration.as_json")
-    agent_tests = on_demand("crmsh.levels.agent_tests")
+    agents_by_hand = on_demand("crmsh.levels.agents_by_hand")
     configure_commit = on_demand("crmsh.levels.configure_commit")
     configure_queries = on_demand("crmsh.levels.configure_queries")
     configure_undo = on_demand("crmsh.levels.configure_undo")
@@ -199,10 +199,10 @@ LEVEL = Level(
         Command("operations", configure_queries.operations, "operations [ID…]",
                 "timeouts and intervals in force, where they are from, and what the agents advise",
                 arguments=("primitive",), repeat=True, example="operations vip"),
-        Command("validate-all", agent_tests.validate_resource, "validate-all RSC",
+        Command("validate-all", agents_by_hand.validate_resource, "validate-all RSC",
                 "let the agent check its parameters here",
                 aliases=("validate_all",), minimum=1, maximum=1, arguments=("primitive",), example="validate-all vip"),
-        Command("rsctest", agent_tests.try_resources, "rsctest RSC… [NODE…]",
+        Command("rsctest", agents_by_hand.try_resources, "rsctest RSC… [NODE…]",
                 "start, watch and stop resources on nodes as a trial",
                 minimum=1, arguments=("primitive", "primitive"), repeat=True, example="rsctest db n1 n2"),
         Command("graph", configure_queries.graph, "graph dot [FILE [svg|png|…]]",

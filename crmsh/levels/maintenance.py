@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from crmsh.levels import resource_roles
-from crmsh.levels.agent_tests import act
+from crmsh.levels.agents_by_hand import act
 from crmsh.levels.framework import Command, Level, ShellSession, commands
 from manage.actions.editing import set_property
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from crmsh.levels.agent_tests import examine_agent, validate_agent
+from crmsh.levels.agents_by_hand import examine_agent, validate_agent
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 from manage.agents.metadata import agent_types, describe, providers_of, read_metadata, standards
 from manage.ground.errors import did_you_mean

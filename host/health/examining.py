@@ -10,8 +10,8 @@ from host.health.database_replication import about_replication
 from host.health.members_alike import compare, refused_nodes
 from host.health.surroundings import about_surroundings
 from host.joining.machine import addresses_of
+from manage.actions.asking_devices import last_test
 from manage.actions.editing import read_copy
-from manage.actions.fencing_test import last_test
 from manage.actions.move_constraints import leftovers
 from manage.backend import Backend
 from manage.configuration.plan import standstills_of

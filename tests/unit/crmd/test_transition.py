@@ -1,6 +1,6 @@
 """A graph is carried out in order, every action once, and an abort lets nothing new start."""
 
-from crmd.dc.in_flight_limits import Load
+from crmd.dc.in_flight_load import Load
 from crmd.dc.transition import ACTION_TIMER, NODE_JOBS_MAX, Completed, Fire, Progress, Transition
 from crmd.outbox import Outbox, take
 from ipc.timers import SetTimer

@@ -7,9 +7,9 @@ import time
 from crmsh.levels.confirmations import has_person
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import wait_until_idle
+from manage.actions.asking_devices import FencingTest, ask_all_devices, known_node
 from manage.actions.editing import ActionError
 from manage.actions.fencing_now import fence_now
-from manage.actions.fencing_test import FencingTest, ask_all_devices, known_node
 from manage.backend import own_name
 from manage.simulation.node_loss import loss_of
 from stonith.device import is_same_node

@@ -1,4 +1,4 @@
-"""What every page begins and ends with, for modules that make pages."""
+"""What modules that make pages are given, to fill the frame of all pages (`templates/frame.html`)."""
 
 from __future__ import annotations
 
