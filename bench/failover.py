@@ -103,7 +103,7 @@ def measure(make: Callable[[Lab], Contestant], provider: str, runs: int) -> list
         cluster.start(list(NODES))
         cluster.settle(NODES[0], online=2)
         active = _active(lab)
-        probe = _probe(lab)
+        probe = client_of(lab)
         stack.callback(probe.close)
         moves = []
         for number in range(runs):
@@ -169,10 +169,13 @@ def _cut(lab: Lab, cluster: Contestant, probe: Recording, active: str, survivor:
     lost = cluster.lost_at(survivor, cut)
     if lost is None:
         raise LabError(f"{survivor} took over, but its log does not say when {active} was lost")
-    return Move(lost - cut, _first_good(probe, "address", cut), _first_good(probe, "page", cut), coordinator == active)
+    return Move(
+        lost - cut, first_answer(probe, "address", cut), first_answer(probe, "page", cut), coordinator == active
+    )
 
 
-def _first_good(probe: Recording, kind: Kind, cut: int) -> int:
+def first_answer(probe: Recording, kind: Kind, cut: int) -> int:
+    """Milliseconds from the cut to the end of the outage that it caused."""
     outage = outage_after(probe.samples(), kind, cut)
     if outage is None:
         raise LabError(f"the probe saw no outage of the {kind}")
@@ -183,7 +186,8 @@ def _active(lab: Lab) -> str:
     return next(name for name in NODES if lab[name].has_address(service.ADDRESS))
 
 
-def _probe(lab: Lab) -> Recording:
+def client_of(lab: Lab) -> Recording:
+    """A client that asks for the service's address and page until it is closed."""
     command = [sys.executable, "-m", "lab.probe", service.ADDRESS, "80", str(CLOSED_PORT)]
     return Recording(lab.client.spawn(["env", f"PYTHONPATH={Path(__file__).parent.parent}", *command]))
 
