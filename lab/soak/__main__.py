@@ -3,6 +3,7 @@
 import argparse
 import random
 import sys
+import tempfile
 from pathlib import Path
 
 from lab.namespaces.node import LabError
@@ -35,6 +36,9 @@ def main() -> int:
         soak.run(options.minutes)
         if options.logs is not None:
             soak.keep_logs(options.logs)
+        elif not soak.result.good:
+            soak.keep_logs(logs := Path(tempfile.mkdtemp(prefix="pacekeeper-soak-")))
+            say(f"the nodes' logs are in {logs}")
     except KeyboardInterrupt:
         sys.stderr.write("interrupted; cleaning up\n")
         return 130
@@ -55,7 +59,7 @@ def _options() -> argparse.Namespace:
     parser.add_argument("minutes", type=float, metavar="MINUTES", help="how long")
     parser.add_argument("--seed", type=int, help="the same faults again")
     parser.add_argument("--json", action="store_true", help="print one JSON object at the end; progress goes to stderr")
-    parser.add_argument("--logs", type=Path, metavar="DIR", help="keep the nodes' logs there")
+    parser.add_argument("--logs", type=Path, metavar="DIR", help="keep the nodes' logs there, also if all is well")
     return parser.parse_args()
 
 
