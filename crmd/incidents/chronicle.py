@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 
-from crmd.incidents.facts import Came, Fact, Fenced, NodeLost, Occasion, OperationEnded
+from crmd.incidents.facts import Came, Fact, Fenced, NodeLost, Occasion, OperationEnded, OutOfView
 from crmd.incidents.records import Incident, Outage, Step
 from pengine.explain.service_values import Service, ServicePart
 
@@ -126,6 +126,10 @@ class Chronicle:
             case NodeLost():
                 incident = self._trouble(fact.at, f"{fact.node} lost ({fact.why})", node=fact.node)
                 self._node_gone(incident, fact.node, fact.heard_at)
+            case OutOfView():
+                incident = self._trouble(fact.at, f"{self._node} lost ({fact.why})", node=self._node)
+                incident.is_whole = False
+                self._node_gone(incident, self._node, fact.ran_at)
             case Fenced():
                 self._fenced(fact)
             case OperationEnded() if fact.resource in self._parts:
@@ -136,13 +140,18 @@ class Chronicle:
     def _fenced(self, fact: Fenced) -> None:
         incident = self._trouble(fact.at, fact.text, node=fact.node)
         if fact.is_off:
+            was_lost = any(step.text.startswith(f"{fact.node} lost") for step in incident.steps)
+            is_back = was_lost and fact.node not in self._absent  # before its device has answered
             self._node_gone(incident, fact.node, fact.at - TOGETHER_MS)
+            if is_back:
+                self._absent.discard(fact.node)
             for _, outage in self._away.values():
                 if outage.lost_with == fact.node:
                     outage.down_at = outage.down_at or fact.at
 
     def _node_gone(self, incident: Incident, node: str, heard_at: int) -> None:
-        self._absent.add(node)
+        if node != self._node:
+            self._absent.add(node)
         served = [name for name in self._services if self._is_served(name)]
         for places in self._places.values():
             places.discard(node)
@@ -162,6 +171,8 @@ class Chronicle:
                 text = f"{part.name} found running on {fact.node}{why} as well as on {min(places - {fact.node})}"
                 incident = self._trouble(fact.at, text, service=name)
                 places.add(fact.node)
+            elif not part.promoted:
+                places.add(fact.node)
         elif fact.task == "stop" or (fact.task == "demote" and part.promoted):
             places.discard(fact.node)
         elif fact.task in (("promote",) if part.promoted else ("start", "migrate_from")):
@@ -177,7 +188,7 @@ class Chronicle:
                 outage.lost_with = fact.node
             elif not outage.down_at and fact.task in ("stop", "demote", "monitor"):
                 outage.down_at = fact.at
-        elif not was_served and self._is_served(name):
+        elif not was_served and self._is_served(name) and fact.task != "probe":  # since when, a probe does not tell
             nodes = {node for each in self._services[name].parts for node in self._places[each.name]}
             self._is_back(name, fact.began, fact.at, tuple(sorted(nodes)))
         if incident is not None:
@@ -216,7 +227,8 @@ class Chronicle:
         if name not in self._away:
             return
         incident, outage = self._away[name]
-        if incident.is_whole or (outage.lost_with and outage.down_at):  # one that went with a fenced node was away
+        # One that went with a fenced node was away; of this node's own pause nobody else may know.
+        if incident.is_whole or (outage.lost_with and outage.down_at) or outage.lost_with == self._node:
             self._is_back(name, max(down_until, outage.down_at) or at, at, service.nodes)
         else:  # who was away has not seen when it came back, or whether it ever went; others have
             incident.outages.remove(outage)

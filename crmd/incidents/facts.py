@@ -8,9 +8,9 @@ from msgspec import Struct
 
 from cib.document import Document
 from cib.values.attribute_names import base_name
-from crmd.events import CibPatched, Effect, Event, FencingRecorded, FromHeartbeat
+from crmd.events import CibPatched, Effect, Event, FencingRecorded, FromHeartbeat, Paused
 from crmd.incidents.records import SILENT
-from heartbeat.messages import SettingsChanged, ViewInstalled, unheard
+from heartbeat.messages import SettingsChanged, ViewInstalled, ViewLost, unheard
 from pengine.explain.service_values import failure_words
 from pengine.wire import Result
 from stonith.messages import MANUAL, FenceRecord
@@ -45,6 +45,15 @@ class NodeLost(Struct, frozen=True):
     why: str
 
 
+class OutOfView(Struct, frozen=True):
+    """This node has lost its view, as by a pause. It may be the only one left to tell of that time."""
+
+    at: int
+    ran_at: int
+    """Until when it is known to have run."""
+    why: str
+
+
 class Fenced(Struct, frozen=True):
     """An attempt to fence a node has ended."""
 
@@ -68,7 +77,7 @@ class Occasion(Struct, frozen=True):
     text: str
 
 
-Fact = OperationEnded | NodeLost | Fenced | Came | Occasion
+Fact = OperationEnded | NodeLost | OutOfView | Fenced | Came | Occasion
 
 
 def of_result(result: Result) -> OperationEnded:
@@ -91,6 +100,8 @@ class FactCollector:
     def __init__(self, deadtime_ms: int) -> None:
         self._deadtime_ms = deadtime_ms
         self._members: frozenset[str] | None = None
+        self._pause = (0, 0)
+        """When this controller's last long pause began and ended."""
         self._fencing: set[str] = set()
         """Keys of the records that were seen pending: a node that comes is given those of other days, too."""
 
@@ -98,6 +109,12 @@ class FactCollector:
         """`now` is the same instant as `at`, on the controller's clock."""
         if isinstance(event, FromHeartbeat) and isinstance(event.message, ViewInstalled):
             yield from self._of_view(event.message, at, now)
+        elif isinstance(event, Paused):
+            self._pause = at - event.duration_ms, at
+        elif isinstance(event, FromHeartbeat) and isinstance(event.message, ViewLost) and self._members:
+            began, ended = self._pause
+            why = event.message.reason.replace("this node", "it")  # it is read on other nodes
+            yield OutOfView(at, began if at - ended <= self._deadtime_ms else at, why)
         elif isinstance(event, FromHeartbeat) and isinstance(event.message, SettingsChanged):
             self._deadtime_ms = event.message.settings.deadtime_ms
         for effect in effects:

@@ -111,5 +111,16 @@ def _is_same(one: Incident, other: Incident, now: int) -> bool:
         return False  # the first one was not there for it, or tells of something else at the same time
     if one.key and one.key == other.key:
         return True
+    if any(not _tells_of(one, each, now) for each in other.outages if each.service in _proven(other)):
+        return False
     overlaps = max(one.began, other.began) <= min(one.ended or now, other.ended or now) + _MARGIN_MS
     return overlaps and not {*one.services, *one.nodes}.isdisjoint({*other.services, *other.nodes})
+
+
+def _tells_of(one: Incident, outage: Outage, now: int) -> bool:
+    """Whether it has that service away at a time when it certainly was."""
+    return any(
+        each.service == outage.service
+        and max(each.well_at, outage.down_at) <= min(each.back_at or now, outage.back_at) + _MARGIN_MS
+        for each in one.outages
+    )

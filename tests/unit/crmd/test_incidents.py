@@ -7,11 +7,13 @@ import msgspec
 import pytest
 
 from cib.typed.changes import OperationRecorded
+from crmd.events import FromHeartbeat, Paused
 from crmd.incidents import files
 from crmd.incidents.chronicle import Chronicle, UnfinishedIncidents
-from crmd.incidents.facts import Came, Fenced, NodeLost, Occasion, OperationEnded, of_result
+from crmd.incidents.facts import Came, FactCollector, Fenced, NodeLost, Occasion, OperationEnded, of_result
 from crmd.incidents.files import IncidentFiles
 from crmd.incidents.records import SILENT, Incident, Outage, Step, merged
+from heartbeat.messages import Member, Quorum, View, ViewInstalled, ViewLost
 from lab.soak.soak import compare
 from manage.history.incidents import Incidents, availability, bounds_in_words, story
 from pengine.explain.service_values import Service, ServicePart
@@ -194,3 +196,49 @@ def test_a_node_that_is_back_before_its_device_answers_hides_no_outage():
     (told,) = merged([of_the_victim, survivor], 200_000)
     assert [step.text for step in told.steps] == [f"n3 lost ({SILENT})", "n3 fenced"]
     assert told.outages[0].bounds(0, 200_000) == (1900, 9000)
+
+
+def test_a_node_that_stood_still_tells_of_that_time_where_nobody_else_can():
+    collector = FactCollector(1000)
+    view = ViewInstalled(View(1, "n3", (Member("n3", 1),)), Quorum(True, "majority", 1, 1, True), (), (), 0)
+    events = [
+        (1000, FromHeartbeat(view)),
+        (23_000, Paused(13_000)),
+        (23_001, FromHeartbeat(ViewLost("this node paused"))),
+    ]
+    facts = [fact for at, event in events for fact in collector.facts(event, [], None, at, at)]
+    (incident,) = look(watching("n3"), [*facts, done(24_000, "probe", "n3")], mail("n3"), 24_250)
+    assert story(incident, 30_000) == "n3 lost (it paused); mail on n3 after 1.2 s, away for at most 17 s"
+    assert merged([incident], 30_000) == [incident]
+    of_another = seen("n1", 12_000, most=13_000)
+    assert merged([incident, msgspec.structs.replace(of_another, ended=24_000)], 30_000)[0].seen_by == ["n1"]
+
+
+def test_what_a_probe_has_found_counts_for_a_service_that_comes_and_goes_between_two_looks():
+    def site(node=""):
+        parts = tuple(ServicePart(name, (node,) if node else (), False, True, 2000) for name in ("disk", "mail"))
+        return Service("site", "runs" if node else "changing", bool(node), "", ("disk", "mail"), parts)
+
+    def of_disk(*arguments):
+        return msgspec.structs.replace(done(*arguments), resource="disk")
+
+    chronicle = Chronicle("n1", UnfinishedIncidents(0, ["site"]), 1000)
+    look(chronicle, [], site(), 5000, idle=False)
+    facts = [of_disk(6000, "probe", "n3"), done(7000, "start", "n3"), NodeLost(20_000, "n3", 19_000, SILENT)]
+    facts += [Fenced(21_000, "n3", "n3 fenced", True), of_disk(22_000, "start", "n2"), done(23_000, "start", "n2")]
+    over = look(chronicle, facts, site("n2"), 23_250)
+    assert [(each.well_at, each.back_at) for one in over for each in one.outages] == [(1000, 7000), (17_000, 23_000)]
+
+
+def test_a_long_account_is_not_dropped_for_one_of_an_earlier_outage():
+    long = seen("n2", 30_000, most=25_000, is_whole=False)
+    long.steps[0].at, long.outages[0].lost_with = 8000, "n3"
+    assert len(merged([seen("n1", 10_000), long], 60_000)) == 2
+
+
+@pytest.mark.parametrize("node", ["n1", "n3"])
+def test_nobody_is_told_to_start_a_node_that_was_back_before_its_device_answered(node):
+    facts = [NodeLost(10_000, "n3", 9000, SILENT), Came(15_000, "n3")] if node == "n1" else []
+    facts += [Fenced(16_000, "n3", "n3 fenced", True), done(17_000, "start", "n2")]
+    (incident,) = look(watching(node), facts, mail("n2"), 17_250)
+    assert incident.left == []
