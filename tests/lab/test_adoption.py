@@ -213,6 +213,7 @@ def test_rings_of_ipv6_come_over() -> None:
         conf = COROSYNC_CONF.replace("ring0_addr: node", "ring0_addr: fd00:20::")
         start_pacemaker(site, primitive("web", "systemd:nginx"), "", conf)
         serving = site.wait_running("web")
+        site.do("/usr/sbin/crm_resource --wait")  # Pacemaker names the node while the start is under way
         before = site.do("cat /run/nginx.pid", serving)
         come_over(site)
         site.says("heartbeat status", "link ucast6 eth0: hears node")

@@ -1,8 +1,9 @@
 """Machines go down and come back in every way that people have, while a client asks for the page all the time."""
 
 import shutil
+import subprocess
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 import pytest
 
@@ -173,7 +174,15 @@ def soft_reboot(site: Site, node: str) -> None:
     began = "systemctl show basic.target -p ActiveEnterTimestampMonotonic --value"
     before = int(site.do(began, node))
     site.do("systemctl soft-reboot", node)
-    site.wait("it has begun anew", lambda: (now := site.ask(began, node).strip()).isdigit() and int(now) > before)
+
+    def has_begun() -> bool:
+        # systemd stops all processes before it ends them; nsenter then stops itself, and nobody lets it go on.
+        with suppress(subprocess.TimeoutExpired):
+            now = site[node].run(began.split(), check=False, timeout=10).stdout.strip()
+            return now.isdigit() and int(now) > before
+        return False
+
+    site.wait("it has begun anew", has_begun)
 
 
 def restart(site: Site, node: str) -> None:
