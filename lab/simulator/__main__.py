@@ -73,7 +73,7 @@ def run_many(seeds: Iterable[int], jobs: int, seconds: float | None, record: Pat
                 seed = next(waiting, None)
                 if seed is None:
                     break
-                running.add(pool.submit(run_seed, seed))
+                running.add(pool.submit(run_and_collect, seed))
             if not running:
                 return sorted(results, key=lambda result: result.seed)
             done, running = wait(running, return_when=FIRST_COMPLETED)
@@ -94,6 +94,13 @@ def collect_seldom() -> None:
     every 700 of them is a fifth of its time."""
     gc.freeze()
     gc.set_threshold(50_000, 20, 50)
+
+
+def run_and_collect(seed: int) -> SeedResult:
+    """A cluster is one large cycle. Left to pile up, hundreds of megabytes of them slow the next ones down."""
+    result = run_seed(seed)
+    gc.collect()
+    return result
 
 
 def failures(results: list[SeedResult]) -> list[SeedResult]:
