@@ -1,6 +1,7 @@
 """Measurements beside a real peer: the same machine, the same run, the same resources; figures are ratios.
 
     .venv/bin/python -m bench.failover      power cut of the active node to address and page
+    .venv/bin/python -m bench.shortest      the same for an address alone, beside keepalived; false alarms
     .venv/bin/python -m bench.fencing       a fencing: from the loss to the agent, from its answer to the service
     .venv/bin/python -m bench.cold_start    three nodes from nothing to idle with a DC
     .venv/bin/python -m bench.scheduling    the policy engine on generated clusters
@@ -9,6 +10,7 @@
     .venv/bin/python -m bench.cib_writes    writes and queries of the CIB, ours alone
     .venv/bin/python -m bench.many          many resources: started, and at rest with their monitors
     .venv/bin/python -m bench.console       what the web console costs its node, ours alone
+    .venv/bin/python -m bench.nodes         many nodes: their start, their rest, the loss of one
     .venv/bin/python -m bench.memory        what the daemons of a node hold
 
 The peer is Pacemaker with Corosync as Debian packages them (pacemaker, pacemaker-cli-utils, corosync,

@@ -2,9 +2,10 @@
 
 usage: python -m bench.shortest [--runs N] [--calm MINUTES [--burners N]]
 
-Both tolerate a silence of 300 ms: keepalived with `advert_int 0.1` and priority 254 (RFC 5798, 6.1: three intervals,
-and a skew that is next to nothing then), we with that deadtime and the keepalive that `crm cluster timing` sets for it.
-Both have a real-time class. Times count from the power cut to a client's first answer; it asks every 20 ms.
+Both tolerate a silence of 300 ms: keepalived with `advert_int 0.1` and priority 254 (keepalived.conf(5): three
+intervals, and a skew that is next to nothing then), we with that deadtime and the keepalive that `crm cluster timing`
+sets for it. Both have a real-time class. Times count from the power cut to the first answer to a client that
+asks every 20 ms.
 
 With --calm nothing is cut: both run on the same two nodes, beside processes that keep all processors busy.
 """
@@ -147,7 +148,7 @@ def calm(program: str | None, minutes: float, burners: int) -> str:
 
 
 def _ticks() -> tuple[int, int]:
-    """Of all processors: idle, and in all. Source: proc_stat(5)."""
+    """Of all processors: idle, and in all."""
     ticks = [int(word) for word in Path("/proc/stat").read_text().split()[1:9]]
     return ticks[3] + ticks[4], sum(ticks)
 
