@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 SILENT = "no answer on any link"
 """All that a node can say of one that it does not hear; another node may know that it spoke to the end."""
@@ -92,11 +93,20 @@ def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
         same = next((other for other in near if _is_same(other, one, now)), None)
         if same is not None:
             same.seen_by += [node for node in one.seen_by if node not in same.seen_by and one.is_whole]
+            if not same.is_whole:
+                same.outages = [_widened(each, one) for each in same.outages]
             continue
         found.append(one)
         for hour in hours[1:-1]:
             by_hour.setdefault(hour, []).append(one)
     return sorted(found, key=lambda one: one.began)
+
+
+def _widened(outage: Outage, other: Incident) -> Outage:
+    """Who was not there all the time may have missed that it went again, until a start that another one has seen."""
+    started = (each for each in other.outages if each.service == outage.service and each.rising_at < each.back_at)
+    most = max((each.back_at - each.well_at for each in started if each.lost_with), default=0)
+    return replace(outage, back_at=max(outage.back_at, outage.well_at + most)) if outage.back_at else outage
 
 
 def _proven(one: Incident) -> set[str]:

@@ -242,3 +242,13 @@ def test_nobody_is_told_to_start_a_node_that_was_back_before_its_device_answered
     facts += [Fenced(16_000, "n3", "n3 fenced", True), done(17_000, "start", "n2")]
     (incident,) = look(watching(node), facts, mail("n2"), 17_250)
     assert incident.left == []
+
+
+@pytest.mark.parametrize(("is_whole", "most"), [(True, 3000), (False, 11_000)])
+def test_who_left_before_the_end_does_not_say_alone_for_how_long_it_was_at_most(is_whole, most):
+    later = seen("n1", 10_000, key="a", is_whole=False)
+    later.outages = [Outage("mail", 8000, 10_000, 18_000, 19_000, ("n1",), "n1")]
+    first = seen("n2", 10_000, key="a", is_whole=is_whole)
+    first.outages[0].lost_with = "n1"
+    (told,) = merged([later, first], 60_000)
+    assert told.outages[0].bounds(0, 60_000) == (500, most)
