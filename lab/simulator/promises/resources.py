@@ -44,6 +44,9 @@ class ResourceWatch(Watch):
         """Resource -> the node that left it running when its software was stopped."""
         self._told: dict[str, tuple[str, ...]] = {}
         """Such a node -> who was in its view, and so knows of it."""
+        self._last_action: dict[tuple[str, str], str] = {}
+        self._unnoticed: set[tuple[str, str]] = set()
+        """(Node, guest), where the guest has arrived after a stop, and no agent has run for it since."""
         self._stopped_in: dict[tuple[str, str], tuple[int, str]] = {}
         """(Node, resource) -> the transition of the last stop that was ordered there."""
         self._overtook: dict[tuple[str, str], tuple[int, str]] = {}
@@ -57,6 +60,8 @@ class ResourceWatch(Watch):
             self.fail(6, f"{operation.action} of {operation.resource} on {node} begins while another operation runs")
         if operation.action == "monitor" and self._left.get(operation.resource) == node:
             del self._left[operation.resource]  # it is looked at: from here on the other promises hold
+        self._last_action[node, operation.resource] = operation.action
+        self._unnoticed.discard((node, operation.resource))
         key = operation.transition_key
         if operation.action == "monitor":
             # One order looks for what was started and for what is configured now, where these differ.
@@ -122,6 +127,8 @@ class ResourceWatch(Watch):
             if node not in table.setdefault(guest, []):
                 table[guest].append(node)
         self._last_holder[guest] = node
+        if self._last_action.get((node, guest)) == "stop":
+            self._unnoticed.add((node, guest))
         if (node, guest) in self._stopped_in:
             self._overtook[node, guest] = self._stopped_in[node, guest]
 
@@ -178,6 +185,8 @@ class ResourceWatch(Watch):
             return
         self._told[node] = view.names
         for resource in active:
+            if not self.scenario.fencing and (node, resource) in self._unnoticed:
+                continue  # only fencing keeps a guest from a host that has stopped it and gone
             self._left[resource] = node
             self.world.reached["resources left running"] += 1
 
