@@ -64,6 +64,7 @@ class ClusterOptions(msgspec.Struct, frozen=True):
     start_failure_is_fatal: bool
     maintenance_mode: bool
     stop_all_resources: bool
+    stop_removed_resources: bool
     enable_acl: bool
     concurrent_fencing: bool
     startup_fencing: bool
@@ -99,6 +100,7 @@ def cluster_options(document: Document) -> ClusterOptions:
         start_failure_is_fatal=options.flag("start-failure-is-fatal"),
         maintenance_mode=options.flag("maintenance-mode"),
         stop_all_resources=options.flag("stop-all-resources"),
+        stop_removed_resources=options.flag("stop-removed-resources"),
         enable_acl=options.flag("enable-acl"),
         concurrent_fencing=options.flag("concurrent-fencing"),
         startup_fencing=options.flag("startup-fencing"),

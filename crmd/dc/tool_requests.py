@@ -58,7 +58,7 @@ class _Gone:
     may_run: list[str] = field(default_factory=list)
     """`RESOURCE on NODE`, where the last thing that is known is not that it is stopped."""
     kept: list[str] = field(default_factory=list)
-    """The same, where it runs as it should, and nobody named it: it is to be stopped, not to be lost sight of."""
+    """The same, where it runs as it should: it is to be stopped, not to be lost sight of."""
     awaited: list[str] = field(default_factory=list)
     """The same of one that is configured, and may be on its way there: a probe would come too early."""
 
@@ -161,7 +161,7 @@ class DcClients:
             for resource in self._resources_on(node, request, configured):
                 if base_name(resource) not in configured:
                     gone = self._gone.setdefault((origin, number), _Gone())
-                    if not request.resource and runs(self._cib.history(node, resource)):
+                    if (not request.resource or self._stops_removed(node)) and runs(self._cib.history(node, resource)):
                         gone.kept.append(f"{resource} on {node}")
                         continue
                     self._note_gone(gone, node, resource)
@@ -174,6 +174,11 @@ class DcClients:
             text = f"there is nothing to clean up of {request.resource or 'any resource'}"
             gone = self._gone.pop((origin, number), _Gone())
             self._answer(origin, number, Done(request.id, text + _told_of_kept(gone)))
+
+    def _stops_removed(self, node: str) -> bool:
+        """Then not even its name gives one up: the request may be older than the deletion."""
+        options = self._cib.options()
+        return options.stop_removed_resources and not options.maintenance_mode and self._join.find(node) is not None
 
     def _is_awaited(self, node: str, resource: str) -> bool:
         """Only this history says that a guest may come, whatever becomes of its source. It is looked for anyway."""

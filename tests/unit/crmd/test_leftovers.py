@@ -118,3 +118,19 @@ def test_the_last_failure_goes_with_the_count_and_nothing_else() -> None:
     world.write(forget_last_failure(world.view, "n1", "a:0"))
     assert [entry.entry for entry in node_history(world.document, "n1")] == ["a_last_0"]
     assert forget_last_failure(world.view, "n1", "a") == []
+
+
+def test_a_cleanup_by_name_that_meets_a_deletion_gives_up_only_what_the_cluster_would_not_stop() -> None:
+    for option, is_kept in ((("batch-limit", "0"), True), (("stop-orphan-resources", "false"), False)):
+        cluster = Stage("n1", "n2", cib=cib(dummy("old") + dummy("kept")))
+        cluster.boot(*cluster.names)
+        cluster.install(*cluster.names)
+        cluster.settle()
+        (node,) = cluster.where("old")
+        delay = set_property("transition-delay", "2s")
+        cluster.ask(cluster.acting_dc(), ApplyCib(1, (delay, set_property(*option), DELETE_OLD)))
+        cluster.run(200)
+        told = forgotten(cluster, CleanupResource(2, "old", refresh=True))
+        cluster.run(5000)
+        assert (f"stopped as soon as the cluster may: old on {node}" in told) == is_kept
+        assert cluster.where("old") == ([] if is_kept else [node])
