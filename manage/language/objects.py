@@ -156,7 +156,7 @@ class Constraint(Struct, frozen=True):
 
     @property
     def named(self) -> list[str]:
-        """The resources, tags and templates that it names."""
+        """The resources, tags and templates that it names. Abstract: each kind says it."""
         raise NotImplementedError
 
 
