@@ -186,7 +186,9 @@ class _Found:
             left = re.findall(r"(?:^|[ ,])([^ ,=:]+)", node.attributes.get(LEFT_RUNNING, ""))
             if not node.online and names.intersection(left):
                 return f"{node.name} left it running when it stopped, and nobody watches"
-        lost = [node.name for node in cluster.nodes if node.is_missing]
+        lost = [
+            node.name for node in cluster.nodes if (node.is_missing if node.is_remote_kind else node.may_go_on_unseen)
+        ]
         if lost and _lacks_quorum(cluster):
             return f"there is no quorum here, and {_listed(lost)} may go on without this part of the cluster"
         return ""

@@ -165,6 +165,14 @@ class Node:
         """Whether it is offline, and has neither left in good order nor was fenced. It may have been on its way out."""
         return not self.online and (self.unclean or self.status_attributes.get("expected") == "member")
 
+    @property
+    def may_go_on_unseen(self) -> bool:
+        """Whether it is offline and not known to be down.
+
+        Of a member that is out of its view, a controller that has just started knows nothing: the status is not kept.
+        """
+        return not self.online and (self.unclean or self.status_attributes.get("expected") != "down")
+
     def available(self) -> bool:
         """Say whether resources may run here, apart from any score."""
         return self.online and not (self.shutdown or self.unclean or self.standby or self.maintenance)

@@ -192,8 +192,7 @@ def may_be_sending(cluster: Cluster, source: str) -> bool:
         return False
     if cluster.options.fencing_enabled:
         return node.unclean and not can_fence(cluster, node)
-    # Of a node that is out of its view, a controller that has just started knows nothing: the status is not kept.
-    return node.unclean or node.status_attributes.get("expected") != "down"
+    return node.may_go_on_unseen
 
 
 def settle_possible_arrivals(cluster: Cluster) -> None:
