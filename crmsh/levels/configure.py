@@ -10,6 +10,7 @@ from ipc.on_demand import on_demand
 from manage.configuration.object_order import as_loaded
 from manage.configuration.show import in_document_order, select, text_of, xml_of
 from manage.language.keywords import is_object_word
+from manage.language.words import Word
 
 if TYPE_CHECKING:
     from crmsh.levels import (
@@ -33,15 +34,11 @@ else:
     value_completion = on_demand("crmsh.shell.value_completion")
 
 
-def is_object(word: str) -> bool:
-    """True for a word that begins a configuration line."""
-    return is_object_word(word)
-
-
-def enter_line(session: ShellSession, line: str) -> None:
-    """Take in a configuration line or a comment."""
-    _heed_old_word(session, line)
-    session.copy.enter(line)
+def enter_line(session: ShellSession, line: str, words: list[Word] | None = None) -> None:
+    """Take in a configuration line or a comment. `words`: those of the line, where it was split already."""
+    if line.startswith("resource"):
+        _heed_old_word(session, line)
+    session.copy.enter(line, words)
     session.tell_notices()
     if session.interactive and not session.by_line and session.preference("check-frequency") == "always":
         configure_commit.tell_agents_doubts(session, line)
@@ -218,6 +215,6 @@ LEVEL = Level(
         "template": "crmsh.levels.template",
     },
     on_leave=leave,
-    is_object=is_object,
+    is_object=is_object_word,
     enter_line=enter_line,
 )  # fmt: skip

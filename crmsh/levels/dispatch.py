@@ -67,7 +67,7 @@ def _run(session: ShellSession, line: str) -> None:
     level = session.path[-1]
     if text.startswith("#"):
         if level.enter_line is not None:
-            level.enter_line(session, text)
+            level.enter_line(session, text, None)
         return
     words = split_words(line)
     try:
@@ -108,13 +108,13 @@ def _follow(session: ShellSession, line: str, words: list[Word], entered: list[L
         if level.is_object is not None and level.is_object(name) and name not in level.commands:
             assert level.enter_line is not None
             refuse_unskilled(session, level.name, name)
-            level.enter_line(session, line[word.start :])
+            level.enter_line(session, line[word.start :], None if word.start else words)
             return False
         if not session.line_number and (keyword := begun_keyword(level, name)):
             assert level.enter_line is not None
             refuse_unskilled(session, level.name, keyword)
             session.info(f'"{name}" is accepted as "{keyword}"')
-            level.enter_line(session, keyword + line[word.end :])
+            level.enter_line(session, keyword + line[word.end :], None)
             return False
         full = _full_name(session, level, name)
         below = level_below(level, full)

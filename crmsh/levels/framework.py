@@ -21,6 +21,7 @@ from ipc.on_demand import on_demand
 from manage.backend import Backend, read_cib
 from manage.ground.failure import Failure
 from manage.language.secret_values import PATTERNS
+from manage.language.words import Word
 
 if TYPE_CHECKING:
     from crmsh.shell import programs
@@ -102,7 +103,8 @@ class Level(Struct, frozen=True):
     on_leave: Callable[[ShellSession], None] | None = None
     is_object: Callable[[str], bool] | None = None
     """True for a word that begins a line which the level takes in whole (configure's objects)."""
-    enter_line: Callable[[ShellSession, str], None] | None = None
+    enter_line: Callable[[ShellSession, str, list[Word] | None], None] | None = None
+    """Gets such a line or a comment, and its words where they are at hand."""
 
 
 def level_below(level: Level, name: str) -> Level | None:

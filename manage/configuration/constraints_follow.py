@@ -73,7 +73,7 @@ class Around:
         index = self._index
         if index.is_named(self._name):
             return True
-        named = [each for name in names for each in index.objects(name)]
+        named = [each for name in names for each in index.all_with_id(name)]
         if any(each.tag == "tag" or outermost(each).tag in ("clone", "master", "bundle") for each in named):
             return True
         moved = self._moved_names()
@@ -81,7 +81,7 @@ class Around:
 
     def _moved_names(self) -> list[str]:
         """The ids and the templates of the resources that it takes in."""
-        wholes = (whole for name in self._members for whole in self._index.objects(name))
+        wholes = (whole for name in self._members for whole in self._index.all_with_id(name) if whole.tag in RESOURCES)
         moved = (each for whole in wholes for each in (whole, *objects_in(whole)))
         return [name for each in moved for name in (each.get("id"), each.get("template")) if name]
 

@@ -19,12 +19,12 @@ def bring_up_to_date(document: Tree, changed: Element | None = None) -> list[str
     `changed`: the only object that can have such things.
     """
     cib = document.root
-    if is_former(cib.get("validate-with", "")):
-        return []
     sets = _option_sets(cib) if changed is None else [changed] if changed.tag == "cluster_property_set" else []
     has_old = any(_is_old(pair.get("name", ""), pair.get("value", "")) for holder in sets for pair in children(holder))
     operations = (configuration_in(cib) if changed is None else changed).iter("op")
     if not has_old and not any("requires" in each.attrib for each in operations):
+        return []
+    if is_former(cib.get("validate-with", "")):
         return []
     # An upgrade keeps no journal.
     upgraded, configuration = shell_of(cib), clone(configuration_in(cib))

@@ -28,6 +28,10 @@ class NameIndex:
         found = [each for each in {**self._find(_ID, name), **self._find(_NAME, name)} if is_object(each)]
         return sorted(in_order(found), key=lambda each: each.tag == "node") if found[1:] else found
 
+    def all_with_id(self, identifier: str) -> Iterable[Element]:
+        """The objects of that id and all else that has it, in any order; costs less than `objects`."""
+        return self._find(_ID, identifier)
+
     def with_id(self, identifier: str) -> Element | None:
         """The first element that has this id, and does not refer to another one by it."""
         return next(iter(in_order([each for each in self._find(_ID, identifier) if each.tag not in REFERENCES])), None)

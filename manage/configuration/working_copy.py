@@ -59,8 +59,9 @@ from manage.language.objects import (
     Tag,
     User,
 )
-from manage.language.parse import parse_line
+from manage.language.parse import parse_line, parse_words
 from manage.language.translation import build
+from manage.language.words import Word
 
 _NAMING_RESOURCES = (Container, Bundle, Constraint, Tag, RawXml)
 
@@ -255,13 +256,16 @@ class WorkingCopy:
 
     # --- entering lines
 
-    def enter(self, line: str) -> None:
-        """Take in one configuration line; a comment waits for the next object. Raises LanguageError."""
+    def enter(self, line: str, words: list[Word] | None = None) -> None:
+        """Take in one configuration line; a comment waits for the next object. Raises LanguageError.
+
+        `words`: those of the line, where it was split already.
+        """
         text = line.strip()
         if text.startswith("#"):
             self._pending_comments.append(text)
             return
-        thing = parse_line(line)
+        thing = parse_line(line) if words is None else parse_words(words, line)
         with self.whole():
             try:
                 element = self.put(thing)
@@ -269,8 +273,9 @@ class WorkingCopy:
                 if not error.line:
                     error.line, error.start, error.end = line, *_place_of(line, error)
                 raise
-            add_remarks(self.document, element, self._pending_comments)
-            self._pending_comments = []
+            if self._pending_comments:
+                add_remarks(self.document, element, self._pending_comments)
+                self._pending_comments = []
             self.notices += bring_up_to_date(self.document, element)
             self.notices += doubts(thing)
 
@@ -285,7 +290,9 @@ class WorkingCopy:
         """
         if self.loading is not None or not isinstance(thing, _NAMING_RESOURCES):
             return self._put(thing, update)
-        is_new = not isinstance(thing, RawXml) and self._previous(thing) is None
+        is_new = not isinstance(thing, RawXml) and not (
+            self.index.all_with_id(thing.id) and self._previous(thing) is not None
+        )
         around = Around(self.index, thing.id, _members_of(thing)) if is_new else None
         if around is not None and not around.may_follow(_named_by(thing)):
             return self._put(thing, update)
