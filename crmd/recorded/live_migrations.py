@@ -90,7 +90,7 @@ def lost_with(cib: Histories, source: str, resource: str = "") -> list[Request]:
     """What has to go with a node's history, of one resource or of all.
 
     A departure that nobody announced is all that says that its target's history is out of date. That goes too, so that
-    the resource is probed there.
+    the resource is probed there. An announcement or an early stop says so itself, and stays: a probe may come too soon.
     """
     requests: list[Request] = []
     for entry in cib.history(source, resource):
@@ -98,7 +98,7 @@ def lost_with(cib: Histories, source: str, resource: str = "") -> list[Request]:
             continue
         single = [each for each in cib.history(entry.migrate_target, entry.resource) if not each.interval_ms]
         last = max(single, key=lambda each: each.call_id, default=None)
-        if last is not None and not last.migrate_target and _says_stopped(last):
+        if last is not None and _says_stopped(last) and not may_arrive(single):
             requests.append(status.delete_history(cib.id_of(entry.migrate_target), entry.resource))
     return requests
 

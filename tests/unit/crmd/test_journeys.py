@@ -58,8 +58,8 @@ class Hosts:
         self.cluster.settle()
         return self.cluster.where("vm")
 
-    def recorded(self, node: str) -> list[tuple[str, str]]:
-        document = self.cluster.controller(self.cluster.acting_dc()).document
+    def recorded(self, node: str, on: str = "") -> list[tuple[str, str]]:
+        document = self.cluster.controller(on or self.cluster.acting_dc()).document
         entries = resource_history(document, node_id(document, node), "vm")
         return [(each.operation, each.migrate_target) for each in entries if not each.interval_ms]
 
@@ -178,6 +178,26 @@ def test_a_source_that_is_cut_off_and_goes_on_sending_is_fenced_before_the_targe
 
     cluster.run_until(lambda: not cluster.machines[SOURCE].powered)
     assert cluster.where("vm") == [TARGET]
+    assert hosts.end() == [THIRD]
+
+
+def test_an_early_stop_does_not_go_with_the_history_of_a_source_that_is_still_sending() -> None:
+    hosts = Hosts()
+    cluster = hosts.cluster
+    cluster.fence_ms = MIGRATION_MS + 1000
+    hosts.depart()
+    cluster.run_until(lambda: ("migrate_to", TARGET) in hosts.recorded(SOURCE, on=TARGET))
+    cluster.cut_messages = lambda sender, to: SOURCE in (sender, to)
+    cluster.install(TARGET, lost=(SOURCE, THIRD))
+    hosts.until(f"stop {TARGET}")
+    cluster.run(100)
+    cluster.install(TARGET, THIRD, lost=(SOURCE,))
+    cluster.run(100)
+    cluster.ask(THIRD, CleanupResource(7, "vm", SOURCE, refresh=True))
+    cluster.run(100)
+
+    assert (hosts.recorded(SOURCE, on=TARGET), hosts.recorded(TARGET, on=TARGET)) == ([], [("stop", "")])
+    KEPT_AWAY["ban"](hosts)
     assert hosts.end() == [THIRD]
 
 
