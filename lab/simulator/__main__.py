@@ -17,7 +17,7 @@ from pathlib import Path
 import msgspec
 
 from lab.simulator.runner import MUST_BE_REACHED, SeedResult, run_seed
-from lab.simulator.scenario import OF_MANY, SEEDS
+from lab.simulator.scenario import OF_MANY, OF_ROUGH_JOURNEYS, SEEDS
 
 PROGRESS_S = 300
 """Time between two words about how far a long run is."""
@@ -28,7 +28,12 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m lab.simulator", description="Seeds of the cluster simulator.")
     parser.add_argument("--seed", type=int, help="run this seed only, and show its trace with --verbose")
     parser.add_argument("--seeds", type=int, default=100, help="how many fresh seeds (default 100)")
-    parser.add_argument("--many", action="store_true", help="seeds of 3 to 30 nodes that stand still now and then")
+    kinds = parser.add_mutually_exclusive_group()
+    for option, among, what in (
+        ("--many", OF_MANY, "3 to 30 nodes that stand still now and then"),
+        ("--journeys", OF_ROUGH_JOURNEYS, "live migrations with several mishaps each"),
+    ):
+        kinds.add_argument(option, dest="among", action="store_const", const=among, help=f"seeds of {what}")
     parser.add_argument("--seconds", type=float, help="stop after this time, whatever --seeds says")
     parser.add_argument("--jobs", type=int, default=2, help="processes (default 2)")
     parser.add_argument("--verbose", action="store_true", help="print the trace")
@@ -40,7 +45,7 @@ def main() -> int:
         sys.stdout.write(f"seed {result.seed}: {result.broken or 'all promises held'} (trace {result.digest})\n")
         return 1 if result.broken else 0
     results = recorded(options.record) if options.record else []
-    seeds = fresh(options.seeds - len(results), OF_MANY if options.many else range(SEEDS))
+    seeds = fresh(options.seeds - len(results), options.among or range(SEEDS))
     results += run_many(seeds, options.jobs, options.seconds, options.record)
     sys.stdout.write(summary(results))
     return 0 if not failures(results) and not unreached(results) else 1

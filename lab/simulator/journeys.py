@@ -31,7 +31,10 @@ def journey(cluster: SimulatedCluster, rng: random.Random) -> str:
     others = [each for each in machines if each is not source]
     target = others[0] if rng.random() < 0.6 else rng.choice(others)
     trip = _Journey(cluster, guest, source, target, rng)
-    mishaps = rng.choices(trip.mishaps(), k=rng.choices((0, 1, 2, 3), (4, 3, 2, 1))[0])
+    if cluster.scenario.rough_journeys:
+        mishaps = rng.choices(trip.mishaps() + trip.rough_mishaps(), k=rng.randint(2, 5))
+    else:
+        mishaps = rng.choices(trip.mishaps(), k=rng.choices((0, 1, 2, 3), (4, 3, 2, 1))[0])
     fails = rng.choice(("migrate_to", "migrate_to", "migrate_from")) if mishaps and rng.random() < 0.3 else ""
     if fails == "migrate_to":
         source.resources.faults[(guest, fails)] = AgentFault(rng.choice((STAYS, ARRIVES, ON_BOTH, "hang")), 1)
@@ -78,6 +81,26 @@ class _Journey:
                 (f"{role} is stopped", partial(self._stop, machine)),
                 (f"{role}'s executor dies", partial(_kill, machine, "executor")),
                 (f"{role}'s messaging dies", partial(_kill, machine, "messaging")),
+            ]
+        return found
+
+    def rough_mishaps(self) -> list[tuple[str, Callable[[], None]]]:
+        """More of what loses a record or the quorum, while the source may go on sending."""
+        clients, source, target = self._cluster.clients, self._source, self._target
+        found: list[tuple[str, Callable[[], None]]] = [
+            ("source is cut off", partial(self._isolate, source)),
+            ("source's messaging dies", partial(_kill, source, "messaging")),
+            ("source refreshed", partial(clients.refresh, self._guest, source.name)),
+            ("refreshed", partial(clients.refresh, self._guest)),
+            ("target's controller dies", partial(_kill, target, "controller")),
+        ] * 2
+        found += [("source's controller dies", partial(_kill, source, "controller")), ("a cleanup", clients.cleanup)]
+        if others := [each for each in self._cluster.machines.values() if each not in (source, target)]:
+            other = self._rng.choice(others)
+            found += [
+                (f"{other.name} is cut off", partial(self._isolate, other)),
+                (f"{other.name}'s messaging dies", partial(_kill, other, "messaging")),
+                (f"{other.name} loses power", partial(self._power_cut, other)),
             ]
         return found
 

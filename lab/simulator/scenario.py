@@ -86,6 +86,9 @@ OF_MANY = range(15 * FIRST_WITH_HABITS, 16 * FIRST_WITH_HABITS)
 """Seeds with 3 to 30 nodes, whose processors take time and whose machines stand still. Each takes several times as
 long as the others, so they are drawn only on request."""
 
+OF_ROUGH_JOURNEYS = range(16 * FIRST_WITH_HABITS, 17 * FIRST_WITH_HABITS)
+"""Seeds in which little else happens than migrations, and several mishaps to each. Drawn only on request."""
+
 STANDSTILLS = (("short_pause", 2, 6), ("long_pause", 1, 3), ("controller_stalls", 1, 3))
 
 ROUTINES: tuple[tuple[str, int, int], ...] = (
@@ -166,6 +169,7 @@ class Scenario:
     nodes' own watchdogs."""
     habits: bool = False
     routines: bool = False
+    rough_journeys: bool = False
     third_party: Literal["", "arbiter", "ping"] = ""
     """What decides between two nodes."""
     wait_for_all: bool = False
@@ -198,6 +202,8 @@ def make(seed: int) -> Scenario:
     """Decide. The same seed gives the same scenario on every machine and Python."""
     if seed in OF_MANY:
         return _of_many(seed)
+    if seed in OF_ROUGH_JOURNEYS:
+        return _of_rough_journeys(seed)
     if seed >= FIRST_WITH_COINCIDENCES:
         return _with_more(_of_any_size(seed, watchdogs=seed % 7 == 0), COINCIDENCES)
     if seed >= FIRST_WITH_ROUTINES:
@@ -247,6 +253,13 @@ def _of_many(seed: int) -> Scenario:
     if seed % 3 == 0:
         scenario = replace(_with_more(scenario, ROUTINES), routines=True)
     return replace(scenario, nodes=names(size), event_us=rng.choice((20, 100, 500)))
+
+
+def _of_rough_journeys(seed: int) -> Scenario:
+    scenario = _of_any_size(seed, watchdogs=seed % 7 == 0)
+    calm = replace(scenario, faults=tuple(random.Random(f"few of {seed}").sample(scenario.faults, 3)))
+    calm = replace(calm, maintenance=any(fault.kind == "maintenance" for fault in calm.faults))
+    return replace(_with_more(calm, (("clocks_differ", 0, 1), ("journey", 10, 16))), routines=True, rough_journeys=True)
 
 
 def names(count: int) -> tuple[str, ...]:
