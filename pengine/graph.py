@@ -21,8 +21,8 @@ CRM_EVENT = "crm_event"
 ANNOUNCED = "CRM_meta_migrate_announced"
 """Attribute of a `migrate_to` of which the history of its target tells (`pengine.transition.announcements`)."""
 MAY_ARRIVE_FROM = "CRM_meta_may_arrive_from"
-"""Attribute of a stop after which the resource may still come from this node, which is out of reach. Its result is
-recorded with a `migrate_source` and no `migrate_target`."""
+"""Attribute of a stop or a probe after which the resource may still come from this node, which is out of reach. Its
+result is recorded with a `migrate_source` and no `migrate_target`."""
 
 
 class Busy(NamedTuple):

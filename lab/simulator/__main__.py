@@ -116,7 +116,8 @@ def failures(results: list[SeedResult]) -> list[SeedResult]:
 def unreached(results: list[SeedResult]) -> list[str]:
     """What no seed reached although a good run does."""
     total: Counter[str] = sum((result.reached for result in results), Counter())
-    return [name for name in MUST_BE_REACHED if not total[name]]
+    only_journeys = bool(results) and all(result.seed in OF_ROUGH_JOURNEYS for result in results)
+    return [name for name in (("journeys with mishaps",) if only_journeys else MUST_BE_REACHED) if not total[name]]
 
 
 def summary(results: list[SeedResult]) -> str:

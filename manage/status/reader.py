@@ -373,7 +373,8 @@ class StatusReader:
     ) -> UnderWayView:
         configured = find_action_operation(resource, entry.key, entry.task, entry.interval_ms)
         settings = operation_meta(self._cluster, resource, entry.task, entry.interval_ms, configured, node)
-        other = {"migrate_to": entry.migrate_target, "stop": ""}.get(entry.task, entry.migrate_source)
+        # What names a source and no target is an early stop or probe: no migration is known to be under way.
+        other = entry.migrate_target if entry.task == "migrate_to" else entry.migrate_target and entry.migrate_source
         limit_ms = sum(leading_integer(settings.get(name)) or 0 for name in ("timeout", "start-delay"))
         since = entry.last_change or 0
         return UnderWayView(node.name, history.id, entry.task, entry.interval_ms, since, limit_ms, other or "")

@@ -171,10 +171,10 @@ _RC_NOT_RUNNING = 7
 
 def _found_nothing(entry: HistoryEntry) -> bool:
     """Say whether an operation was a probe that found nothing running, and is neither kept as a failure nor
-    announces a migration."""
+    says that the resource may migrate there."""
     return (
         entry.rc == _RC_NOT_RUNNING
-        and not entry.migrate_target
+        and not (entry.migrate_target or entry.migrate_source)
         and entry.status == 0
         and entry.task == "monitor"
         and not entry.interval_ms

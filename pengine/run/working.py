@@ -402,6 +402,7 @@ class Cluster:
         "operation_settings",
         "options",
         "ordering_requests",
+        "outdated_probes",
         "plans",
         "possible_arrivals",
         "preference_steps",
@@ -495,6 +496,8 @@ class Cluster:
         self.restart_containers: list[Resource] = []
         self.possible_arrivals: list[tuple[Resource, str, Node]] = []
         """Resources, the names of the nodes that may have sent them, and the nodes where they may have arrived."""
+        self.outdated_probes: list[tuple[Resource, Node]] = []
+        """Early probes whose source sends no more."""
         self.removed_launched: list[tuple[Resource, str]] = []
         """Removed resources and the ids of what launched them, as long as that is not known."""
         self.ledger = Ledger()

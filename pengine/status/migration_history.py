@@ -8,6 +8,8 @@ controller's decisions, never by two machines' clocks:
 - A departure is *answered* when the target has confirmed the arrival since, or that nothing is there.
 - An announcement (`pengine.transition.announcements`) is answered by whatever is ordered next on its node, but for an
   *early stop*: one that could not wait for the fencing of the source.
+- Both histories may be gone. So whatever lost node may have a guest may be sending it: a probe waits for its fencing,
+  or is an *early probe*, which is made again.
 
 Where nothing proves an answer, the resource may be on the target: see `settle_possible_arrivals`.
 """
@@ -61,7 +63,7 @@ class _Journey:
         words = [each for each in self.there if _tells_state(each)]
         # A decision that did more on the source after the departure was made when that had ended.
         later = [each for each in self.since if compare_decisions(each, departure) != 0]
-        for word in (each for each in words if not _is_early_stop(each)):
+        for word in (each for each in words if not _is_early(each, self.source.name_lower)):
             if word is not arrival and (compare_decisions(word, departure) or 0) > 0:
                 return True
             if word is not arrival and any(compare_decisions(word, each) in (0, 1) for each in later):
@@ -170,6 +172,10 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
     if not any(each.migrate_source for each in entries):
         return
     last = _last_word(entries)
+    if _is_early_probe(last):
+        if not may_be_sending(cluster, (last.migrate_source or "").lower()):
+            cluster.outdated_probes.append((resource, node))
+        return
     if _is_early_stop(last) and _is_done(last):
         source = (last.migrate_source or "").lower()
         # Another stop proves no more while the source may be sending. But without fencing no start waits for that.
@@ -195,12 +201,22 @@ def may_be_sending(cluster: Cluster, source: str) -> bool:
     return node.may_go_on_unseen
 
 
+def may_have_guest(node: Node, resource: Resource) -> bool:
+    """Say whether a resource that migrates live is on a lost node, or may be since nobody is known to have it."""
+    found = resource.found
+    if resource.is_connection or not (resource.settings.allow_migrate or found.pending_task == "migrate_to"):
+        return False
+    return node in found.running_on or not (found.running_on or node.index in found.known_on)
+
+
 def settle_possible_arrivals(cluster: Cluster) -> None:
     """Deal with the nodes whose history says that a resource is stopped, though it may have migrated to them since.
 
     Where it runs elsewhere it most likely has not: it is probed for, which disturbs nothing. Else it is stopped there
     before it is started anywhere.
     """
+    for resource, node in cluster.outdated_probes:
+        _forget(resource, node)
     for resource, name, target in cluster.possible_arrivals:
         found, source = resource.found, cluster.node_by_name.get(name)
         if target in found.running_on and found.orig_role <= STOPPED:
@@ -229,7 +245,7 @@ def settle_possible_arrivals(cluster: Cluster) -> None:
 def _waits_for_source(cluster: Cluster, resource: Resource, source: str, target: Node) -> bool:
     """A probe would take the place of the early stop, which is all that has the target looked at again."""
     there = _entries(cluster, resource, target.name_lower)
-    return bool(there) and _is_early_stop(_last_word(there)) and may_be_sending(cluster, source)
+    return bool(there) and _is_early(_last_word(there), source) and may_be_sending(cluster, source)
 
 
 def _note_unproven(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
@@ -350,6 +366,15 @@ def _is_announcement_of(entry: HistoryEntry, departure: HistoryEntry) -> bool:
 def _is_early_stop(entry: HistoryEntry) -> bool:
     """Pacemaker's stops may keep the names of an earlier journey, but always both."""
     return entry.task == "stop" and bool(entry.migrate_source) and not entry.migrate_target
+
+
+def _is_early_probe(entry: HistoryEntry) -> bool:
+    return _found_nothing(entry) and bool(entry.migrate_source) and not entry.migrate_target
+
+
+def _is_early(entry: HistoryEntry, source: str) -> bool:
+    """Whether the resource may have come from that node after this."""
+    return _is_early_stop(entry) or (_is_early_probe(entry) and (entry.migrate_source or "").lower() == source)
 
 
 def _is_done(entry: HistoryEntry) -> bool:

@@ -13,7 +13,8 @@ from msgspec.structs import replace
 from pengine.graph import ANNOUNCED, MAY_ARRIVE_FROM, RSC_OP, Action, Graph, Synapse
 from pengine.run.actions import operation_key
 from pengine.run.working import Cluster
-from pengine.status.migration_history import may_be_sending
+from pengine.status.migration_history import may_be_sending, may_have_guest
+from pengine.vocabulary import PRIMITIVE
 
 _OF_ARRIVAL_ALONE = ("CRM_meta_on_fail", "CRM_meta_start_delay", "CRM_meta_record_pending")
 
@@ -41,21 +42,35 @@ def with_announcements(graph: Graph) -> Graph:
     return replace(graph, synapses=tuple(synapses))
 
 
-def with_early_stops(graph: Graph, cluster: Cluster) -> Graph:
-    """Return the graph in which a stop says so if the resource may arrive after it, as in a part without quorum."""
+def with_early_looks(graph: Graph, cluster: Cluster) -> Graph:
+    """Return the graph in which a stop or a probe says so if the resource may arrive after it, as without quorum."""
     sources = {
         (resource.id, target.name): source
         for resource, source, target in cluster.possible_arrivals
         if may_be_sending(cluster, source)
     }
+    hosts = _hosts_out_of_reach(cluster)
 
     def told(action: Action) -> Action:
-        source = sources.get((_name(action), action.node_name or "")) if action.task == "stop" else None
-        return replace(action, attributes={**(action.attributes or {}), MAY_ARRIVE_FROM: source}) if source else action
+        attributes, source = action.attributes or {}, None
+        if action.task == "stop":
+            source = sources.get((_name(action), action.node_name or ""))
+        elif action.kind == RSC_OP and action.task_key.endswith("_monitor_0"):
+            source = None if "CRM_meta_migrate_target" in attributes else hosts.get(_name(action))
+        return replace(action, attributes={**attributes, MAY_ARRIVE_FROM: source}) if source else action
 
-    if not sources:
+    if not sources and not hosts:
         return graph
     return replace(graph, synapses=tuple(replace(one, actions=tuple(map(told, one.actions))) for one in graph.synapses))
+
+
+def _hosts_out_of_reach(cluster: Cluster) -> dict[str, str]:
+    """Return for each guest a node that may have it, and that will be fenced but can't be now."""
+    if not cluster.options.fencing_enabled:
+        return {}
+    lost = [node for node in cluster.nodes if may_be_sending(cluster, node.name_lower)]
+    guests = [each for each in cluster.by_id.values() if each.kind == PRIMITIVE] if lost else []
+    return {each.id: node.name_lower for node in lost for each in guests if may_have_guest(node, each)}
 
 
 def _name(action: Action) -> str:

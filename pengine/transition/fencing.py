@@ -23,6 +23,7 @@ from pengine.run.working import (
     Node,
     Resource,
 )
+from pengine.status.migration_history import may_have_guest
 from pengine.transition.notifications import order_notifications_after_fencing
 from pengine.vocabulary import (
     ABSENT,
@@ -178,11 +179,10 @@ def _order_stops(cluster: Cluster, resource: Resource, fencing: Action) -> None:
 def _order_looks_for_migrant(cluster: Cluster, resource: Resource, fencing: Action) -> None:
     """Until it is fenced, a lost node may go on sending a resource: what is found or stopped elsewhere before that
     says nothing."""
-    found = resource.found
-    may_send = resource.settings.allow_migrate or found.pending_task == "migrate_to"
+    assert fencing.node is not None
     # The target's history may be all that tells of it, where that of the source was cleaned up.
     sources = (cluster.node_by_name.get(source) for each, source, _ in cluster.possible_arrivals if each is resource)
-    if resource.is_connection or not ((may_send and fencing.node in found.running_on) or fencing.node in sources):
+    if resource.is_connection or not (may_have_guest(fencing.node, resource) or fencing.node in sources):
         return
     for action in resource.work.actions:
         looks = action.task == "stop" or action.key == operation_key(resource.id, "monitor")
