@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 from datetime import UTC, datetime, timedelta, tzinfo
-from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
+from importlib import import_module
+from typing import cast
 
 _SYSTEM_ZONE = "/etc/localtime"
 
@@ -49,10 +50,11 @@ class _LocalZone(tzinfo):
 
 
 def _look_up(name: str | None) -> tzinfo:
+    zoneinfo = import_module("zoneinfo")
     try:
         if name:
-            return ZoneInfo(name.removeprefix(":"))
+            return cast("tzinfo", zoneinfo.ZoneInfo(name.removeprefix(":")))
         with open(_SYSTEM_ZONE, "rb") as stream:
-            return ZoneInfo.from_file(stream)
-    except (OSError, ValueError, ZoneInfoNotFoundError):
+            return cast("tzinfo", zoneinfo.ZoneInfo.from_file(stream))
+    except (OSError, ValueError, zoneinfo.ZoneInfoNotFoundError):
         return datetime.now(UTC).astimezone().tzinfo or UTC

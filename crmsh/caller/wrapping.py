@@ -3,8 +3,15 @@
 from __future__ import annotations
 
 import re
-import shutil
 from textwrap import fill
+from typing import TYPE_CHECKING
+
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    import shutil
+else:
+    shutil = on_demand("shutil")
 
 _QUOTED = re.compile(r"(?<!\w)'[^']+'(?!\w)")
 _HELD = "\0"

@@ -2,7 +2,14 @@
 
 from __future__ import annotations
 
-from difflib import get_close_matches
+from typing import TYPE_CHECKING
+
+from ipc.on_demand import on_demand
+
+if TYPE_CHECKING:
+    import difflib
+else:
+    difflib = on_demand("difflib")
 
 
 class LanguageError(Exception):
@@ -53,7 +60,7 @@ def did_you_mean(word: str, known: list[str] | tuple[str, ...]) -> str:
     longer = [name for name in known if word and name.lower().startswith(word.lower())]
     if len(longer) == 1:
         return f"; did you mean '{longer[0]}'?"
-    close = get_close_matches(word.lower(), [name.lower() for name in known], n=1, cutoff=0.6)
+    close = difflib.get_close_matches(word.lower(), [name.lower() for name in known], n=1, cutoff=0.6)
     if not close:
         return ""
     original = next(name for name in known if name.lower() == close[0])

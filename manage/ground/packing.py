@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import bz2
-import gzip
-import lzma
 import os
 from importlib import import_module
 from io import BytesIO
+from types import ModuleType
 from typing import IO, cast
 
 from ipc import exit_codes
@@ -33,8 +31,11 @@ def open_unpacked(file: str | os.PathLike[str] | IO[bytes], name: str) -> IO[byt
     """Open a file for reading what is in it. Raises OSError; reading may raise what `read_at_most` heeds."""
     if not is_packed(name):
         return open(file, "rb") if isinstance(file, (str, os.PathLike)) else file
-    module = import_module({".bz2": "bz2", ".gz": "gzip", ".xz": "lzma"}[name[name.rindex(".") :]])
-    return cast("IO[bytes]", module.open(file, "rb"))
+    return cast("IO[bytes]", _packer(name).open(file, "rb"))
+
+
+def _packer(name: str) -> ModuleType:
+    return import_module({".bz2": "bz2", ".gz": "gzip", ".xz": "lzma"}[name[name.rindex(".") :]])
 
 
 def read_file(name: str) -> bytes:
@@ -79,10 +80,4 @@ def unpacked(data: bytes, name: str) -> bytes:
 
 def packed(data: bytes, name: str) -> bytes:
     """What a file of this name is to contain."""
-    if name.endswith(".bz2"):
-        return bz2.compress(data)
-    if name.endswith(".gz"):
-        return gzip.compress(data)
-    if name.endswith(".xz"):
-        return lzma.compress(data)
-    return data
+    return cast("bytes", _packer(name).compress(data)) if is_packed(name) else data
