@@ -1,18 +1,21 @@
 """`crm_attribute`, `crm_standby`, `crm_failcount`, `crm_master`: one attribute of a node or of the cluster.
 
-Agents call them in their monitors: what is one question to a running cluster is asked without reading its whole CIB.
+Agents call them in their monitors, so attributes are found by XPath: a running cluster is not asked for its whole CIB.
 """
 
 from __future__ import annotations
 
+import re
 import sys
+from functools import partial
 
 from cib.requests import Request
-from cib.tree.xml import Element, new_element, to_line
-from crmd.client import Client
+from cib.tree.xml import Element, children, descendants, new_element, parse_xml, select_elements, to_line
+from cib.values.scalars import interval_ms_or
+from cib.values.xpath_literal import literal
 from crmsh.caller.frame import Tool, ToolCall
 from crmsh.caller.frame import run as run_tool
-from crmsh.caller.opening import acting_user, is_live
+from crmsh.caller.opening import open_backend
 from crmsh.tools.attribute_request import (
     MISSING,
     OPTIONS,
@@ -24,13 +27,20 @@ from crmsh.tools.attribute_request import (
     for_standby,
     tell_value,
 )
-from crmsh.tools.attribute_tool import failcount, run
-from crmsh.tools.live_elements import elements_at, literal
+from ipc import exit_codes
+from manage.actions.editing import edit, read_copy
+from manage.actions.failcounts import delete_failcount, failcounts_of
+from manage.actions.nodes import Lifetime, change_attribute, delete_attribute, node_element, set_attribute
+from manage.backend import Backend, BackendError, own_name
 from manage.configuration.cluster_options import options_text, options_xml
+from manage.configuration.sections import section_for
+from manage.configuration.working_copy import WorkingCopy
 from manage.ground.failure import Failure
 from manage.ground.options import UsageError
+from manage.language.kinds.cluster import DEFAULT_SET_IDS
 
-NO_SUCH = 105
+_SET_TAGS = {"crm_config": "cluster_property_set", "rsc_defaults": "meta_attributes", "op_defaults": "meta_attributes"}
+_KEYWORDS = {"crm_config": "property", "rsc_defaults": "rsc_defaults", "op_defaults": "op_defaults"}
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -67,90 +77,185 @@ def main_master(argv: list[str] | None = None) -> int:
 
 
 def _carry_out(call: ToolCall, wanted: AttributeRequest) -> int:
-    if is_live() and not wanted.pattern and wanted.tag == "instance_attributes":
-        return _live(call, wanted)
-
-    return run(call, wanted)
-
-
-# --- the live path
-
-
-def _live(call: ToolCall, wanted: AttributeRequest) -> int:
-    changes = wanted.value is not None or wanted.delete
-    with Client.connect(user=acting_user()) as client:
-        if not changes:
-            return _query(call, wanted, client)
-        if wanted.section in ("nodes", "status"):
-            return _change(call, wanted, client)
-        if _has_set_option(wanted, client):
-            return 0
-
-    return run(call, wanted)
+    backend = open_backend()
+    if wanted.value is None and not wanted.delete:
+        _print(call, wanted, backend)
+    elif wanted.section in _SET_TAGS:
+        _change_option(call, wanted, backend)
+    else:
+        _change_of_node(call, wanted, backend)
+    return exit_codes.OK
 
 
-def _has_set_option(wanted: AttributeRequest, client: Client) -> bool:
-    """Set an option of the cluster that is there. All else takes a look at the configuration: False."""
-    value = wanted.value
-    if value is None or value.startswith("value+"):
-        return False
-    found = _pairs(wanted, wanted.section, "", client)
-    if len(found) != 1:
-        return False
-    pair = new_element("nvpair", {"id": found[0].get("id", ""), "value": value})
-    client.apply([Request("modify", section=wanted.section, xml=to_line(pair).encode())])
-    return True
+# --- finding attributes
 
 
-def _change(call: ToolCall, wanted: AttributeRequest, client: Client) -> int:
-    client.update_attribute(
-        wanted.name,
-        None if wanted.delete else wanted.value,
-        node=wanted.node,
-        lifetime="reboot" if wanted.section == "status" else "forever",
-        set_name=wanted.set_id,
-    )
-    if wanted.delete and not wanted.quiet:
-        call.say(f"Deleted {wanted.section} attribute: name={wanted.name}\n")
-    return 0
-
-
-def _query(call: ToolCall, wanted: AttributeRequest, client: Client) -> int:
-    node = wanted.node
-    if wanted.section in ("nodes", "status", "any") and not node:
-        node = client.state().node
-    for section in ("status", "nodes") if wanted.section == "any" else (wanted.section,):
-        found = _pairs(wanted, section, node, client)
-        if found:
-            tell_value(call, section, wanted.name, found[0].get("value", ""))
-            return 0
-    if wanted.default is not None:
-        tell_value(call, "status" if wanted.section == "any" else wanted.section, wanted.name, wanted.default)
-        return 0
-    raise Failure(NO_SUCH, MISSING)
-
-
-def _pairs(wanted: AttributeRequest, section: str, node: str, client: Client) -> list[Element]:
-    """The attributes of each `nvpair` that is meant, in a section and, where it is one of nodes, of this node."""
-    conditions = {"name": wanted.name, "id": wanted.identifier}
-    pair = "nvpair" + "".join(f"[@{key}={literal(value)}]" for key, value in conditions.items() if value)
-    if wanted.set_id:
-        pair = f"nvpair[../@id={literal(wanted.set_id)}]{pair.removeprefix('nvpair')}"
+def _path(wanted: AttributeRequest, section: str, node: str = "") -> str:
+    """To each `nvpair` that may be meant, in a section and, where it is one of nodes, of this node."""
+    name = "" if wanted.pattern and section not in _SET_TAGS else wanted.name
+    conditions = {"../@id": wanted.set_id, "@name": name, "@id": wanted.identifier}
+    pair = "nvpair" + "".join(f"[{key}={literal(value)}]" for key, value in conditions.items() if value)
+    if section in _SET_TAGS:
+        return f"/cib/configuration/{section}/{_SET_TAGS[section]}/{pair}"
     this = f"[@uname={literal(node)} or @id={literal(node)}]"
-    paths = {
-        "nodes": f"/cib/configuration/nodes/node{this}/instance_attributes/{pair}",
-        "status": f"/cib/status/node_state{this}/transient_attributes/instance_attributes/{pair}",
-        "crm_config": f"/cib/configuration/crm_config/cluster_property_set/{pair}",
-        "rsc_defaults": f"/cib/configuration/rsc_defaults/meta_attributes/{pair}",
-        "op_defaults": f"/cib/configuration/op_defaults/meta_attributes/{pair}",
-    }
-    return elements_at(client, paths[section], "nvpair")
+    if section == "nodes":
+        return f"/cib/configuration/nodes/node{this}/{wanted.tag}/{pair}"
+    return f"/cib/status/node_state{this}/transient_attributes/{wanted.tag}/{pair}"
+
+
+def _pairs(wanted: AttributeRequest, backend: Backend, section: str, node: str = "") -> list[Element]:
+    try:
+        (found,) = backend.apply([Request("query", xpath=_path(wanted, section, node))])
+    except BackendError as error:
+        if error.rc != exit_codes.NO_SUCH:
+            raise
+        if not backend.live:
+            backend.read()  # a file that is missing has this code too
+        return []
+    return [element for element in descendants(parse_xml(found)) if element.tag == "nvpair"]
+
+
+def _meant(wanted: AttributeRequest, pairs: list[Element]) -> dict[str, Element]:
+    """Of each name the first: that which is asked for, or those which the pattern matches."""
+    if not wanted.pattern or wanted.section in _SET_TAGS:
+        return {wanted.name: pairs[0]} if pairs else {}
+    try:
+        pattern = re.compile(wanted.pattern)
+    except re.error as error:
+        raise UsageError(f"--pattern '{wanted.pattern}' is no regular expression: {error}") from None
+    found: dict[str, Element] = {}
+    for pair in (each for each in pairs if pattern.search(each.get("name", ""))):
+        found.setdefault(pair.get("name", ""), pair)
+    return found
+
+
+def _is_for_controller(wanted: AttributeRequest, backend: Backend) -> bool:
+    """Whether it is about one plain attribute in a running cluster, which knows its nodes and adds to values itself."""
+    return backend.live and not wanted.pattern and wanted.tag == "instance_attributes"
+
+
+def _node_name(wanted: AttributeRequest, backend: Backend) -> str:
+    if _is_for_controller(wanted, backend):
+        return wanted.node or backend.client().state().node
+    return node_element(read_copy(backend), wanted.node or own_name(backend)).get("uname", "")
+
+
+def _print(call: ToolCall, wanted: AttributeRequest, backend: Backend) -> None:
+    node = "" if wanted.section in _SET_TAGS else _node_name(wanted, backend)
+    sections = ("status", "nodes") if wanted.section == "any" else (wanted.section,)
+    for section in sections:
+        if found := _meant(wanted, _pairs(wanted, backend, section, node)):
+            for name, pair in found.items():
+                tell_value(call, section, name, pair.get("value", ""))
+            return
+    if wanted.default is None:
+        raise Failure(exit_codes.NO_SUCH, MISSING)
+    tell_value(call, sections[0], wanted.name, wanted.default)
+
+
+# --- changing them
+
+
+def _new_value(old: str | None, value: str) -> str:
+    """The value to write: `value++` and `value+=N` add to the old one, as the cluster does for node attributes."""
+    match = re.match(r"value(\+\+|\+=(-?\d+))$", value)
+    if match is None:
+        return value
+    number = int(old) if old and re.match(r"-?\d+$", old) else 0
+    return str(max(-1_000_000, min(1_000_000, number + (1 if match.group(1) == "++" else int(match.group(2))))))
+
+
+def _change_option(call: ToolCall, wanted: AttributeRequest, backend: Backend) -> None:
+    found = _pairs(wanted, backend, wanted.section)
+    if len(found) > 1:
+        call.say(f"Multiple attributes match name={wanted.name}\n")
+        for pair in found:
+            call.say(f"  Value: {pair.get('value')} \t(id={pair.get('id')})\n")
+        text = "Please choose from one of the matches below and supply the 'id' with --attr-id"
+        raise Failure(exit_codes.MULTIPLE, text)
+    value = None if wanted.delete else wanted.value
+    if found and _is_for_controller(wanted, backend) and value is not None and not value.startswith("value+"):
+        pair = new_element("nvpair", {"id": found[0].get("id", ""), "value": value})
+        backend.apply([Request("modify", section=wanted.section, xml=to_line(pair).encode())])
+        return
+    edit(backend, lambda copy: _write_option(copy, wanted))
+    if wanted.delete and not wanted.quiet:
+        # What the caller named by its id is not told again; the other tools' users read what was found by the name.
+        identifier = found[0].get("id") if found and not wanted.identifier else "(null)"
+        call.say(f"Deleted {wanted.section} option: id={identifier} name={wanted.name}\n")
+
+
+def _write_option(copy: WorkingCopy, wanted: AttributeRequest) -> None:
+    found = select_elements(copy.cib, _path(wanted, wanted.section))
+    if wanted.delete:
+        for pair in found:
+            copy.document.remove(pair)
+        return
+    assert wanted.value is not None
+    if found:
+        copy.document.set_attribute(found[0], "value", _new_value(found[0].get("value"), wanted.value))
+        return
+    section = section_for(copy.document, "", wanted.section)
+    set_id = wanted.set_id or DEFAULT_SET_IDS[_KEYWORDS[wanted.section]]
+    content = next((e for e in children(section) if e.get("id") == set_id), None)
+    if content is None:
+        content = copy.document.add(section, _SET_TAGS[wanted.section], {"id": set_id})
+    identifier = copy.free_id(wanted.identifier or f"{set_id}-{wanted.name}")
+    value = _new_value(None, wanted.value)
+    copy.document.add(content, "nvpair", {"id": identifier, "name": wanted.name, "value": value})
+
+
+def _change_of_node(call: ToolCall, wanted: AttributeRequest, backend: Backend) -> None:
+    lifetime: Lifetime = "reboot" if wanted.section == "status" else "forever"
+    if _is_for_controller(wanted, backend):
+        value = None if wanted.delete else wanted.value
+        change_attribute(backend, wanted.node, wanted.name, value, lifetime, wanted.set_id)
+        if wanted.delete and not wanted.quiet:
+            call.say(f"Deleted {wanted.section} attribute: name={wanted.name}\n")
+        return
+    node = _node_name(wanted, backend)
+    found = _meant(wanted, _pairs(wanted, backend, wanted.section, node))
+    meant: list[Element | None] = [*found.values()] if found or wanted.pattern or wanted.delete else [None]
+    for old in meant:
+        name = wanted.name if old is None else old.get("name", "")
+        value = None if wanted.delete else _new_value(None if old is None else old.get("value"), wanted.value or "")
+        if lifetime == "reboot" or (backend.live and wanted.tag == "instance_attributes"):
+            change_attribute(backend, node, name, value, lifetime, wanted.set_id)
+        else:
+            edit(backend, partial(_write_of_node, wanted, node, name, value))
+        if wanted.delete and old is not None and not wanted.quiet:
+            call.say(f"Deleted {wanted.section} attribute: id={old.get('id', '')} name={name}\n")
+
+
+def _write_of_node(wanted: AttributeRequest, node: str, name: str, value: str | None, copy: WorkingCopy) -> None:
+    if value is None:
+        delete_attribute(copy, node_element(copy, node), name, wanted.tag)
+    else:
+        set_attribute(copy, node_element(copy, node), name, value, wanted.tag, wanted.set_id)
+
+
+# --- fail counts, and what options there are
 
 
 def _failcount(call: ToolCall) -> int:
     given = call.given
     wanted = for_failcount(given)
-    return failcount(call, wanted, given.get("name") or given.get("operation"), given.get("interval"))
+    operation, interval = given.get("name") or given.get("operation"), given.get("interval")
+    backend = open_backend()
+    node = wanted.node or own_name(backend)
+    interval_ms = interval_ms_or(interval, 0) if interval else -1
+    if wanted.delete:
+        delete_failcount(backend, wanted.name, node, operation, interval_ms)
+        return exit_codes.OK
+    total = 0
+    for _, name, value in failcounts_of(backend.parsed(), wanted.name, node):
+        suffix = name.partition("#")[2]
+        if operation and suffix != f"{operation}_{max(interval_ms, 0)}":
+            continue
+        total = 1_000_000 if value == "INFINITY" else min(1_000_000, total + int(value or 0))
+    shown = "INFINITY" if total >= 1_000_000 else str(total)
+    tell_value(call, "status", f"fail-count-{wanted.name}", shown)
+    return exit_codes.OK
 
 
 def _list_options(call: ToolCall) -> int:

@@ -23,7 +23,7 @@ from ipc.output import follow_rotation
 
 MODULES = (
     "cib.patches.diff", "crmd.client", "manage.status.locating", "manage.status.text",
-    "manage.status.xml_output", "crmsh.tools.attribute_tool",
+    "manage.status.xml_output",
 )  # fmt: skip
 """What the tools load when they need it."""
 READY = 4
