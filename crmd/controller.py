@@ -16,7 +16,8 @@ from typing import assert_never
 
 from cib.document import Document
 from cib.replica import Replica
-from cib.replication.events import TIMER_PREFIX, RoleChanged
+from cib.replication.apart import DocumentRead, Examined, TriedOut
+from cib.replication.events import TIMER_PREFIX, Persisted, PersistFailed, RoleChanged
 from crmd import advice
 from crmd.dc import emptying
 from crmd.dc.coordinator import Coordinator
@@ -34,7 +35,6 @@ from crmd.events import (
     ExecutorGone,
     FromExecutor,
     FromHeartbeat,
-    FromStore,
     HeartbeatGone,
     Paused,
     Scheduled,
@@ -42,7 +42,6 @@ from crmd.events import (
     StateChanged,
     ToHeartbeat,
     WallClock,
-    WorkedApart,
 )
 from crmd.local_member import LocalMember, PartEffect, PeerChanged
 from crmd.local_replica import (
@@ -54,7 +53,6 @@ from crmd.local_replica import (
     NodesCommitted,
     OthersChanged,
     ReplicaInStep,
-    ToolWrite,
     WriteEnded,
 )
 from crmd.member.accepted_dc import OfferVerdict
@@ -94,7 +92,7 @@ from crmd.peer_messages import (
     decode,
     encode,
 )
-from crmd.serving.requests import WriteForTool
+from crmd.serving.requests import ToolWrite
 from crmd.states import FsaAction, FsaInput, State, StateMachine
 from crmd.timers import Timers, Whose, timer_of
 from heartbeat.file_changes import FilesTaken
@@ -270,10 +268,8 @@ class Controller:
                     dc.coordinator.schedule_failed(request, reason, now)
             case ClientAsked():
                 member.asked(event, now)
-            case FromStore(store_event):
-                member.local_replica.stored(store_event, now)
-            case WorkedApart(result):
-                member.local_replica.worked_apart(result, now)
+            case Persisted() | PersistFailed() | Examined() | TriedOut() | DocumentRead():
+                member.local_replica.done(event, now)
             case ErrandDone(sender, number, reply):
                 self._outbox.say(sender, ForwardAnswer(number, reply))
             case WallClock(offset_ms):
@@ -414,8 +410,8 @@ class Controller:
                     dc.fencing_over(effect, now)
                 elif asked.origin:  # a tool is told in any case: the loss of the node that it had fenced ends the term
                     self._outbox.say(asked.origin, ForwardAnswer(asked.number, told_of_fencing(done)))
-            case WriteForTool(number, requests, user, program, force):
-                member.local_replica.write(ToolWrite(number), requests, now, user=user, client=program, force=force)
+            case ToolWrite(_, requests, user, program, force):
+                member.local_replica.write(effect, requests, now, user=user, client=program, force=force)
             case (
                 WriteEnded() | OthersChanged() | ConfigurationHere() | ReplicaInStep() | CibAdopted() | NodesCommitted()
             ):

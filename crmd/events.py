@@ -1,7 +1,9 @@
 """What the controller is told (events) and what it asks its shell for (effects).
 
 The shell performs the effects of one `handle` in order. `CibPatched` and `CibReplaced` come before a `ToPolicyEngine`
-that builds on them, `ToStore` before the messages that say that something is kept.
+that builds on them, `Persist` before the messages that say that something is kept. What the replica asks of its store
+(`cib.store`) and wants to have done apart (`cib.replication.apart`) passes as it is: each in order, outside of the
+event loop, and the result comes back as an event.
 """
 
 from __future__ import annotations
@@ -80,18 +82,6 @@ class ClientAsked(msgspec.Struct, frozen=True, tag=True):
     """Who asks, as the history of fencing and the log name it (`crmd.asker`)."""
 
 
-class FromStore(msgspec.Struct, frozen=True, tag=True):
-    """The store finished (or failed at) what a ToStore asked for."""
-
-    event: StoreEvent
-
-
-class WorkedApart(msgspec.Struct, frozen=True, tag=True):
-    """What a WorkApart asked for is done."""
-
-    result: ApartResult
-
-
 class WallClock(msgspec.Struct, frozen=True, tag=True):
     """Wall clock minus monotonic clock. Sent before anything else, and again when it changed by 500 ms or more."""
 
@@ -121,8 +111,8 @@ Event = (
     | Scheduled
     | ScheduleFailed
     | ClientAsked
-    | FromStore
-    | WorkedApart
+    | StoreEvent
+    | ApartResult
     | ErrandDone
     | WallClock
     | Paused
@@ -143,18 +133,6 @@ class ToExecutor(msgspec.Struct, frozen=True, tag=True):
     """Send on the lrmd socket (drop it when there is none; ExecutorGone tells the controller)."""
 
     message: ControllerToExecutor
-
-
-class ToStore(msgspec.Struct, frozen=True, tag=True):
-    """Perform with cib.store, in order, outside the event loop; FromStore brings the result."""
-
-    effect: StoreEffect
-
-
-class WorkApart(msgspec.Struct, frozen=True, tag=True):
-    """Do this with `cib.replication.apart`, in order, outside the event loop; WorkedApart brings the result."""
-
-    work: ApartWork
 
 
 class CibPatched(msgspec.Struct, frozen=True, tag=True):
@@ -228,8 +206,8 @@ class DoErrand(msgspec.Struct, frozen=True, tag=True):
 Effect = (
     ToHeartbeat
     | ToExecutor
-    | ToStore
-    | WorkApart
+    | StoreEffect
+    | ApartWork
     | DoErrand
     | CibPatched
     | CibReplaced

@@ -71,7 +71,7 @@ from crmd.peer_messages import (
 )
 from crmd.recorded.cib_view import CibView
 from crmd.serving.private_requests import PRIVATE_TIMER, PrivateRequests
-from crmd.serving.requests import ToolRequests, WriteForTool
+from crmd.serving.requests import ToolRequests, ToolWrite
 from crmd.states import FsaInput, State
 from crmd.timers import Timer, Whose
 from heartbeat.messages import (
@@ -97,7 +97,7 @@ class PeerChanged(msgspec.Struct, frozen=True, tag=True):
     state: PeerState
 
 
-PartEffect = ElectionEffect | NodeEffect | CibEffect | FencingOver | LetGo | WriteForTool | Happened | PeerChanged
+PartEffect = ElectionEffect | NodeEffect | CibEffect | FencingOver | LetGo | ToolWrite | Happened | PeerChanged
 """What one part says to another."""
 
 ToMember = (

@@ -36,10 +36,11 @@ from cib.replication.history import HistoryPoint
 from cib.replication.sequencer import COMMIT_TIMER
 from cib.requests import Request
 from crmd.dc.outbox import Purpose
-from crmd.events import CibPatched, CibReplaced, ToStore, WorkApart
+from crmd.events import CibPatched, CibReplaced
 from crmd.outbox import Outbox, Say
 from crmd.peer_messages import OfReplica, Term
 from crmd.recorded.cib_view import CibView
+from crmd.serving.requests import ToolWrite
 from heartbeat.messages import Quorum
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
@@ -53,12 +54,6 @@ class DcWrite(msgspec.Struct, frozen=True, tag=True):
 
     term: Term
     purpose: Purpose
-
-
-class ToolWrite(msgspec.Struct, frozen=True, tag=True):
-    """A tool's, by the number that its request has here."""
-
-    number: int
 
 
 class NodeWrite(msgspec.Struct, frozen=True, tag=True):
@@ -180,12 +175,8 @@ class LocalReplica:
         """Another member's replica said something."""
         self._give(MessageFrom(sender, message), now)
 
-    def worked_apart(self, result: ApartResult, now: Milliseconds) -> None:
-        """What was to be examined or read is."""
-        self._give(result, now)
-
-    def stored(self, event: StoreEvent, now: Milliseconds) -> None:
-        """The store finished something."""
+    def done(self, event: StoreEvent | ApartResult, now: Milliseconds) -> None:
+        """The store has finished something, or what was to be examined or read apart is."""
         self._give(event, now)
 
     def fired(self, name: str, now: Milliseconds) -> None:
@@ -215,12 +206,10 @@ class LocalReplica:
                 case SendTo(members, message):
                     if members:
                         self._outbox.put(Say(members, OfReplica(message)))
-                case Examine() | TryOut() | ReadDocument() | PatchCopy():
-                    self._outbox.put(WorkApart(effect))
+                case Examine() | TryOut() | ReadDocument() | PatchCopy() | Persist() | Diverged():
+                    self._outbox.put(effect)
                 case AdoptionEnded(ok):
                     heard.append(CibAdopted(ok))
-                case Persist() | Diverged():
-                    self._outbox.put(ToStore(effect))
                 case WriteDone(identity, outcome):
                     writer = self._writes.pop(identity, None)
                     if writer is not None:

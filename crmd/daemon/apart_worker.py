@@ -6,7 +6,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 from cib.operations import Validator
 from cib.replication.apart import ApartResult, ApartWork, work_apart
-from crmd.events import WorkedApart
 
 
 class ApartWorker:
@@ -17,7 +16,7 @@ class ApartWorker:
     """
 
     def __init__(
-        self, validator: Validator, post: Callable[[WorkedApart], None], broken: Callable[[BaseException], None]
+        self, validator: Validator, post: Callable[[ApartResult], None], broken: Callable[[BaseException], None]
     ) -> None:
         """`broken` hears of errors that the work should not have (defects)."""
         self._validator = validator
@@ -41,4 +40,4 @@ class ApartWorker:
         if error is not None:
             self._broken(error)
         else:
-            self._post(WorkedApart(done.result()))
+            self._post(done.result())

@@ -26,6 +26,8 @@ from cib.configuration import cluster_options
 from cib.errors import CibError
 from cib.operations import read
 from cib.replica import Replica, ReplicaSettings
+from cib.replication.apart import Examine, PatchCopy, ReadDocument, TryOut
+from cib.replication.events import Diverged, Persist
 from cib.requests import Request
 from cib.schema import separate_validator, validate
 from cib.store import Store, reason_of
@@ -65,8 +67,6 @@ from crmd.events import (
     ToExecutor,
     ToHeartbeat,
     ToPolicyEngine,
-    ToStore,
-    WorkApart,
 )
 from crmd.incidents.files import DIRECTORY as INCIDENTS
 from crmd.incidents.files import IncidentFiles
@@ -279,10 +279,10 @@ class ControllerDaemon:
                 self._executor.send(replace(hello, client=PROCESS))
             case ToExecutor(message):
                 self._executor.send(message)
-            case ToStore(store_effect):
-                self._persistence.put(store_effect)
-            case WorkApart(work):
-                self._apart.put(work)
+            case Persist() | Diverged():
+                self._persistence.put(effect)
+            case Examine() | TryOut() | ReadDocument() | PatchCopy():
+                self._apart.put(effect)
             case DoErrand():
                 self._errands.begin(effect)
             case CibPatched(patch, version):

@@ -18,7 +18,6 @@ from cib.disk.moved_values import Pair, without_values
 from cib.replica import StoreEffect, StoreEvent
 from cib.store import KeptCib, Store
 from crmd.daemon.loop_thread import LoopThread
-from crmd.events import FromStore
 from crmd.messages import Divergence
 from ipc.modes import private
 from ipc.note import Note
@@ -46,7 +45,7 @@ class Persistence:
         self,
         store: Store,
         directory: Path,
-        post: Callable[[FromStore], None],
+        post: Callable[[StoreEvent], None],
         note: Callable[[Note], None],
         broken: Callable[[BaseException], None],
     ) -> None:
@@ -118,7 +117,7 @@ class Persistence:
 
     def _performed(self, event: StoreEvent | None) -> None:
         if event is not None:
-            self._post(FromStore(event))
+            self._post(event)
         if self._store.is_ahead and not self._is_closed:
             self._plan_catching_up()
         self._look_for_old_values()

@@ -22,7 +22,7 @@ from crmd.messages import ClientReply, Failed, PrivateValues, QueryPrivate, Upda
 from crmd.outbox import Outbox, TellDc
 from crmd.peer_messages import NO_TERM, Forward, ForwardAnswer, Term
 from crmd.recorded.cib_view import CibView
-from crmd.serving.requests import ToolRequests, WriteForTool
+from crmd.serving.requests import ToolRequests, ToolWrite
 from crmd.timers import Timer, Whose
 from ipc import exit_codes
 from ipc.units import Milliseconds
@@ -46,7 +46,7 @@ class PrivateRequests:
 
     def __init__(
         self,
-        outbox: Outbox[WriteForTool],
+        outbox: Outbox[ToolWrite],
         me: str,
         cib: CibView,
         membership: KnownMembership,
@@ -80,7 +80,7 @@ class PrivateRequests:
             # Each member brings its own.
             self._moving = self._clients.next_number()
             requests = self._cib.set_private(self._me, self._kept.of(self._me))
-            self._outbox.put(WriteForTool(self._moving, tuple(requests), "", "crmd", False))
+            self._outbox.put(ToolWrite(self._moving, tuple(requests), "", "crmd", False))
         for number in list(self._open):
             self._try(number, now)
             if number not in self._open:

@@ -61,8 +61,8 @@ OPEN_MAX = 10_000
 """Requests that may be open at the same time; one beyond is refused. Users have less (`crmd.serving.quotas`)."""
 
 
-class WriteForTool(msgspec.Struct, frozen=True, tag=True):
-    """Effect: write the CIB for request `number`."""
+class ToolWrite(msgspec.Struct, frozen=True, tag=True):
+    """Effect: write the CIB for a tool, whose request has this number here."""
 
     number: int
     requests: tuple[CibRequest, ...]
@@ -86,7 +86,7 @@ class ToolRequests:
 
     def __init__(
         self,
-        outbox: Outbox[WriteForTool],
+        outbox: Outbox[ToolWrite],
         me: str,
         incarnation: int,
         cib: CibView,
@@ -132,7 +132,7 @@ class ToolRequests:
         self._open[number] = _Open(event.client, request, user, event.asker, self._dc)
         match request:
             case ApplyCib():
-                self._outbox.put(WriteForTool(number, request.requests, user, event.program, request.force))
+                self._outbox.put(ToolWrite(number, request.requests, user, event.program, request.force))
             case UpdateAttribute():
                 self._update_attribute(number, request, user, event.program)
             case CleanupResource() | Fence() | ConfirmFenced() | CheckFencing(last=False) if not self._may(
@@ -244,7 +244,7 @@ class ToolRequests:
             node, request.name, request.value, permanent=permanent, set_name=request.set_name, private=request.private
         )
         if requests:
-            self._outbox.put(WriteForTool(number, tuple(requests), user, program, False))
+            self._outbox.put(ToolWrite(number, tuple(requests), user, program, False))
         else:
             self._close(number, Done(request.id, changed=False))
 

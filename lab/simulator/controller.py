@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from cib.configuration import node_id
-from cib.replication.apart import work_apart
+from cib.replica import StoreEffect
+from cib.replication.apart import ApartResult, ApartWork, Examine, PatchCopy, ReadDocument, TryOut, work_apart
 from cib.replication.events import Diverged, Persist, Persisted, PersistFailed
 from cib.typed.status_view import resource_history
 from crmd.controller import Controller
@@ -22,7 +23,6 @@ from crmd.events import (
     FencingRecorded,
     FromExecutor,
     FromHeartbeat,
-    FromStore,
     HeartbeatGone,
     KeepInput,
     Paused,
@@ -34,10 +34,7 @@ from crmd.events import (
     ToExecutor,
     ToHeartbeat,
     ToPolicyEngine,
-    ToStore,
     WallClock,
-    WorkApart,
-    WorkedApart,
 )
 from crmd.states import State
 from heartbeat.messages import StillHere, StopReady, StopRequested
@@ -186,7 +183,7 @@ class ControllerProcess(SimulatedProcess):
         was_dc = self.core.is_dc
         if isinstance(event, Scheduled):
             self._watch.decided(event.graph)
-        elif isinstance(event, WorkedApart):
+        elif isinstance(event, ApartResult):
             self.works_apart -= 1
         for effect in self.core.handle(_event(event), self.world.now):
             self._perform(effect)
@@ -217,9 +214,9 @@ class ControllerProcess(SimulatedProcess):
                         self.machine.cluster.invariants.beside.ordered(effect.message.operation, self.state.members)
                 if self._executor is not None:
                     self._executor.send(self, effect.message)
-            case ToStore():
+            case Persist() | Diverged():
                 self._store(effect)
-            case WorkApart():
+            case Examine() | TryOut() | ReadDocument() | PatchCopy():
                 self._work_apart(effect)
             case CibPatched():
                 self._policy.patched(effect.patch)
@@ -282,8 +279,7 @@ class ControllerProcess(SimulatedProcess):
 
     # -- store -----------------------------------------------------------------------------------------------------
 
-    def _store(self, effect: ToStore) -> None:
-        action = effect.effect
+    def _store(self, action: StoreEffect) -> None:
         if isinstance(action, Diverged):
             self.world.reached["divergences kept"] += 1
             self.world.trace(str(self), f"keeps a diverged CIB: {action.reason}")
@@ -296,18 +292,18 @@ class ControllerProcess(SimulatedProcess):
     def _stored(self, action: Persist) -> None:
         self.store_until = max(self.store_until, self.world.now)
         if self.machine.disk.full:
-            self.dispatch(FromStore(PersistFailed(action.token, "no space left on device")))
+            self.dispatch(PersistFailed(action.token, "no space left on device"))
             return
         self.machine.disk.cib = (action.document, action.point)
-        self.dispatch(FromStore(Persisted(action.token)))
+        self.dispatch(Persisted(action.token))
 
-    def _work_apart(self, effect: WorkApart) -> None:
-        result = work_apart(effect.work, None)
+    def _work_apart(self, work: ApartWork) -> None:
+        result = work_apart(work, None)
         self.works_apart += 1
         self.world.reached["works apart"] += 1
         delay = self.world.delay(*self.machine.cluster.tempo.apart)
         self._apart_until = max(self._apart_until, self.world.now + delay)
-        self.post(WorkedApart(result), self._apart_until - self.world.now)
+        self.post(result, self._apart_until - self.world.now)
 
     # -- policy engine ---------------------------------------------------------------------------------------------
 

@@ -11,7 +11,7 @@ from crmd.messages import Done, Fence, UpdateAttribute, WaitIdle
 from crmd.outbox import Outbox, TellDc, take
 from crmd.peer_messages import ForwardAnswer
 from crmd.recorded.cib_view import CibView
-from crmd.serving.requests import ToolRequests, WriteForTool
+from crmd.serving.requests import ToolRequests, ToolWrite
 from ipc.units import Milliseconds
 
 NOW = Milliseconds(0)
@@ -70,7 +70,7 @@ def test_the_dcs_answer_to_an_earlier_controller_is_given_to_no_tool_of_its_succ
     assert tools.answered(before, "n2 was fenced") == []
 
 
-@pytest.mark.parametrize(("all_know", "effects"), [(True, [TellDc, ToClient]), (False, [WriteForTool])])
+@pytest.mark.parametrize(("all_know", "effects"), [(True, [TellDc, ToClient]), (False, [ToolWrite])])
 def test_a_change_waits_at_the_dc_only_where_every_dc_could_do_that(all_know: bool, effects: list[type]) -> None:
     tools = Tools(incarnation=1000, all_know=all_know)
     request = UpdateAttribute(1, "", "pingd", "100", "reboot", dampen_ms=5000)

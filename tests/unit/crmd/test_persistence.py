@@ -14,7 +14,6 @@ from cib.store import Store
 from cib.tree.xml import parse_cib
 from crmd.daemon import persistence
 from crmd.daemon.persistence import BEHIND_S_MAX, Persistence
-from crmd.events import FromStore
 from ipc.note import Note
 from tests.unit.cib.test_store import Writer, nothing_wrong
 
@@ -24,7 +23,7 @@ class Bench:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
-        self.answers: asyncio.Queue[FromStore] = asyncio.Queue()
+        self.answers: asyncio.Queue = asyncio.Queue()
         self.notes: list[Note] = []
         self.defects: list[BaseException] = []
         self.store = Store.open(directory, nothing_wrong)
@@ -36,7 +35,7 @@ class Bench:
     async def change(self, name: str) -> None:
         effect = self.writer.change(name)
         self.thread.put(effect)
-        assert await self.answers.get() == FromStore(Persisted(effect.token))
+        assert await self.answers.get() == Persisted(effect.token)
 
     def has(self, name: str) -> bool:
         return f'description="{name}"' in (self.directory / "cib.xml").read_text()

@@ -10,13 +10,12 @@ from pathlib import Path
 import pytest
 
 from cib.document import Document
-from cib.replication.apart import DocumentRead, Examine, Examined, ReadDocument
+from cib.replication.apart import ApartResult, DocumentRead, Examine, Examined, ReadDocument
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.reports import Report
 from crmd.daemon.apart_worker import ApartWorker
 from crmd.daemon.link import Link
 from crmd.daemon.pe_inputs import InputFiles, as_input
-from crmd.events import WorkedApart
 from crmd.log import NoteLog
 from ipc.note import Note
 
@@ -124,11 +123,11 @@ def test_what_is_done_apart_leaves_the_event_loop_free_and_ends_in_its_order() -
         assert may_end.wait(60)
         return ()
 
-    async def work() -> list[WorkedApart]:
-        done: list[WorkedApart] = []
+    async def work() -> list[ApartResult]:
+        done: list[ApartResult] = []
         ended = asyncio.Event()
 
-        def post(event: WorkedApart) -> None:
+        def post(event: ApartResult) -> None:
             done.append(event)
             if len(done) == 2:
                 ended.set()
@@ -143,7 +142,7 @@ def test_what_is_done_apart_leaves_the_event_loop_free_and_ends_in_its_order() -
         worker.close()
         return done
 
-    first, second = (event.result for event in asyncio.run(work()))
+    first, second = asyncio.run(work())
     assert isinstance(first, Examined)
     assert first.token == 1
     assert isinstance(second, DocumentRead)
