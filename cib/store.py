@@ -1,4 +1,4 @@
-"""The CIB on disk: the only place that reads and writes its files.
+"""The CIB on disk: the only place that writes its files while a node runs.
 
 Files in the directory: `cib.xml` (without status; the same as Pacemaker's, may be edited while the cluster is
 stopped), `cib.history` (the record beside it), `cib-N.raw` (archives, the newest with the content of cib.xml),

@@ -15,7 +15,7 @@ from crmd.recorded.fencing_link import devices_of
 from manage.status.model import ClusterStatus, FencingView, NodeView, ResourceView
 from stonith.device import Device, TopologyLevel, is_same_node
 from stonith.hosts import in_static_list, static_names
-from stonith.messages import CLUSTER, MANUAL
+from stonith.messages import CLUSTER, MANUAL, FencingState
 from stonith.topology import UnreadableLevel, levels_for
 
 HISTORY_MAX = 50
@@ -27,8 +27,7 @@ class Attempt(Struct, frozen=True):
     target: str
     at: int
     """When it was over, or asked for where it goes on; 0: not known."""
-    state: str
-    """pending, success or failed."""
+    state: FencingState
     text: str
     """What was done, or tried, and by what."""
     reason: str
@@ -150,7 +149,7 @@ def _attempt(record: FencingView) -> Attempt:
         text = f"{record.target} {record.state.verb} {what}{by}"
     wanted = record.why or (f"wanted by {record.client} on {record.origin}" if record.client != CLUSTER else "")
     at = record.when or record.asked
-    return Attempt(record.target, at, record.state.value, text, "" if record.state.succeeded else record.reason, wanted)
+    return Attempt(record.target, at, record.state, text, "" if record.state.succeeded else record.reason, wanted)
 
 
 def _reach(node: NodeView, devices: list[Device], levels: tuple[TopologyLevel, ...]) -> Reach:
