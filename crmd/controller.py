@@ -106,7 +106,6 @@ from heartbeat.messages import (
     QuorumChanged,
     SelfResets,
     SettingsChanged,
-    StopReady,
     StopRequested,
     Transmit,
     ViewInstalled,
@@ -545,7 +544,7 @@ class Controller:
                 election.leave()
                 self._outbox.cancel(LEAVE_TIMER)
                 number = membership.view.number if membership.view is not None else 0
-                self._outbox.put(ToHeartbeat(StopReady(member.leaving.left_running, number)))
+                self._outbox.put(ToHeartbeat(member.leaving.last_word(number)))
             case FsaAction.INTEGRATE:
                 pass
             case _:

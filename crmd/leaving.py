@@ -21,7 +21,7 @@ from crmd.outbox import Outbox
 from crmd.peer_messages import LEFT_RUNNING, OrderDone
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.left_running import LeftResource
-from heartbeat.messages import Reset, StopWaits
+from heartbeat.messages import Reset, StopReady, StopWaits
 from ipc.units import Milliseconds
 
 
@@ -187,6 +187,10 @@ class Leaving:
             self._outbox.note("notice", "leave.running", text, resources=len(leave))
         self._answer(by, OrderDone(by.key, "done"))
         self.due = True
+
+    def last_word(self, view: int) -> StopReady:
+        """What the messaging layer has to know of what may run here when this node has gone."""
+        return StopReady(self.left_running, view, self._node.active.awaited())
 
     def _answer(self, by: LetGo, answer: OrderDone) -> None:
         if by.key:

@@ -227,6 +227,8 @@ class StopReady(msgspec.Struct, frozen=True, tag=True):
     """Resources that are not managed and go on; the other nodes have it on disk that they run here."""
     view: int = 0
     """The number of the view whose members have it."""
+    awaited: tuple[str, ...] = ()
+    """Guests that may still migrate here, which a hypervisor does without any cluster software."""
 
 
 class StopWaits(msgspec.Struct, frozen=True, tag=True):

@@ -156,9 +156,11 @@ class HeartbeatNode:
         self._goodbyes_left = 0
         self._informed: tuple[Member, ...] = ()
         """The members that know what this node leaves running."""
+        self.awaited: tuple[str, ...] = ()
+        """The guests that may come when this node has left."""
         self.keeps_watchdog = False
-        """Whether the watchdog has to reset this machine although it stops in good order: services are left running,
-        and others, who can't know it, would start them after the reset."""
+        """Whether the watchdog has to reset this machine although it stops in good order: services are left running
+        or may come, and others, who can't know it, would start them after the reset."""
         self._departed = Departed()
         self._emptying = Emptying()
         self._emptying_told: tuple[str, ...] = ()
@@ -375,9 +377,12 @@ class HeartbeatNode:
     def _leave(self, reason: str, now: Milliseconds) -> list[Effect]:
         if self._life is not Life.LIVING:
             return self._end(0, reason)
-        know = {self._name, *(member.name for member in self._informed)}
+        # Of an awaited guest every member knows, by this node's history.
+        informed = self._informed if self.left_running or self.view is None else self.view.members
+        know = {self._name, *(member.name for member in informed)}
         down = self._departed.outside(self.view)
-        self.keeps_watchdog = bool(self.left_running) and not self._promise.may_end(know, self._standing.nodes, down)
+        may_run = bool(self.left_running or self.awaited)
+        self.keeps_watchdog = may_run and not self._promise.may_end(know, self._standing.nodes, down)
         members = self.view.members if self.left_running and self.view is not None else ()
         if strangers := [member.name for member in members if member not in self._informed]:
             # A goodbye would tell them that nothing runs here. They came while the controller gave its last word.
@@ -623,6 +628,8 @@ class HeartbeatNode:
     def _controller_said(
         self, message: Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset, now: Milliseconds
     ) -> list[Effect]:
+        if isinstance(message, StopReady):
+            self.awaited = message.awaited
         match message:
             case Transmit(to, view, payload):
                 return self._converse(SendPayload(to, view, payload), now)

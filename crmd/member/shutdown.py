@@ -19,6 +19,7 @@ from crmd.timers import Timer, Whose
 from heartbeat.messages import Reset
 from lrmd.actions import announces_migration
 from lrmd.messages import AgentName, Finished, OcfExit, Operation, OrderStamp, ResourceTable
+from pengine.graph import MAY_ARRIVE_FROM
 
 LEAVE_TIMER = Timer(Whose.LEAVING, "wish")
 LOCAL_STOP_TIMER = Timer(Whose.LEAVING, "view")
@@ -49,6 +50,7 @@ class ActiveResources:
         self._operations: dict[str, Operation] = {}
         self._promoted: set[str] = set()
         self._stop_failed: dict[str, None] = {}
+        self._awaited: dict[str, None] = {}
 
     def table(self, table: ResourceTable) -> None:
         """lrmd says what it has."""
@@ -56,6 +58,7 @@ class ActiveResources:
         for state in table.resources:
             for result in sorted(state.history, key=lambda done: done.call_id):
                 self._note_role(result)
+                self._note_arrival(result)
         newest: dict[str, Operation] = {}
         for state in table.resources:
             runs = [result.operation for result in sorted(state.history, key=lambda done: done.call_id)]
@@ -74,6 +77,7 @@ class ActiveResources:
     def finished(self, result: Finished) -> None:
         """An operation ended."""
         self._note_role(result)
+        self._note_arrival(result)
         operation = result.operation
         name = operation.resource
         if operation.action in ("start", "stop"):
@@ -88,6 +92,17 @@ class ActiveResources:
             operation.action == "monitor" and result.answered(OcfExit.OK, OcfExit.RUNNING_PROMOTED)
         ):
             self._operations.setdefault(name, operation)
+
+    def _note_arrival(self, result: Finished) -> None:
+        operation = result.operation
+        if announces_migration(operation) or MAY_ARRIVE_FROM in operation.meta:
+            self._awaited[operation.resource] = None
+        elif not (operation.interval_ms or result.was_cancelled or operation.transition_key == LOCAL_STOP_KEY):
+            self._awaited.pop(operation.resource, None)
+
+    def awaited(self) -> tuple[str, ...]:
+        """The guests that may migrate here at any moment, by the last that a DC has ordered of them."""
+        return tuple(self._awaited)
 
     def _note_role(self, result: Finished) -> None:
         name, code = result.operation.resource, result.exit_code
@@ -106,6 +121,7 @@ class ActiveResources:
     def forgotten(self, name: str) -> None:
         """A person had it forgotten for good, whatever it does."""
         self._operations.pop(name, None)
+        self._awaited.pop(name, None)
 
     def names(self) -> tuple[str, ...]:
         """The resources that may be active, oldest first."""

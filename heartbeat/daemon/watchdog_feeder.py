@@ -83,8 +83,9 @@ class WatchdogFeeder:
         if self._watchdog is None:
             return
         if self._node.keeps_watchdog:
-            left = ", ".join(self._node.left_running)
-            text = f"The watchdog resets this machine: the others count on that, and can't know that {left} runs on"
+            left, awaited = ", ".join(self._node.left_running), ", ".join(self._node.awaited)
+            what = f"{left} runs on" if left else f"{awaited} may still migrate here"
+            text = f"The watchdog resets this machine: the others count on that, and can't know that {what}"
             self._note(Note("critical", "watchdog.kept", text))
         else:
             self._watchdog.disarm()

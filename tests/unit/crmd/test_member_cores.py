@@ -3,7 +3,7 @@
 from crmd.events import ToExecutor, ToHeartbeat
 from crmd.member.open_orders import Ending, OpenOrders
 from crmd.member.recorder import RESEND_TIMER, Recorder
-from crmd.member.shutdown import ActiveResources, EverythingStopped, LocalStop, local_stamp
+from crmd.member.shutdown import LOCAL_STOP_KEY, ActiveResources, EverythingStopped, LocalStop, local_stamp
 from crmd.outbox import Outbox, TellDc, take
 from crmd.peer_messages import CancelOrder, ForgetOrder, Order, OrderDone, ResultKey, Results, result_key
 from heartbeat.messages import Reset
@@ -262,6 +262,20 @@ class TestStopping:
         active.finished(finished(5, operation("a", "monitor"), code=7))
 
         assert active.names() == ()
+
+    def test_a_guest_is_awaited_until_a_dc_has_ordered_what_answers_for_it(self) -> None:
+        def done(action, key="1:3:0:u", **meta):
+            named = {f"CRM_meta_{name}": value for name, value in meta.items()}
+            made = Operation("vm", AGENT, action, 0, 1000, {}, named, transition_key=key)
+            active.finished(finished(1, made, code=7 * (action == "monitor")))
+            return active.awaited()
+
+        active = ActiveResources()
+        assert done("monitor", migrate_source="n2", migrate_target="n1", on_node="n1") == ("vm",)
+        assert done("stop", LOCAL_STOP_KEY) == ("vm",)
+        assert done("migrate_from") == ()
+        assert done("stop", may_arrive_from="n2") == ("vm",)
+        assert done("stop") == ()
 
     def test_a_promoted_instance_stays_one_when_its_monitor_is_cancelled(self) -> None:
         active = ActiveResources()

@@ -473,6 +473,21 @@ def test_the_last_node_that_leaves_something_running_is_not_reset(monkeypatch: p
     assert (view.names, bench.node.keeps_watchdog) == (("a",), False)
 
 
+@pytest.mark.parametrize(("awaited", "cut_off", "kept"), [("vm", True, True), ("vm", False, False), ("", True, False)])
+def test_who_leaves_cut_off_while_a_guest_may_come_is_reset(monkeypatch, awaited, cut_off, kept) -> None:
+    monkeypatch.setattr(Promise, "settle", lambda promise, *_: setattr(promise, "given", True))
+    bench = Bench()
+    if cut_off:
+        bench.live()
+    else:
+        bench.in_view()
+    bench.give(StopNodeAsked("an operator"))
+    bench.give(ControllerSaid(StopReady(awaited=tuple(awaited.split()))))
+    bench.give(ExecutorReported(ExecutorState(empty=True, settled=True)))
+    bench.give(ProcessExited("lrmd", 10, "exit code 0"))
+    assert bench.node.keeps_watchdog == kept
+
+
 def test_a_reset_reboots_at_once() -> None:
     bench = Bench()
     bench.in_view()
