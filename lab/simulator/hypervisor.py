@@ -26,7 +26,8 @@ class Transfer:
         self._target = source.cluster.machines[operation.meta["CRM_meta_migrate_target"]]
         self._boot = self._target.boots
         self._watch = source.cluster.invariants.resources
-        self._watch.departs(source.name, self._guest)
+        if not source.cut_off:  # a fabric has taken its disks: it has no guest any more, and can send none
+            self._watch.departs(source.name, self._guest)
 
     def end(self, failure: str = "") -> int:
         """The agent ends, as it should or with one of the failures; returns its exit code."""
