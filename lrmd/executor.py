@@ -340,6 +340,11 @@ class Executor:
             return
         recurring.last_exit_code, recurring.last_status = outcome.exit_code, outcome.status
         job.request = recurring.request
+        if recurring.last_change and outcome.started_at <= recurring.last_change:
+            # Its results share a call, so only this time orders them in a history: a failure in the same second as the
+            # success before it, or after the clock was set back, would count as over.
+            outcome = outcome._replace(started_at=recurring.last_change + 1)
+        recurring.last_change = outcome.started_at
         self._conclude(resource, job, outcome)
 
     def _answer_cancel(self, recurring: Recurring) -> None:

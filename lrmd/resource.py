@@ -45,6 +45,8 @@ class Recurring:
     anchor: Milliseconds
     last_exit_code: int = OcfExit.UNKNOWN
     last_status: OperationStatus = OperationStatus.PENDING
+    last_change: int = 0
+    """The time that its last result was told with."""
     cancelled: bool = False
     cancel: Cancel | None = None
     """The order that ended it, if one did; answered when no execution is in flight."""

@@ -175,6 +175,16 @@ def test_a_recurring_operation_reports_its_first_result_and_every_change() -> No
     assert {(each.request, each.call_id, each.started_at) for each in node.finished()} == {(request, 1, 0)}
 
 
+@pytest.mark.parametrize("later_s", [0, -300])
+def test_a_failure_is_newer_than_the_success_before_it_whatever_the_clock_says(later_s) -> None:
+    node = Node.ready()
+    node.order(operation("vip", "monitor", 1000))
+    node.end("vip", started_at=5000)
+    node.advance(node.now + 1000)
+    node.end("vip", 7, started_at=5000 + later_s)
+    assert [(each.exit_code, each.changed_at) for each in node.finished()] == [(0, 5000), (7, 5001)]
+
+
 def test_a_recurring_operation_with_the_same_action_and_interval_replaces_the_old_one() -> None:
     node = Node.ready()
     node.order(operation("vip", "monitor", 10_000, timeout_ms=1_000))
