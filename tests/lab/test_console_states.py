@@ -139,7 +139,7 @@ def test_states_of_services(scene: Scene) -> None:
     shows("well", "All is well", "four stopped")
     crm("resource start four", "node standby node1")
     shows("risk", "Nothing is wrong now", "node1 is in standby")
-    crm("node online node1", "resource move four node2")
+    crm("node online node1", "resource move four node2 --keep")
     shows("risk", "Nothing is wrong now", "left over from a move", "four runs on node2")
     crm("resource clear four")
 
