@@ -141,11 +141,9 @@ class OperationReader:
                 expired = False  # a failure with on-fail="block" never expires
             elif counted.count > 0:
                 left = failcount(cluster, resource, node, effective=True, entry=entry)
+                expired = expired and left.count == 0
                 if expired:
-                    if left.count == 0:
-                        reason = "it expired"
-                    else:
-                        expired = False
+                    reason = "it expired"
                 elif left.last > 0:
                     cluster.context.note_recheck(left.last + timeout_s + 1)
             elif expired and is_last_failure and resource.settings.reconnect_interval_ms:

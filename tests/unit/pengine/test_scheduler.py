@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import timedelta, timezone
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from lxml import etree
@@ -93,16 +94,17 @@ def test_one_state_serves_many_runs_with_the_same_result() -> None:
     assert graph_to_xml(schedule(state, now).graph) == first
 
 
-def test_time_that_changes_a_decision_is_told() -> None:
-    text = """
+@pytest.mark.parametrize("failed_at", [999_980, 999_900])  # the second: it counts for this one second more
+def test_time_that_changes_a_decision_is_told(failed_at: int) -> None:
+    text = f"""
 option stonith-enabled=false
 node n1
 primitive vip ocf:heartbeat:IPaddr2 op monitor interval=10s meta failure-timeout=100s
 history n1 vip start 0
-history n1 vip monitor=10000 7 at=999980
-attribute n1 fail-count-vip#monitor_10000=1 last-failure-vip#monitor_10000=999980
+history n1 vip monitor=10000 7 at={failed_at}
+attribute n1 fail-count-vip#monitor_10000=1 last-failure-vip#monitor_10000={failed_at}
 """
-    assert outcome_of(text).graph.recheck_at == 999_980 + 100 + 1
+    assert outcome_of(text).graph.recheck_at == failed_at + 100 + 1
 
 
 def test_dates_without_an_offset_are_in_the_zone_of_the_state() -> None:
