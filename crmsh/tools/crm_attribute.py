@@ -229,7 +229,7 @@ def _change_of_node(call: ToolCall, wanted: AttributeRequest, backend: Backend) 
 
 def _write_of_node(wanted: AttributeRequest, node: str, name: str, value: str | None, copy: WorkingCopy) -> None:
     if value is None:
-        delete_attribute(copy, node_element(copy, node), name, wanted.tag)
+        delete_attribute(copy, node_element(copy, node), name, wanted.tag, wanted.set_id)
     else:
         set_attribute(copy, node_element(copy, node), name, value, wanted.tag, wanted.set_id)
 

@@ -82,11 +82,11 @@ def set_attribute(
 
 
 def delete_attribute(
-    copy: WorkingCopy, node: Element, name: str, tag: str = "instance_attributes"
+    copy: WorkingCopy, node: Element, name: str, tag: str = "instance_attributes", set_name: str = ""
 ) -> AttributePlace | None:
-    """Remove an attribute from the node's configuration; None when it is not there."""
+    """Remove an attribute from the node's configuration, or from that set of it; None when it is not there."""
     for content in children(node):
-        if content.tag == tag:
+        if content.tag == tag and set_name in ("", content.get("id")):
             for pair in children(content):
                 if pair.get("name") == name:
                     copy.document.remove(pair)
@@ -111,7 +111,7 @@ def change_attribute(
     def change(copy: WorkingCopy) -> None:
         element = node_element(copy, node)
         if value is None:
-            delete_attribute(copy, element, name)
+            delete_attribute(copy, element, name, set_name=set_name)
         else:
             set_attribute(copy, element, name, value, set_name=set_name)
 

@@ -173,6 +173,16 @@ def test_crm_verify_is_silent_about_a_sound_configuration(cib: Path, capsys: Cap
     assert capsys.readouterr().out == ""
 
 
+def test_crm_attribute_deletes_from_the_set_that_is_named(cib: Path, capsys: Captured) -> None:
+    rack = ["-N", "alpha", "-n", "rack"]
+    for name in ("first", "second"):
+        assert crm_attribute.main([*rack, "-v", name, "--set-name", name]) == 0
+    assert crm_attribute.main([*rack, "-D", "-q", "--set-name", "second"]) == 0
+    capsys.readouterr()
+    assert crm_attribute.main([*rack, "-G", "-q"]) == 0
+    assert capsys.readouterr().out == "first\n"
+
+
 def test_crm_attribute_reads_writes_and_deletes_options_and_node_attributes(cib: Path, capsys: Captured) -> None:
     assert crm_attribute.main(["-n", "cluster-delay", "-v", "60s"]) == 0
     assert crm_attribute.main(["-n", "cluster-delay", "-G"]) == 0
