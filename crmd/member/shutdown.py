@@ -95,6 +95,8 @@ class ActiveResources:
 
     def _note_arrival(self, result: Finished) -> None:
         operation = result.operation
+        if operation.action == "notify":
+            return  # it says nothing of this node's instance
         if announces_migration(operation) or MAY_ARRIVE_FROM in operation.meta:
             self._awaited[operation.resource] = None
         elif not (operation.interval_ms or result.was_cancelled or operation.transition_key == LOCAL_STOP_KEY):

@@ -273,6 +273,7 @@ class TestStopping:
         active = ActiveResources()
         assert done("monitor", migrate_source="n2", migrate_target="n1", on_node="n1") == ("vm",)
         assert done("stop", LOCAL_STOP_KEY) == ("vm",)
+        assert done("notify") == ("vm",)
         assert done("migrate_from") == ()
         assert done("stop", may_arrive_from="n2") == ("vm",)
         assert done("stop") == ()
