@@ -15,7 +15,7 @@ from cib.values.attribute_names import fail_count_name, last_failure_name
 from crmd.dc.outbox import DcOutbox, ResultsRecorded
 from crmd.dc.result_verdict import Judgement
 from crmd.peer_messages import Recorded, Results, result_key
-from crmd.recorded import shutdown_locks
+from crmd.recorded import live_migrations, shutdown_locks
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.result_places import call_place, newest_calls, single_results, unknown_resources, with_a_place
 from crmd.timers import Timer, Whose
@@ -121,6 +121,8 @@ class ResultIntake:
             if result in placed:
                 requests += self._cib.record_result(node, result)
                 requests += shutdown_locks.after_result(self._cib, node, result)
+            else:
+                requests += live_migrations.left_out(self._cib, result)
             if judgement.count:
                 operation = result.operation
                 task = recorded_task(operation.action, int(result.status))

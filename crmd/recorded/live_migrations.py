@@ -92,15 +92,30 @@ def lost_with(cib: Histories, source: str, resource: str = "") -> list[Request]:
     A departure that nobody announced is all that says that its target's history is out of date. That goes too, so that
     the resource is probed there. An announcement or an early stop says so itself, and stays: a probe may come too soon.
     """
-    requests: list[Request] = []
-    for entry in cib.history(source, resource):
-        if entry.operation != _DEPARTURE or entry.migrate_target not in cib.node_names():
-            continue
-        single = [each for each in cib.history(entry.migrate_target, entry.resource) if not each.interval_ms]
-        last = max(single, key=lambda each: each.call_id, default=None)
-        if last is not None and _says_stopped(last) and not may_arrive(single):
-            requests.append(status.delete_history(cib.id_of(entry.migrate_target), entry.resource))
-    return requests
+    departures = [entry for entry in cib.history(source, resource) if entry.operation == _DEPARTURE]
+    return [request for entry in departures for request in _doubt(cib, entry.migrate_target, entry.resource)]
+
+
+def left_out(cib: Histories, result: Finished) -> list[Request]:
+    """What has to go for a result that gets no place in the history.
+
+    A source that stood still, and was not fenced, may end its departure long after the target's last stop.
+    """
+    operation = result.operation
+    if operation.action != _DEPARTURE:
+        return []
+    return _doubt(cib, operation.meta.get(f"{META}migrate_target", ""), operation.resource)
+
+
+def _doubt(cib: Histories, target: str, resource: str) -> list[Request]:
+    """Have a resource probed on a target whose history says that it is stopped, and no more."""
+    if target not in cib.node_names():
+        return []
+    single = [each for each in cib.history(target, resource) if not each.interval_ms]
+    last = max(single, key=lambda each: each.call_id, default=None)
+    if last is None or not _says_stopped(last) or may_arrive(single):
+        return []
+    return [status.delete_history(cib.id_of(target), resource)]
 
 
 def may_arrive(history: Sequence[HistoryEntryView]) -> bool:

@@ -50,7 +50,7 @@ class ResourceWatch(Watch):
         self._stopped_in: dict[tuple[str, str], tuple[int, str]] = {}
         """(Node, resource) -> the transition of the last stop that was ordered there."""
         self._overtook: dict[tuple[str, str], tuple[int, str]] = {}
-        """(Node, guest) -> the same, where the guest has arrived since."""
+        """(Node, guest) -> the same, where the guest has arrived since, and nobody has looked."""
         self._monitored_at: dict[tuple[str, str, str], int] = {}
         self._hurried: Counter[tuple[str, str, str]] = Counter()
 
@@ -62,6 +62,8 @@ class ResourceWatch(Watch):
             del self._left[operation.resource]  # it is looked at: from here on the other promises hold
         self._last_action[node, operation.resource] = operation.action
         self._unnoticed.discard((node, operation.resource))
+        if operation.action == "monitor":
+            self._overtook.pop((node, operation.resource), None)
         key = operation.transition_key
         if operation.action == "monitor":
             # One order looks for what was started and for what is configured now, where these differ.
@@ -136,9 +138,11 @@ class ResourceWatch(Watch):
         """A start begins where the resource runs already: a result did not arrive, and nobody looked.
 
         Only fencing ends a migration whose source is lost: without it the guest may come between any look and a start.
+        A DC that hears of that has it looked for; the next DC knows nothing of it.
         """
         one = (node, operation.resource)
-        raced = not self.scenario.fencing and self._overtook.get(one) == _transition(operation)
+        stop, start = self._overtook.get(one), _transition(operation)
+        raced = not self.scenario.fencing and stop is not None and (stop == start or stop[1] != start[1])
         if one not in self._lied and not raced:
             self.fail(
                 6, f"{operation.resource} is started on {node}, where it runs already ({operation.transition_key})"

@@ -1,16 +1,22 @@
 """A guest that has been there and back migrates again, and something happens meanwhile. Clocks differ by minutes."""
 
 from collections.abc import Callable
+from unittest.mock import Mock
 
 import pytest
 
+from cib import status
 from cib.configuration import node_id
 from cib.requests import Request
 from cib.settings import set_property
 from cib.typed.status_view import resource_history
+from crmd.dc.result_verdict import Judgement
+from crmd.dc.results import ResultIntake
 from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
+from crmd.recorded.cib_view import CibView
 from lab.simulator.agents import AgentFault
 from lab.simulator.hypervisor import ARRIVES, ON_BOTH, STAYS
+from lrmd.messages import AgentName, Finished, Operation, OperationStatus, ResourceState, ResourceTable
 from manage.actions.waiting import plans_of
 from manage.status.reader import read_status
 from pengine import worker
@@ -179,6 +185,22 @@ def test_a_source_that_is_cut_off_and_goes_on_sending_is_fenced_before_the_targe
     cluster.run_until(lambda: not cluster.machines[SOURCE].powered)
     assert cluster.where("vm") == [TARGET]
     assert hosts.end() == [THIRD]
+
+
+@pytest.mark.parametrize("action", ["migrate_to", "stop"])
+def test_a_late_departure_that_gets_no_place_in_the_history_has_the_target_probed(action: str) -> None:
+    hosts = Hosts()
+    cib_view, outbox = CibView(hosts.cluster.controller(THIRD)), Mock()
+    names = {"CRM_meta_migrate_target": TARGET}
+    operation = Operation("vm", AgentName("ocf", "heartbeat", "Dummy"), action, 0, 1, {}, names)
+    late = Finished(1, 999, operation, None, 0, OperationStatus.DONE, "", "", 0, 0, 0, 0)
+    table = ResourceTable((ResourceState("vm", operation.agent, (), (), (), True),), (), None)
+    intake = ResultIntake(outbox, cib_view, Mock(judge=lambda _result: Judgement(None, "unexpected", "")))
+
+    intake.missed(SOURCE, (late,), table)
+
+    forgotten = [status.delete_history(cib_view.id_of(TARGET), "vm")]
+    assert outbox.write.call_args.args[1] == (forgotten if action == "migrate_to" else [])
 
 
 def test_an_early_stop_does_not_go_with_the_history_of_a_source_that_is_still_sending() -> None:
