@@ -1,20 +1,22 @@
 """The directory that stands first in the agents' PATH: our commands, and nothing else of the virtual environment."""
 
+import csv
 import os.path
-from importlib.metadata import PackageNotFoundError, distribution
+import sys
 from pathlib import Path
 
-DISTRIBUTION = "pacekeeper"
+RECORD = "pacekeeper-*.dist-info/RECORD"
+"""The installer's list of files. `importlib.metadata` would take a quarter of the executor's start to read it."""
 
 
 def installed_commands() -> list[Path]:
     """Our commands, sorted by name; none in a checkout that is not installed."""
-    try:
-        files = distribution(DISTRIBUTION).files or ()
-    except PackageNotFoundError:
+    record = next((found for place in sys.path for found in Path(place).glob(RECORD)), None)
+    if record is None:
         return []
-    commands = (Path(os.path.normpath(file.locate())) for file in files if file.parent.name == "bin")
-    return sorted(command for command in commands if command.is_file())
+    lines = (line for line in record.read_text(encoding="utf-8").splitlines() if "bin/" in line)
+    files = (Path(os.path.normpath(record.parent.parent / row[0])) for row in csv.reader(lines))
+    return sorted(file for file in files if file.parent.name == "bin" and file.is_file())
 
 
 def provide_commands(directory: Path, commands: list[Path]) -> Path:
