@@ -21,7 +21,7 @@ Deaf = tuple[str, str]
 """A node, and one that it does not hear."""
 
 
-class Member(msgspec.Struct, frozen=True, order=True):
+class Member(msgspec.Struct, frozen=True, order=True, gc=False, cache_hash=True):
     """One life of a node's messaging layer: a restart, or a pause longer than deadtime, makes a new generation."""
 
     name: str

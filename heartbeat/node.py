@@ -87,7 +87,7 @@ from heartbeat.supervision.events import (
 )
 from heartbeat.supervision.supervisor import Supervisor
 from heartbeat.tiebreak.evidence import Tiebreakers
-from heartbeat.timing import Timing
+from heartbeat.timing import FEW_PEERS, Timing
 from heartbeat.views.announcer import EARLY_TIMER, Announcer, HeartbeatExtras, Words
 from heartbeat.views.departed import Departed
 from heartbeat.views.detector import TIMER_PREFIX as DETECTOR_TIMERS
@@ -415,6 +415,8 @@ class HeartbeatNode:
         due = self._announcer.is_due(self._words(), now)
         if isinstance(due, SetTimer):
             return [due]
+        if due and len(self._detector.heard) > FEW_PEERS:
+            return self._timer(HEARTBEAT_TIMER, now)  # it stands for the next one, which would be work for them all
         return [self._heartbeat(now)] if due else []
 
     def _heartbeat(self, now: Milliseconds) -> SendDatagram:

@@ -147,7 +147,9 @@ class _Sender:
         return member == self.member and salt == self.salt and number == self.number
 
     def window(self, link: str) -> "ReplayWindow":
-        return self._links.setdefault(link, ReplayWindow())
+        if link not in self._links:
+            self._links[link] = ReplayWindow()
+        return self._links[link]
 
 
 class ReplayWindow:

@@ -55,12 +55,13 @@ from heartbeat.messages import LinkStatus, LongPause, Member, Status
 from heartbeat.network.link_probes import LinkProbes
 from heartbeat.network.link_watch import LinkWatch
 from heartbeat.network.links import UdpLink, open_links
+from heartbeat.network.packet_reader import PacketReader
 from heartbeat.network.ping_rounds import PingRounds
 from heartbeat.network.pings import EVERY_MS_MAX, Pings
 from heartbeat.network.refusals import Refusals
 from heartbeat.network.streams import StreamHub
 from heartbeat.node import HeartbeatNode
-from heartbeat.packets import UNDERSTANDS_IPV6, Echo, Heartbeat, LastWord, Packet, SizePacket, SizeProbe, SizeReport
+from heartbeat.packets import UNDERSTANDS_IPV6, Echo, Heartbeat, LastWord, Packet, SizeProbe, SizeReport
 from heartbeat.realtime import PRIORITY_DEFAULT, become_realtime, boot_clock
 from heartbeat.session.messages import CloseLink, SendSegment
 from heartbeat.supervision.children import Children, CommandOf
@@ -98,8 +99,6 @@ FAREWELL = "crmsh.tools.farewell"
 
 PAUSES_TOLD_MS = 600_000
 """Within this time only a longer pause is told again."""
-
-_decode_packet = msgspec.msgpack.Decoder(Packet | SizePacket | Echo).decode
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,6 +138,7 @@ class HeartbeatDaemon:
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._me: Member | None = None
         self._refusals = Refusals()
+        self._packets = PacketReader()
         self._watch = LinkWatch(config.deadtime, self._datagram, log.note, self._links_renewed)
         pings = self._open_pings(config)
         self._pings = PingRounds(pings)
@@ -402,7 +402,7 @@ class HeartbeatDaemon:
             opened = self._keys.open(data, link.name)
             if opened.sender == self._me:
                 return  # our own, as multicast and broadcast bring it back
-            packet = _decode_packet(opened.payload)
+            packet = self._packets.read(opened.sender.name, opened.payload)
             if packet.sender != opened.sender:
                 raise DatagramRefused(f"{opened.sender.name} speaks for {packet.sender.name}")
         except (DatagramRefused, msgspec.MsgspecError) as error:
@@ -420,7 +420,7 @@ class HeartbeatDaemon:
             self._watch.knows_ipv6[opened.sender.name] = packet.understands >= UNDERSTANDS_IPV6
         now = boot_clock()
         if not isinstance(packet, LastWord):  # who says that speaks for a node that does not listen any more
-            hears_me = self._me in packet.hears if isinstance(packet, Heartbeat) else None
+            hears_me = self._me in packet.hears if link.directed and isinstance(packet, Heartbeat) else None
             self._watch.heard(link, opened.sender.name, source[0], now, hears_me=hears_me)
             self._streams.heard(link, opened.sender, now)
         if not opened.repeated:

@@ -52,19 +52,25 @@ class LinkWatch:
             timer.cancel()
 
     def _read(self, link: UdpLink) -> None:
-        if link.receive(self._receive) and self.rest_ms:
+        if link.receive(self._receive) is not None and self.rest_ms:
             self._stop_listening(link)
-            self._resting[link] = asyncio.get_running_loop().call_later(self.rest_ms / 1000, self._end_rest, link)
+            self._rest(link)
+
+    def _rest(self, link: UdpLink) -> None:
+        self._resting[link] = asyncio.get_running_loop().call_later(self.rest_ms / 1000, self._end_rest, link)
 
     def _end_rest(self, link: UdpLink) -> None:
+        """While something has come each time, one rest follows the other."""
         self._resting.pop(link).cancel()
-        self._listen(link)
+        if link.receive(self._receive) and self.rest_ms:
+            self._rest(link)
+        else:
+            self._listen(link)
 
     def catch_up(self) -> None:
         """Read at once what waits only for the end of a rest."""
         for link in list(self._resting):
             self._end_rest(link)
-            self._read(link)
 
     def _fit_buffers(self) -> None:
         lacking = sorted({setting for link in self.links for setting in fit_buffers(link.socket, self.nodes)})

@@ -141,17 +141,17 @@ class UdpLink:
                 return
         self.socket.sendto(data, target)
 
-    def receive(self, give: Receive) -> bool:
-        """Take what is there, at most _RECEIVE_AT_ONCE datagrams; whether that was all."""
-        for _ in range(_RECEIVE_AT_ONCE):
+    def receive(self, give: Receive) -> int | None:
+        """Take what is there, at most _RECEIVE_AT_ONCE datagrams. Returns how many; None where that was not all."""
+        for count in range(_RECEIVE_AT_ONCE):
             try:
                 data, source = self.socket.recvfrom(_RECEIVE_BYTES)
             except (BlockingIOError, InterruptedError):
-                return True
+                return count
             except OSError:
                 continue  # an ICMP error of an earlier send (connection refused): the peer is not there yet
             give(self, data, source[:2])
-        return False
+        return None
 
     def peers_heard(self, since: Milliseconds) -> tuple[str, ...]:
         """The peers heard on this link since then, sorted."""

@@ -73,6 +73,8 @@ class StreamHub:
         self._tried: dict[tuple[str, str], Milliseconds] = {}
         """(UDP link, peer) -> when a connection was last attempted."""
         self._connecting: dict[tuple[str, str], asyncio.Task[None]] = {}
+        self._newest: dict[tuple[str, str], StreamEnd] = {}
+        """(UDP link, peer) -> the connection that was established last; it may be gone."""
         self._addresses: dict[tuple[str, str], str] = {}
         """(UDP link, peer) -> from where its datagrams come."""
 
@@ -121,6 +123,9 @@ class StreamHub:
                 end.abort()  # it leads to where the peer was before
         self._addresses[where] = address
         if self._me is None or self._me.name >= peer.name or not link.local:
+            return
+        newest = self._newest.get(where)
+        if newest is not None and newest.number in self._ends and newest.peer == peer and newest.udp is link:
             return
         tried = self._tried.get(where)
         if where in self._connecting or (tried is not None and now - tried < CONNECT_EVERY_MS):
@@ -193,6 +198,8 @@ class StreamHub:
         self._numbers += 1
         end.number = self._numbers
         self._ends[end.number] = end
+        if end.udp is not None:
+            self._newest[end.udp.name, peer.name] = end
         self._give(PeerLinkUp(peer, end.number))
         if end.udp is not None and peer.name in end.udp.narrow:
             self.close_too_large()  # it became known during the handshake

@@ -38,6 +38,8 @@ class QuorumState:
         self._me = Member(name, 0)
         self._began_at = Milliseconds(0)
         self._view: View | None = None
+        self._members: frozenset[Member] = frozenset()
+        """Those of the last view."""
         self._together = 0
         """The newest view of which this node knows that the other of two has installed it as well."""
         self._down: tuple[str, ...] = ()
@@ -77,7 +79,7 @@ class QuorumState:
 
     def installed(self, view: View, still_heard: tuple[str, ...], down: tuple[str, ...], now: Milliseconds) -> None:
         """A view holds. `down`: those outside it that are off for certain."""
-        self._view, self._down = view, down
+        self._view, self._members, self._down = view, frozenset(view.members), down
         self._core.installed(view, still_heard)
         self._meet_quorate()
         self.result = self._judge(now)
@@ -122,7 +124,7 @@ class QuorumState:
     def heard(self, heartbeat: Heartbeat, now: Milliseconds) -> list[Effect]:
         """A peer's heartbeat."""
         view = self._view
-        if view is None or heartbeat.sender not in view.members:
+        if view is None or heartbeat.sender not in self._members:
             return []
         if heartbeat.sender.name in self._pair() and heartbeat.view == view_id(view):
             self._together = view.number

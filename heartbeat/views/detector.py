@@ -93,7 +93,7 @@ class Detector:
 
     def last_heard_of(self, names: tuple[str, ...]) -> Milliseconds | None:
         """When any of these peers was heard last; None: never in this life of ours."""
-        return max((peer.heard_at for name, peer in self._peers.items() if name in names), default=None)
+        return max((self._peers[name].heard_at for name in names if name in self._peers), default=None)
 
     def receive(self, heartbeat: Heartbeat, now: Milliseconds) -> tuple[bool, list[DetectorEffect]]:
         """Take a peer's heartbeat. True when it says something new; old, repeated and reordered ones change nothing."""
@@ -215,7 +215,7 @@ class Detector:
 def _says_the_same(old: Heartbeat, new: Heartbeat) -> bool:
     return (
         old.view == new.view
-        and old.hears == new.hears
+        and (old.hears is new.hears or old.hears == new.hears)
         and old.status == new.status
         and old.ready == new.ready
         and old.controller == new.controller

@@ -23,6 +23,7 @@ from heartbeat.packets import (
     Propose,
     RefusalReason,
     Refuse,
+    ViewId,
     Withdraw,
     view_id,
 )
@@ -206,10 +207,12 @@ class Membership:
         self._looked_at, self._look_planned = now, False
         intact = self._is_intact(now)
         effects = self._watch_bound(intact, now)
+        if intact and self._view is not None and now < self._grows_at and self._may_find_more():
+            return [*effects, *self._stop_wanting(now), SetTimer(TRY_TIMER, self._grows_at)]
         wish = self._wish(intact, now)
         if wish is None:
             return [*effects, *self._stop_wanting(now)]
-        return [*effects, *self._pursue(wish, self._grows_at if intact and self._view is not None else now, now)]
+        return [*effects, *self._pursue(wish, now)]
 
     def _is_intact(self, now: Milliseconds) -> bool:
         """Whether the view's members are all there and hear each other; true outside a view."""
@@ -225,19 +228,19 @@ class Membership:
         """The members of the view that are still in it, as far as this node can tell."""
         if self._view is None:
             return frozenset((self._me,))
-        return frozenset(member for member in self._view.members if member == self._me or self._is_fit(member, now))
+        view = view_id(self._view)
+        return frozenset(each for each in self._view.members if each == self._me or self._is_fit(each, view, now))
 
-    def _is_fit(self, member: Member, now: Milliseconds) -> bool:
-        assert self._view is not None
+    def _is_fit(self, member: Member, view: ViewId, now: Milliseconds) -> bool:
         heartbeat = self._detector.heard.get(member.name)
         if heartbeat is None or heartbeat.sender != member or heartbeat.is_goodbye:
             return False
-        if self._me not in self._detector.circle(member.name) and now >= self._settled_at:
+        if now >= self._settled_at and self._me not in self._detector.circle(member.name):
             return False
-        if heartbeat.view == view_id(self._view):
+        if heartbeat.view == view:
             return True
         # It did not install the view yet, or it left it: `installed` tells these apart.
-        return heartbeat.installed < self._view.number and now < self._confirmed_by
+        return heartbeat.installed < view.number and now < self._confirmed_by
 
     def _watch_bound(self, intact: bool, now: Milliseconds) -> list[MembershipEffect]:
         if intact and self._bound_at is not None:
@@ -311,7 +314,7 @@ class Membership:
             and (among is None or heartbeat.sender in among)
         ]
 
-    def _pursue(self, wish: tuple[Candidate, ...], earliest: Milliseconds, now: Milliseconds) -> list[MembershipEffect]:
+    def _pursue(self, wish: tuple[Candidate, ...], now: Milliseconds) -> list[MembershipEffect]:
         """Propose the wanted view when it is this node's turn, and not again while the round lasts."""
         by_name = sorted(wish, key=lambda one: one.member)
         members = tuple(one.member for one in by_name)
@@ -326,7 +329,7 @@ class Membership:
             self._wanted = signature
             self._rank = next(place for place, one in enumerate(wish) if one.member == self._me)
             patience_ms = self._timing.deadtime_ms if self._tears else 0
-            self._try_at = Milliseconds(max(now, earliest) + patience_ms + self._rank * self._timing.takeover_ms)
+            self._try_at = Milliseconds(now + patience_ms + self._rank * self._timing.takeover_ms)
         at = max(self._try_at, self._held_until(now))
         if now < at:
             return [*withdrawal, SetTimer(TRY_TIMER, Milliseconds(at))]

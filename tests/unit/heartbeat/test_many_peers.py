@@ -3,10 +3,14 @@
 import asyncio
 import socket
 
+import msgspec
+import pytest
 from msgspec.structs import replace
 
 from heartbeat.messages import Member
 from heartbeat.network.link_watch import LinkWatch
+from heartbeat.network.packet_reader import PacketReader
+from heartbeat.packets import SizeProbe
 from heartbeat.timing import Timing
 from heartbeat.views.announcer import Announcer, HeartbeatExtras, Words
 
@@ -46,11 +50,13 @@ class Link:
         self.socket, self.peer = socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
 
     def receive(self, give):
+        count = 0
         while True:
             try:
                 give(self.socket.recv(10))
             except BlockingIOError:
-                return True
+                return count
+            count += 1
 
     def close(self):
         self.socket.close()
@@ -77,3 +83,18 @@ def test_datagrams_wait_for_the_end_of_a_rest_unless_they_are_asked_for():
         watch.close()
 
     asyncio.run(play())
+
+
+def test_a_list_of_who_is_heard_is_made_once_and_everything_else_is_read_each_time():
+    announcer, words = having_spoken()
+    reader = PacketReader()
+    said = [words, replace(words, ready=False), replace(words, hears=PEERS[1:]), replace(words, hears=PEERS[:2])]
+    sent = [announcer.say(each, HeartbeatExtras(answers=(at,) * 62), at).packet for at, each in enumerate(said)]
+    sent.append(SizeProbe(PEERS[0], bytes(1400)))
+
+    read = [reader.read("n00", msgspec.msgpack.encode(each)) for each in sent]
+
+    assert read == sent
+    assert read[1].hears is read[0].hears
+    with pytest.raises(msgspec.MsgspecError):
+        reader.read("n00", msgspec.msgpack.encode(replace(sent[2], sequence="one")))

@@ -1,0 +1,44 @@
+"""Makes packets of the bytes of datagrams. Pure.
+
+Nearly all of a large heartbeat is the list of who is heard, which seldom changes. To make it anew each time, compare it
+and throw the old one away would be most of what a node among a hundred does.
+"""
+
+import msgspec
+from msgspec import Raw
+from msgspec.structs import replace
+
+from heartbeat.messages import Member
+from heartbeat.packets import Echo, Heartbeat, Packet, SizePacket
+
+LARGE_BYTES = 512
+
+_HEARS = 1 + Heartbeat.__struct_fields__.index("hears")
+"""Its place in the array, which begins with the tag."""
+_NOBODY = Raw(msgspec.msgpack.encode(()))
+_HEARTBEAT = Raw(msgspec.msgpack.encode(Heartbeat.__struct_config__.tag))
+
+_decode = msgspec.msgpack.Decoder(Packet | SizePacket | Echo).decode
+_split = msgspec.msgpack.Decoder(list[Raw]).decode
+
+
+class PacketReader:
+    """Owns whom each peer heard last, as bytes and as lives."""
+
+    def __init__(self) -> None:
+        self._hears: dict[str, tuple[Raw, tuple[Member, ...]]] = {}
+
+    def read(self, peer: str, payload: bytes) -> Packet | SizePacket | Echo:
+        """What an authenticated datagram of this peer says. Raises MsgspecError."""
+        parts = _split(payload) if len(payload) >= LARGE_BYTES else []
+        if len(parts) <= _HEARS or parts[0] != _HEARTBEAT:
+            packet: Packet | SizePacket | Echo = _decode(payload)
+            return packet
+        written, parts[_HEARS] = parts[_HEARS], _NOBODY
+        known = self._hears.get(peer)
+        if known is not None and known[0] == written:
+            rest: Heartbeat = _decode(msgspec.msgpack.encode(parts))
+            return replace(rest, hears=known[1])
+        heartbeat: Heartbeat = _decode(payload)
+        self._hears[peer] = written, heartbeat.hears
+        return heartbeat
