@@ -57,6 +57,17 @@ class FencingState(StrEnum):
             case FencingState.SUCCESS:
                 return "was"
 
+    @property
+    def mark(self) -> str:
+        """How it is marked for people, in the words that the console has for all that it shows."""
+        match self:
+            case FencingState.FAILED:
+                return "wrong"
+            case FencingState.PENDING:
+                return "busy"
+            case FencingState.SUCCESS:
+                return "well"
+
 
 class FenceRecord(msgspec.Struct, frozen=True):
     """One fencing action: asked for, going on, or over."""

@@ -145,7 +145,7 @@ class FactCollector:
         if not is_new or record.action == "on":
             return
         if not record.state.succeeded:
-            text = f"attempt to fence {record.target} failed ({record.reason or 'no reason was told'})"
+            text = f"attempt to fence {record.target} {record.state.value} ({record.reason or 'no reason was told'})"
         elif record.device == MANUAL:
             text = f"{record.target} confirmed to be off by {record.client}"
         else:
