@@ -13,6 +13,7 @@ from cib.requests import Request as CibRequest
 from heartbeat.file_changes import FileChange, FilesTaken
 from heartbeat.messages import Status
 from stonith.messages import DeviceAnswer, FencingState
+from stonith.messages import FenceRecord as KeptRecord
 
 
 class QueryCib(msgspec.Struct, frozen=True, tag=True):
@@ -371,7 +372,7 @@ class PrivateValues(msgspec.Struct, frozen=True, tag=True):
 
 
 class FenceRecord(msgspec.Struct, frozen=True):
-    """One fencing action of the cluster's history."""
+    """One fencing action of the cluster's history, as tools see it."""
 
     target: str
     action: str
@@ -387,6 +388,11 @@ class FenceRecord(msgspec.Struct, frozen=True):
     """Wall clock seconds; 0: not told."""
     why: str = ""
     """Why the cluster wanted it; empty: not told."""
+
+    @classmethod
+    def of(cls, record: KeptRecord) -> "FenceRecord":
+        """What the fencers' record has under the same names."""
+        return msgspec.convert(record, cls, from_attributes=True)
 
 
 class FenceRecords(msgspec.Struct, frozen=True, tag=True):

@@ -9,10 +9,11 @@ from cib.configuration import voters
 from crmd.events import FencingRecorded, ToExecutor, ToHeartbeat
 from crmd.member.open_orders import OpenOrders
 from crmd.messages import Failed, FenceHistory, FenceRecords
+from crmd.messages import FenceRecord as ShownRecord
 from crmd.outbox import Outbox, Say
 from crmd.peer_messages import NO_TERM, FencingHere, OfFencer, Term
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.fencing_link import AgentRuns, devices_of, shown
+from crmd.recorded.fencing_link import AgentRuns, devices_of
 from heartbeat.messages import Reset
 from ipc import exit_codes
 from ipc.note import Note
@@ -102,7 +103,7 @@ class LocalFencer:
                 text = "the access lists do not let you clean up the history of fencing"
                 return Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
             self._give(HistoryCleaned(request.target), now)
-        return FenceRecords(request.id, tuple(shown(record) for record in self.records(request.target)))
+        return FenceRecords(request.id, tuple(ShownRecord.of(record) for record in self.records(request.target)))
 
     def configure(self, now: Milliseconds) -> bool:
         """The configuration may have other devices or levels; if it has, what failed is worth a new attempt at once."""

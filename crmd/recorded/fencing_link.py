@@ -7,13 +7,11 @@ from collections.abc import Iterable
 
 from cib.configuration import ConfiguredNode, FencingLevel, fencing_devices, fencing_topology, nodes
 from cib.document import Document
-from crmd.messages import FenceRecord as ShownRecord
 from ipc.units import WallSeconds
 from lrmd.messages import AgentName, OperationStatus, Ran, RunOnce
 from stonith.device import Device, TopologyLevel
 from stonith.events import AgentRan, DevicesChanged, RunAgent
 from stonith.hosts import static_names
-from stonith.messages import FenceRecord
 
 SELF_FENCING = "fence_watchdog"
 """The agent of a device that stands for the nodes' own watchdogs. It is never run: it only names nodes."""
@@ -48,23 +46,6 @@ def _levels(level: FencingLevel, known: tuple[ConfiguredNode, ...]) -> Iterable[
         for node in known:
             if node.attributes.get(level.target_attribute) == level.target_value:
                 yield TopologyLevel(node.uname, level.index, level.devices, "attribute")
-
-
-def shown(record: FenceRecord) -> ShownRecord:
-    """A record of the history as tools see it."""
-    return ShownRecord(
-        record.target,
-        record.action,
-        record.state,
-        record.origin,
-        record.executed_by,
-        record.device,
-        record.client,
-        record.completed_at,
-        record.reason,
-        record.asked_at,
-        record.why,
-    )
 
 
 class AgentRuns:
