@@ -36,7 +36,8 @@ def object_candidates(session: ShellSession, words: list[Word], current: Word) -
     found = [Completion(word, "keyword") for word in literals(terminals)]
     accepted = set(expected.terminals)
     if "RESOURCE" in accepted:
-        found += _free_members(session, expected.keyword, texts)
+        is_container = expected.keyword in CONTAINERS
+        found += _free_members(session, expected.keyword, texts) if is_container else source(session, "resource")
     if "MEMBER" in accepted or "MONITORED" in accepted or "OBJECT" in accepted:
         found += source(session, "resource")
         found += _marks(expected.keyword, current.text)
@@ -73,8 +74,6 @@ def _marks(keyword: str, text: str) -> list[Completion]:
 
 def _free_members(session: ShellSession, keyword: str, texts: list[str]) -> list[Completion]:
     """Resources that can go into a container: for a group primitives outside of one, not listed yet."""
-    if keyword == "location":
-        return source(session, "resource")
     tags = ("primitive",) if keyword in ("group", "bundle") else ("primitive", "group")
     found = []
     for element in session.copy.objects():
