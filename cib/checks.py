@@ -257,6 +257,8 @@ def _check_constraints(document: Document) -> Iterable[Report]:
         return
     kinds = _kinds_of_ids(document)
     unpromotable = _unpromotable(document)
+    nodes = document.section("nodes")
+    node_names = {each.get("uname", "") for each in nodes.iterchildren("node")} if nodes is not None else set()
     for constraint in elements(section):
         for attribute in ("rsc", "with-rsc", "first", "then"):
             yield from _check_reference(constraint, constraint.get(attribute), kinds)
@@ -264,8 +266,10 @@ def _check_constraints(document: Document) -> Iterable[Report]:
             yield from _check_reference(constraint, reference.get("id"), kinds)
         yield from _check_itself(constraint)
         yield from _check_roles(constraint, unpromotable)
+        yield from _check_pattern(constraint)
+        yield from _check_node_name(constraint, node_names)
         if constraint.tag == "rsc_location":
-            yield from _check_location(document, constraint)
+            yield from _check_location_rules(constraint)
     resources_section = document.section("resources")
     for loop in (
         start_loops(resources_section, section, document.section("tags")) if resources_section is not None else ()
@@ -331,7 +335,7 @@ def _check_reference(constraint: Element, wanted: str | None, kinds: dict[str, s
         yield _report("constraint.reference", "error", text, constraint)
 
 
-def _check_location(document: Document, constraint: Element) -> Iterable[Report]:
+def _check_pattern(constraint: Element) -> Iterable[Report]:
     pattern = constraint.get("rsc-pattern")
     if pattern is not None:
         try:
@@ -339,12 +343,16 @@ def _check_location(document: Document, constraint: Element) -> Iterable[Report]
         except PatternError as error:
             text = f"rsc-pattern '{pattern}' is no regular expression: {error}"
             yield _report("constraint.pattern", "error", text, constraint)
+
+
+def _check_node_name(constraint: Element, names: set[str]) -> Iterable[Report]:
     node = constraint.get("node")
-    nodes = document.section("nodes")
-    names = {each.get("uname", "") for each in nodes.iterchildren("node")} if nodes is not None else set()
     if node is not None and names and node not in names:
         text = f"there is no node '{node}' (yet); nodes: {', '.join(sorted(names))}"
         yield _report("constraint.node", "warning", text, constraint)
+
+
+def _check_location_rules(constraint: Element) -> Iterable[Report]:
     for date in constraint.iterdescendants("date_expression"):
         for attribute in ("start", "end"):
             value = date.get(attribute)
