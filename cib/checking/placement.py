@@ -10,6 +10,7 @@ from collections.abc import Iterable
 
 from cib.configuration import ClusterOptions
 from cib.document import Document
+from cib.tree.locations import node_locations
 from cib.tree.xml import Element, name_of
 from cib.values.reports import Report
 from cib.values.scalars import boolean_or
@@ -89,9 +90,9 @@ def _check_bans(document: Document, resources: Element, constraints: Element) ->
     if not names or _has_guests(resources):
         return
     banned: dict[str, set[str]] = {}
-    for location in constraints.iterchildren("rsc_location"):
-        if location.get("score") in _NEVER and not location.get("role") and location.get("rsc") is not None:
-            banned.setdefault(location.get("rsc", ""), set()).add(location.get("node", ""))
+    for location in node_locations(constraints):
+        if location.resource and location.score in _NEVER and not location.role:
+            banned.setdefault(location.resource, set()).add(location.node)
     nowhere = {resource for resource, there in banned.items() if names <= there}
     for element in resources.iterdescendants("primitive", "group", "clone", "master", "bundle"):
         if element.get("id") in nowhere:

@@ -13,6 +13,7 @@ from email.utils import parsedate
 import msgspec
 
 from cib.document import Document
+from cib.tree.locations import node_locations
 from cib.values.scalars import INFINITY, score_or
 from console.document_source import Contact
 from console.picture import Picture
@@ -206,16 +207,10 @@ def _thresholds(status: ClusterStatus) -> Iterator[Sample]:
 def _locations(document: Document) -> Iterator[Sample]:
     """Those that name a node; a rule has no score of its own."""
     section = document.section("constraints")
-    for element in section if section is not None else ():
-        node, score = element.get("node"), element.get("score")
-        if element.tag == "rsc_location" and node and score:
-            labels = {
-                "constraint": element.get("id", ""),
-                "node": node,
-                "resource": element.get("rsc", ""),
-                "role": element.get("role", "").lower(),
-            }
-            yield labels, _score(score_or(score))
+    for each in node_locations(section if section is not None else ()):
+        if each.score:
+            labels = {"constraint": each.id, "node": each.node, "resource": each.resource, "role": each.role.lower()}
+            yield labels, _score(score_or(each.score))
 
 
 def _sbd(disks: dict[str, dict[str, int]]) -> Iterator[str]:

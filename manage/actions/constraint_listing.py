@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct, field
 
+from cib.tree.locations import node_locations
 from cib.tree.xml import Element
 from manage.configuration.references import constraints_of
 from manage.configuration.working_copy import WorkingCopy
@@ -47,14 +48,11 @@ def _lists(copy: WorkingCopy, name: str, recursive: bool) -> list[_List]:
 
 def _locations(copy: WorkingCopy, name: str) -> _List:
     found = _List("Locations:")
-    for element in constraints_of(copy.root):
-        node = element.get("node", "")
-        if element.tag != "rsc_location" or element.get("rsc") != name or not node:
-            continue
-        score, identifier = element.get("score", ""), element.get("id", "")
-        text = f"Node {node} (score={score}, id={identifier}, rsc={name})"
-        attributes = {"node": node, "rsc": name, "id": identifier, "score": score}
-        found.entries.append((_Entry(text, "rsc_location", attributes), []))
+    for location in node_locations(constraints_of(copy.root)):
+        if location.resource == name:
+            text = f"Node {location.node} (score={location.score}, id={location.id}, rsc={name})"
+            attributes = {"node": location.node, "rsc": name, "id": location.id, "score": location.score}
+            found.entries.append((_Entry(text, "rsc_location", attributes), []))
     return found
 
 

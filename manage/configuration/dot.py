@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from itertools import pairwise
 
+from cib.tree.locations import node_location
 from cib.tree.xml import Element, children
 from manage.configuration.sections import CONTAINERS, RESOURCES
 from manage.configuration.working_copy import WorkingCopy
@@ -51,9 +52,9 @@ def _constraint(element: Element) -> list[str]:
     elif element.tag == "rsc_colocation":
         names = [element.get("with-rsc", ""), element.get("rsc", "")] if element.get("rsc") else _members(element)
         style = " [style=dashed]"
-    elif element.tag == "rsc_location" and element.get("node"):
-        names = [element.get("rsc", "") or element.get("rsc-pattern", ""), element.get("node", "")]
-        style = f" [style=dotted, label={_name(element.get('score', ''))}]"
+    elif location := node_location(element):
+        names = [location.resource or location.pattern, location.node]
+        style = f" [style=dotted, label={_name(location.score)}]"
     else:
         return []
     return [f"  {_name(a)} -> {_name(b)}{style};" for a, b in pairwise(names)]

@@ -1,0 +1,49 @@
+"""Each form of a location, as the graph, the listing of crm_resource and the metrics tell it."""
+
+from pathlib import Path
+
+from console.answers.metrics import metrics
+from manage.actions.constraint_listing import listing
+from manage.configuration.dot import dot_of
+from manage.configuration.working_copy import WorkingCopy
+from tests.unit.console.clusters import WELL
+from tests.unit.console.test_glance import picture_of
+
+LOCATIONS = """
+<rsc_location id="plain" rsc="web" node="n1" score="+INFINITY"/><!-- a remark -->
+<rsc_location id="in-role" rsc="web" role="Started" node="n2" score="-5"/>
+<rsc_location id="by-pattern" rsc-pattern="^j" node="n2" score="7"/>
+<rsc_location id="of-set" node="n1" score="8">
+  <resource_set id="set"><resource_ref id="web"/></resource_set></rsc_location>
+<rsc_location id="by-rule" rsc="web">
+  <rule id="rule" score="9"><expression id="is" attribute="rack" operation="defined"/></rule></rsc_location>
+"""
+DOCUMENT = WELL.replace("<constraints>", f"<constraints>{LOCATIONS}")
+
+
+def test_the_graph_has_an_arrow_for_each_that_names_a_node() -> None:
+    assert [line.strip() for line in dot_of(WorkingCopy.from_bytes(DOCUMENT.encode())).splitlines() if ">" in line] == [
+        '"web" -> "n1" [style=dotted, label="+INFINITY"];',
+        '"web" -> "n2" [style=dotted, label="-5"];',
+        '"^j" -> "n2" [style=dotted, label="7"];',
+        '"" -> "n1" [style=dotted, label="8"];',
+        '"web" -> "job";',
+    ]
+
+
+def test_a_resource_is_listed_with_those_that_name_it_and_a_node() -> None:
+    assert listing(WorkingCopy.from_bytes(DOCUMENT.encode()), "web", recursive=False).splitlines() == [
+        "Locations:",
+        "  * Node n1 (score=+INFINITY, id=plain, rsc=web)",
+        "  * Node n2 (score=-5, id=in-role, rsc=web)",
+    ]
+
+
+def test_the_metrics_have_the_score_of_each_that_names_a_node(tmp_path: Path) -> None:
+    name, lines = "ha_cluster_pacemaker_location_constraints", metrics(picture_of(tmp_path / "cib.xml", DOCUMENT))
+    assert [line.removeprefix(name) for line in lines.splitlines() if line.startswith(name)] == [
+        '{constraint="plain",node="n1",resource="web",role=""} +Inf',
+        '{constraint="in-role",node="n2",resource="web",role="started"} -5',
+        '{constraint="by-pattern",node="n2",resource="",role=""} 7',
+        '{constraint="of-set",node="n1",resource="",role=""} 8',
+    ]
