@@ -18,7 +18,7 @@ from cib.typed.changes import AttributeChanged
 from crmd.alerts.events import AlertEvent, attribute_event, fencing_event, node_event, pause_event, resource_event
 from crmd.events import CibPatched, Effect, Event, FencingRecorded, FromExecutor, FromHeartbeat
 from crmd.peer_messages import ResultKey, result_key
-from heartbeat.messages import LongPause, Member, ViewInstalled, ViewLost
+from heartbeat.messages import LongPause, Member, View, ViewInstalled, ViewLost, Welcome
 from ipc.units import WallSeconds
 from lrmd.messages import Finished
 from stonith.messages import FenceRecord
@@ -35,7 +35,7 @@ class AlertWatch:
         self._members: frozenset[Member] | None = None
         """None: this controller has seen no view yet."""
         self._since = 0
-        """When this node came into a view, in wall clock seconds."""
+        """Since when this controller has known its node to be in a view, in wall clock seconds; 0: it is in none."""
         self._fencing: set[str] = set()
         """Keys of records that are not over."""
         self._results: dict[tuple[str, ResultKey], None] = {}
@@ -49,7 +49,7 @@ class AlertWatch:
         """
         told: list[AlertEvent] = []
         match event:
-            case FromHeartbeat(ViewInstalled(view)):
+            case FromHeartbeat(ViewInstalled(view) | Welcome(view=View() as view)):
                 told += self._membership(frozenset(view.members), document, wall)
             case FromHeartbeat(ViewLost()):
                 self._since = 0

@@ -12,7 +12,7 @@ from crmd.alerts.environment import timestamp, variables
 from crmd.alerts.events import AlertEvent, fencing_event, node_event, resource_event
 from crmd.alerts.watching import AlertWatch
 from crmd.events import CibPatched, ExecutorGone, FencingRecorded, FromExecutor, FromHeartbeat
-from heartbeat.messages import NO_QUORUM, Member, View, ViewInstalled, ViewLost
+from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, View, ViewInstalled, ViewLost, Welcome
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 from stonith.messages import FenceRecord, FencingState
 
@@ -51,6 +51,11 @@ def record(state: str, key: str = "k", completed: int = 0, reason: str = "") -> 
 def view(*members: tuple[str, int]) -> FromHeartbeat:
     joined = View(1, "n1", tuple(Member(*member) for member in members))
     return FromHeartbeat(ViewInstalled(joined, NO_QUORUM, (), (), 0))
+
+
+def welcome(*members: tuple[str, int]) -> FromHeartbeat:
+    found = View(1, "n1", tuple(Member(*member) for member in members)) if members else None
+    return FromHeartbeat(Welcome("n1", 1, ("n1", "n2"), ClusterSettings(1000), found, NO_QUORUM, ()))
 
 
 # who is told
@@ -187,6 +192,19 @@ def test_nodes_are_told_when_they_come_and_go_but_not_those_that_were_there() ->
     assert node.see(view(("n1", 1), ("n2", 3))) == ["n2 lost", "n2 member"], "it was restarted meanwhile"
 
 
+def test_a_controller_that_was_restarted_tells_the_first_change_of_the_view_that_it_found() -> None:
+    node = Node()
+    assert node.see(welcome(("n1", 1), ("n2", 1))) == []
+    assert node.see(view(("n1", 1))) == ["n2 lost"]
+
+
+def test_a_controller_that_is_there_before_the_first_view_tells_nothing_of_it() -> None:
+    node = Node()
+    assert node.see(welcome()) == []
+    assert node.see(None, FencingRecorded(record("success", completed=101))) == []
+    assert node.see(view(("n1", 1), ("n2", 1))) == []
+
+
 def test_a_result_that_is_reported_again_is_told_once() -> None:
     node, failed = Node(), finished(interval_ms=10_000, rc=7)
     assert node.see(FromExecutor(failed)) == ["n1 not running"]
@@ -200,6 +218,13 @@ def test_a_fencing_is_told_once_and_not_by_a_node_that_came_later() -> None:
     assert node.see(None, FencingRecorded(record("success", "old", completed=99))) == []
     assert node.see(None, FencingRecorded(record("pending"))) == []
     assert len(node.see(None, FencingRecorded(record("success", completed=99)))) == 1, "clocks differ"
+    assert len(node.see(None, FencingRecorded(record("success", "by a person", completed=101)))) == 1
+
+
+def test_a_controller_that_was_restarted_tells_the_fencings_that_end_from_then_on() -> None:
+    node = Node()
+    node.see(welcome(("n1", 1)))
+    assert node.see(None, FencingRecorded(record("success", "old", completed=99))) == []
     assert len(node.see(None, FencingRecorded(record("success", "by a person", completed=101)))) == 1
 
 
