@@ -7,7 +7,7 @@ from datetime import datetime
 
 from crmd.alerts.configuration import AlertTarget, alerts
 from crmd.alerts.environment import variables
-from crmd.alerts.events import KINDS, AlertEvent, example_event
+from crmd.alerts.events import KINDS, OWN_KINDS, AlertEvent, Kind, example_event
 from crmd.alerts.running import AlertRun, run, user
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from ipc.directories import NodeDirectories
@@ -28,10 +28,19 @@ def test(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError(f"'{given}' is no kind of event: expected {', '.join(KINDS)}{did_you_mean(given, KINDS)}")
     event = example_event(kind, os.uname().nodename)
     if not chosen[0].wants(event) and kind not in chosen[0].kinds:
-        session.warning(f"the cluster does not tell '{chosen[0].id}' of {kind} events: its select leaves them out")
+        session.warning(f"the cluster does not tell '{chosen[0].id}' of {kind} events: {_why_not(chosen[0], kind)}")
     failed = [alert for number, alert in enumerate(chosen, 1) if not _told(session, alert, event, number)]
     if failed:
         raise CommandError(f"{len(failed)} of {len(chosen)} runs of '{chosen[0].id}' failed")
+
+
+def _why_not(alert: AlertTarget, kind: Kind) -> str:
+    if kind in OWN_KINDS:
+        return f"that takes the meta attribute {OWN_KINDS[kind]}=true"
+    if alert.kinds.issubset(OWN_KINDS):  # a select always leaves it one of Pacemaker's
+        only = " or ".join(f"{name}=only" for own, name in OWN_KINDS.items() if own in alert.kinds)
+        return f"its meta attribute {only} leaves them out"
+    return "its select leaves them out"
 
 
 def _told(session: ShellSession, alert: AlertTarget, event: AlertEvent, number: int) -> bool:

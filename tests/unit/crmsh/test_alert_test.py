@@ -1,0 +1,27 @@
+"""`alert test` of a kind that the cluster would not tell says what leaves it out."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.unit.crmsh.shell import run
+from tests.unit.crmsh.test_constraints_follow import CLUSTER, configure
+
+
+@pytest.mark.parametrize(
+    ("configured", "kind", "why"),
+    [
+        ("select nodes", "fencing", "its select leaves them out"),
+        ("meta services=true select nodes", "fencing", "its select leaves them out"),
+        ("", "service", "that takes the meta attribute services=true"),
+        ("meta services=only select nodes", "node", "its meta attribute services=only leaves them out"),
+        ("meta services=true", "service", ""),
+    ],
+)
+def test_what_leaves_a_kind_out_is_named(tmp_path: Path, configured: str, kind: str, why: str) -> None:
+    cib = tmp_path / "cib.xml"
+    cib.write_text(CLUSTER)
+    configure(cib, f"alert log /bin/true {configured}")
+    ran = run(cib, f"alert test log {kind}")
+    assert not ran.failed, ran.err
+    assert ran.err.partition(f"the cluster does not tell 'log' of {kind} events: ")[2].strip() == why
