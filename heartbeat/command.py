@@ -19,6 +19,7 @@ from heartbeat.checks import check_all
 from heartbeat.config.comparison import worded
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import LinkStatus, Quorum, Status, StatusQuery, StopNode, Stopped
+from heartbeat.realtime import starved_ms
 from ipc.blocking import BlockingConnection, DaemonUnreachable
 from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
@@ -32,6 +33,7 @@ NOTHING_TO_RELOAD = 7
 """What LSB calls "program is not running" for everything but `status`."""
 INTERRUPTED = 130
 START_S_MAX = 30.0
+"""The time for which the daemon waits for a processor does not count."""
 RELOAD_S_MAX = 120.0
 """For names in ha.cf that are looked up."""
 STOP_S_MAX = 45 * 60.0
@@ -272,7 +274,7 @@ def _start_in_background(command: list[str], environment: dict[str, str], direct
     )
     assert daemon.stderr is not None
     deadline = time.monotonic() + START_S_MAX
-    while time.monotonic() < deadline:
+    while time.monotonic() < deadline + starved_ms(daemon.pid) / 1000:
         code = daemon.poll()
         if code is not None:
             said = daemon.stderr.read().decode(errors="replace").rstrip()
@@ -287,6 +289,7 @@ def _start_in_background(command: list[str], environment: dict[str, str], direct
             return OK
         time.sleep(0.02)
     daemon.kill()
+    daemon.communicate()
     _complain(f"heartbeat: it did not answer within {START_S_MAX:g} s and was killed; see its log")
     return FAILED
 

@@ -1,4 +1,4 @@
-"""What the system may grant so that heartbeats are never late: locked memory and a real-time class; and its clock."""
+"""What the system may grant so that heartbeats are never late: locked memory and a real-time class; and its clocks."""
 
 import ctypes
 import os
@@ -18,6 +18,15 @@ _LARGE_BLOCK_BYTES = 256 * 1024
 def boot_clock() -> Milliseconds:
     """CLOCK_BOOTTIME: goes on while the machine is suspended, and is not set by anybody."""
     return Milliseconds(time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1_000_000)
+
+
+def starved_ms(pid: int) -> int:
+    """The time of its main thread on a run queue (the kernel's sched-stats.rst); 0 where the kernel does not count."""
+    try:
+        with open(f"/proc/{pid}/schedstat", "rb") as file:
+            return int(file.read().split()[1]) // 1_000_000
+    except OSError:
+        return 0
 
 
 def keep_small() -> None:

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from heartbeat.file_changes import Death
 from heartbeat.lock_file import is_locked
+from heartbeat.realtime import starved_ms
 from heartbeat.supervision.events import ChildAttached, ProcessExited, ProcessStarted, ProcessStarved
 from ipc.directories import NodeDirectories
 from ipc.note import Note
@@ -93,7 +94,7 @@ class Children:
 
     def starvation(self) -> list[ProcessStarved]:
         """How long each has waited for a processor."""
-        return [ProcessStarved(each.process, each.pid, _starved_ms(each.pid)) for each in self._watched.values()]
+        return [ProcessStarved(each.process, each.pid, starved_ms(each.pid)) for each in self._watched.values()]
 
     def reopen_logs(self) -> None:
         """SIGHUP to all: the file that they write to was renamed."""
@@ -190,14 +191,6 @@ def _make_killable(pid: int) -> None:
     """
     with contextlib.suppress(OSError):
         Path(f"/proc/{pid}/oom_score_adj").write_text("0", encoding="ascii")
-
-
-def _starved_ms(pid: int) -> int:
-    """The time of its main thread on a run queue (the kernel's sched-stats.rst); 0 where the kernel does not count."""
-    try:
-        return int(Path(f"/proc/{pid}/schedstat").read_bytes().split()[1]) // 1_000_000
-    except OSError:
-        return 0
 
 
 def _raise_mistakes(task: asyncio.Task[None]) -> None:

@@ -14,6 +14,7 @@ import pytest
 from heartbeat import command
 from heartbeat.command import render_status
 from heartbeat.messages import LinkStatus, Member, Quorum, Status, View
+from ipc.directories import NodeDirectories
 from ipc.frames import encode_frame
 from ipc.refusal import NotPermitted
 
@@ -288,3 +289,13 @@ def test_who_is_sent_away_before_he_has_asked_learns_why(here: Installation) -> 
             connection.close()
             _, said = asking.communicate(timeout=20)
     assert (asking.returncode, said) == (4, "heartbeat: permission denied: too many\n")
+
+
+def test_the_time_for_which_the_daemon_gets_no_processor_does_not_count(monkeypatch, tmp_path, capsys) -> None:
+    starved = [3_600_000, 3_600_000, 0]
+    monkeypatch.setattr(command, "START_S_MAX", 0)
+    monkeypatch.setattr(command, "starved_ms", lambda _pid: starved.pop(0))
+    directories = NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path)
+
+    assert command._start_in_background(["/bin/sleep", "600"], {}, directories) == 1  # noqa: SLF001
+    assert (starved, "was killed" in capsys.readouterr().err) == ([], True)
