@@ -1,19 +1,22 @@
 """Many nodes on one machine: how long until they are a cluster, what they cost at rest, and what the loss of one takes.
 
-usage: python -m bench.nodes [--nodes N,N] [--seconds N] [--alone] [--logs DIR] [--simulated N]
+usage: python -m bench.nodes [--nodes N,N] [--gap S] [--seconds N] [--alone] [--logs DIR] [--simulated N]
 
 Keepalive 2 s, deadtime 10 s, nothing configured. Times count from the end of the last start command, and from when the
 DC gave up a node whose power was cut. Of the peer only Corosync runs, with its own times: how long until each node has
-all the others. Above 64 nodes they are started a second apart.
+all the others. Above 64 nodes they are started a second apart (--gap), and initdead lets the first view wait for all.
 """
 
 import argparse
+import os
 import re
 import shutil
+import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from bench import service
@@ -28,6 +31,8 @@ from lab.simulator.large_cluster import DEADTIME_MS, EVENT_US, begin_and_lose_on
 
 TOGETHER_MAX = 64
 LIMIT_MS = 90_000
+START_S = 2.5
+"""Allowed for each node."""
 QUIET_S = 10.0
 """Between idle and the measurement at rest: what daemons do once is over by then."""
 HEADING = (
@@ -44,6 +49,7 @@ def main() -> int:
     """Measure and print; 1 when a cluster of ours does not come up."""
     parser = argparse.ArgumentParser(prog="python -m bench.nodes", description=__doc__)
     parser.add_argument("--nodes", default="16,32,48,64,100", help="how many; one measurement for each number")
+    parser.add_argument("--gap", type=float, default=1.0, metavar="S", help="between two starts, above 64 nodes")
     parser.add_argument("--seconds", type=int, default=10, help="over which processor time is counted at rest")
     parser.add_argument("--alone", action="store_true", help="without the peer")
     parser.add_argument("--logs", type=Path, metavar="DIR", help="keep our nodes' logs there")
@@ -65,7 +71,9 @@ def main() -> int:
     try:
         for count in (int(text) for text in options.nodes.split(",")):
             names = [f"node{number:03}" for number in range(1, count + 1)]
-            rows.append((str(count), *_ours(names, options.seconds, options.logs), "" if reason else _corosync(names)))
+            gap_s = options.gap if count > TOGETHER_MAX else 0.0
+            ours = _ours(names, gap_s, options.seconds, options.logs)
+            rows.append((str(count), *ours, "" if reason else _corosync(names, gap_s)))
             say("  " + ", ".join(rows[-1]))
     except KeyboardInterrupt:
         return 130
@@ -76,15 +84,34 @@ def main() -> int:
     return 0
 
 
-def _ours(names: list[str], seconds: int, logs: Path | None) -> tuple[str, ...]:
+@contextmanager
+def _cut_in_time(lab: Lab, gap_s: float) -> Iterator[None]:
+    """Nodes in a real-time class can take the whole machine, this program's share too. So their power is cut in time
+    by a process that goes before them. Not that of the last two: one of them may be gone by then."""
+    seconds = round(len(lab.nodes) * max(gap_s, START_S) + LIMIT_MS / 1000)
+    pids = [str(node.pid) for node in lab.nodes.values()][:-2]
+    with subprocess.Popen(
+        ["bash", "-c", f'read -t {seconds} || kill -KILL "$@"', "-", *pids], stdin=subprocess.PIPE
+    ) as it:
+        with suppress(PermissionError):
+            os.sched_setscheduler(it.pid, os.SCHED_FIFO, os.sched_param(99))
+        try:
+            yield
+        finally:
+            it.kill()
+
+
+def _ours(names: list[str], gap_s: float, seconds: int, logs: Path | None) -> tuple[str, ...]:
     with Lab.create(names) as lab:
         cluster = Ours(lab)
-        times = f"logfile {LOG}\nkeepalive 2\ndeadtime {DEADTIME_MS}ms\ninitdead 30\nmcast eth0 225.0.100.1 694 1 0\n"
+        times = f"logfile {LOG}\nkeepalive 2\ndeadtime {DEADTIME_MS}ms\nmcast eth0 225.0.100.1 694 1 0\n"
+        times += f"initdead {round(len(names) * gap_s) + LIMIT_MS // 1000 if gap_s else 30}\n"
         lab.write_cluster_files(times + "".join(f"node {name}\n" for name in names), (EXAMPLE / "authkeys").read_text())
         for name in names:
             cluster.boot(name, service.document(ids={name: name for name in names}) if name == names[0] else "")
         try:
-            return _measure(cluster, names, seconds)
+            with _cut_in_time(lab, gap_s):
+                return _measure(cluster, names, gap_s, seconds)
         finally:
             for name in names if logs is not None else ():
                 assert logs is not None
@@ -93,14 +120,15 @@ def _ours(names: list[str], seconds: int, logs: Path | None) -> tuple[str, ...]:
                     shutil.copy(lab[name].file(LOG), logs / f"{name}.log")
 
 
-def _measure(cluster: Ours, names: list[str], seconds: int) -> tuple[str, ...]:
+def _measure(cluster: Ours, names: list[str], gap_s: float, seconds: int) -> tuple[str, ...]:
     lab = cluster.lab
-    begun = _start(names, lambda name: lab[name].start())
+    begun = _start(names, gap_s, lambda name: lab[name].start())
     idle = _idle(cluster, names, begun)
     time.sleep(QUIET_S)
     before = used_ms(lab.nodes.values())
     time.sleep(seconds)
-    resting = used_ms(lab.nodes.values()) - before
+    share = (used_ms(lab.nodes.values()) - before).total() / 10 / seconds / len(names)
+    say(f"  idle after {idle - begun} ms; {share:.2f} % of a core for each at rest")
     dc = cluster.coordinator(names[0])
     victim = next(name for name in reversed(names) if name != dc)
     cut = boottime_ms()
@@ -110,19 +138,20 @@ def _measure(cluster: Ours, names: list[str], seconds: int) -> tuple[str, ...]:
     lost = cluster.lost_at(dc, cut)
     if lost is None:
         raise LabError(f"the log of {dc} does not say that {victim} was lost")
-    share = resting.total() / 10 / seconds / len(names)
     return f"{(idle - begun) / 1000:.1f}", f"{share:.2f}", f"{(decided - lost) / 1000:.2f}"
 
 
-def _start(names: list[str], start: Callable[[str], object]) -> int:
+def _start(names: list[str], gap_s: float, start: Callable[[str], object]) -> int:
     """When the last start command had ended."""
     with ThreadPoolExecutor(len(names)) as pool:
         started = []
-        for name in names:
-            time.sleep(1 if len(names) > TOGETHER_MAX else 0)
+        first = time.monotonic()
+        for place, name in enumerate(names):
+            time.sleep(max(0.0, first + place * gap_s - time.monotonic()))
             started.append(pool.submit(start, name))
         for each in started:
             each.result()
+    say(f"  the start commands took {time.monotonic() - first:.0f} s")
     return boottime_ms()
 
 
@@ -132,23 +161,27 @@ def _idle(cluster: Ours, names: list[str], since: int) -> int:
         state = cluster.state(names[0])
         if state is not None and state.idle and len(state.members) == len(names):
             return boottime_ms()
-        time.sleep(0.05)
+        time.sleep(0.1)
     raise LabError(f"{len(names)} nodes are not idle after {LIMIT_MS // 1000} s: {state}")
 
 
-def _corosync(names: list[str]) -> str:
+def _corosync(names: list[str], gap_s: float) -> str:
     with Lab.create(names) as lab:
         cluster = Peer(lab, token_ms=3000)
         for name in names:
             cluster.boot(name)
-        begun = _start(names, lambda name: lab[name].run([f"{TOOLS}/corosync"], check=False))
-        whole = re.compile(rf"Members\[{len(names)}\]")
-        waiting = [lab[name].file(COROSYNC_LOG) for name in names]
-        while waiting and boottime_ms() < begun + LIMIT_MS:
-            time.sleep(0.2)
-            while waiting and waiting[-1].exists() and whole.search(waiting[-1].read_text(errors="replace")):
-                waiting.pop()
-        return NEVER if waiting else f"{(boottime_ms() - begun) / 1000:.1f}"
+        with _cut_in_time(lab, gap_s):
+            begun = _start(names, gap_s, lambda name: lab[name].run([f"{TOOLS}/corosync"], check=False))
+            return _until_whole([lab[name].file(COROSYNC_LOG) for name in names], begun)
+
+
+def _until_whole(logs: list[Path], begun: int) -> str:
+    whole, waiting = re.compile(rf"Members\[{len(logs)}\]"), list(logs)
+    while waiting and boottime_ms() < begun + LIMIT_MS:
+        time.sleep(0.2)
+        while waiting and waiting[-1].exists() and whole.search(waiting[-1].read_text(errors="replace")):
+            waiting.pop()
+    return NEVER if waiting else f"{(boottime_ms() - begun) / 1000:.1f}"
 
 
 if __name__ == "__main__":
