@@ -412,7 +412,7 @@ class HeartbeatNode:
     def _announce(self, now: Milliseconds) -> list[Effect]:
         if self._life is not Life.LIVING:
             return []
-        due = self._announcer.is_due(self._words(), now)
+        due = self._announcer.is_due(self._words(), now, is_adrift=self._membership.is_adrift)
         if isinstance(due, SetTimer):
             return [due]
         if due and len(self._detector.heard) > FEW_PEERS:

@@ -91,6 +91,8 @@ class Propose(msgspec.Struct, frozen=True, tag="p", array_like=True):
     origins: tuple[int, ...]
     """For each member, in order, the number of the view that it comes from (0: none). A member accepts only when its
     own is right, so that all know who comes from their view without a gap."""
+    asks: tuple[str, ...] = ()
+    """Whose votes are missing, where some are there. On a link to all each vote that is repeated is work for all."""
 
 
 class Accept(msgspec.Struct, frozen=True, tag="a", array_like=True):

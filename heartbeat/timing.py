@@ -40,6 +40,11 @@ class Timing:
         least = min(50, max(10, self.keepalive_ms // 10))
         return max(least, min(20 * (peers - FEW_PEERS), self.keepalive_ms))
 
+    def loss_ms(self, peers: int) -> int:
+        """How long the word of a loss waits for a view without the lost. All notice a death within a rest or so, the
+        coordinator too: then the others need not tell each other."""
+        return 2 * self.rest_ms(peers)
+
     def look_ms(self, peers: int) -> int:
         """The least time between two searches for a better view: news come from all peers together."""
         return min(self.resend_ms, max(0, peers - FEW_PEERS) // 2)

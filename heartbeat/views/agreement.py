@@ -16,6 +16,8 @@ from ipc.timers import SetTimer
 from ipc.units import Milliseconds
 
 ROUND_TIMER = "membership.round"
+VOTES_PER_RESEND = 16
+"""More votes take longer to come, and are waited for as much longer before they are asked for again."""
 
 
 class Agreed(msgspec.Struct, frozen=True):
@@ -214,8 +216,13 @@ class Agreement:
         return tuple(name for name in ballot.view.names if name not in ballot.accepted)
 
     def _ask(self, ballot: Ballot, now: Milliseconds) -> list[AgreementEffect]:
-        propose = Propose(self._me, ballot.view, ballot.origins)
-        return [SendDatagram(self._missing(ballot), propose), self._round_at(now)]
+        missing = self._missing(ballot)
+        propose = Propose(self._me, ballot.view, ballot.origins, missing if len(ballot.accepted) > 1 else ())
+        pause_ms = min(self.resend_ms * (len(missing) // VOTES_PER_RESEND), self.round_ms // 3)
+        return [
+            SendDatagram(missing, propose),
+            SetTimer(ROUND_TIMER, Milliseconds(now + max(self.resend_ms, pause_ms))),
+        ]
 
     def _accept(self, ballot: Ballot) -> SendDatagram:
         return SendDatagram((ballot.view.coordinator,), Accept(self._me, view_id(ballot.view)))

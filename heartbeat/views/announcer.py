@@ -47,6 +47,8 @@ class Announcer:
         self._news: Words | None = None
         self._is_urgent = False
         """Of `_news`, which wait for their time."""
+        self._lost_at: Milliseconds | None = None
+        """Since when they have a loss."""
         self._said_at = Milliseconds(0)
         self._early_at = Milliseconds(0)
 
@@ -55,10 +57,11 @@ class Announcer:
         """The number of the newest one."""
         return self._sequence
 
-    def is_due(self, words: Words, now: Milliseconds) -> SetTimer | bool:
+    def is_due(self, words: Words, now: Milliseconds, *, is_adrift: bool = False) -> SetTimer | bool:
         """Whether to say something new at once, but not in floods: then a timer for the next possible time.
 
         While many nodes start, each hears of another one every moment, and all would tell all of it.
+        `is_adrift`: the view is broken, and no other one is in sight.
         """
         if words == self._said:
             return False
@@ -66,7 +69,9 @@ class Announcer:
             return True
         if words != self._news:
             self._news, self._is_urgent = words, self._cannot_wait(words, self._said)
-        at = Milliseconds(self._said_at + self.timing.gap_ms(0 if self._is_urgent else len(words.hears)))
+            is_loss = not set(self._said.hears) <= set(words.hears)
+            self._lost_at = (now if self._lost_at is None else self._lost_at) if is_loss else None
+        at = self._time_of_news(len(words.hears), is_adrift=is_adrift)
         if now >= at:
             return True
         if at == self._early_at:
@@ -74,15 +79,25 @@ class Announcer:
         self._early_at = at
         return SetTimer(EARLY_TIMER, at)
 
+    def _time_of_news(self, peers: int, *, is_adrift: bool) -> Milliseconds:
+        soonest, latest = (self._said_at + self.timing.gap_ms(each) for each in (0, peers))
+        wait_ms = self.timing.loss_ms(peers)
+        if self._is_urgent or (self._lost_at is not None and not wait_ms):
+            return Milliseconds(soonest)
+        if self._lost_at is None:
+            return Milliseconds(latest)
+        return Milliseconds(max(soonest, self._lost_at + wait_ms, 0 if is_adrift else latest))
+
     def _cannot_wait(self, words: Words, said: Words) -> bool:
-        """Losses, and a view that is new by the word of its coordinator, which stands for an Install that is lost."""
+        """The loss of the view or the controller; a view that is new by the word of its coordinator, which stands for
+        an Install that is lost."""
         if words.view != said.view and (words.view is None or words.view.coordinator == self._me.name):
             return True
-        return words.controller not in (said.controller, "up") or not set(said.hears) <= set(words.hears)
+        return words.controller not in (said.controller, "up")
 
     def say(self, words: Words, aside: HeartbeatExtras, now: Milliseconds) -> SendDatagram:
         """A heartbeat to all, now."""
-        self._said, self._news = words, None
+        self._said, self._news, self._lost_at = words, None, None
         self._said_at = now
         self._sequence += 1
         heartbeat = Heartbeat(

@@ -107,6 +107,11 @@ class Membership:
         """Whether this node counts votes, or its view has to be replaced."""
         return self._agreement.own_ballot is not None or self._bound_at is not None
 
+    @property
+    def is_adrift(self) -> bool:
+        """Whether its view has to be replaced, and no other is being voted on."""
+        return self._bound_at is not None and self._agreement.ballot is None
+
     def vouches_for(self, member: Member, now: Milliseconds) -> bool:
         """Whether this life is in our view, and no view without it can come of a vote of ours.
 
@@ -353,7 +358,7 @@ class Membership:
     # others' proposals
 
     def _proposed(self, propose: Propose, now: Milliseconds) -> list[MembershipEffect]:
-        if not self._is_well_formed(propose):
+        if (propose.asks and self._me.name not in propose.asks) or not self._is_well_formed(propose):
             return []
         if self._agreement.has_voted_for(propose):
             return self._perform(self._agreement.vote_again(), now)

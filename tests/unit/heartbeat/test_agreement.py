@@ -139,3 +139,15 @@ def test_a_withdrawn_proposal_holds_its_voters_no_more_but_their_vote_stays_used
     assert agreement.ballot is None
     assert not agreement.may_vote(1)
     assert agreement.may_vote(2)
+
+
+def test_votes_that_are_missing_are_asked_for_by_name_and_the_later_the_more_they_are() -> None:
+    many = tuple(Member(f"b{number:02}", 1) for number in range(32))
+    agreement, _ = node()
+    first = agreement.propose((A, *many), (0,) * 33, NOW)
+    for member in many[1:]:
+        agreement.accepted(Accept(member, ViewId(1, "a")))
+    again = agreement.round_timer(NOW + 100)
+
+    assert (packets(first)[0].asks, first[1].at) == ((), NOW + 100)
+    assert (packets(again)[0].asks, again[1].at) == (("b00",), NOW + 150)

@@ -31,11 +31,20 @@ def test_a_newcomer_among_many_is_told_later():
     assert announcer.is_due(replace(words, hears=PEERS), 100).at == TIMES.gap_ms(63) > 1000
 
 
-def test_a_loss_is_told_at_once_although_other_news_wait():
+def test_a_loss_is_told_before_other_news_unless_a_view_without_the_lost_comes_first():
     announcer, words = having_spoken()
     announcer.is_due(replace(words, hears=PEERS), 100)
+    lost = replace(words, hears=PEERS[1:])
 
-    assert announcer.is_due(replace(words, hears=PEERS[1:]), 101) is True
+    assert announcer.is_due(lost, 101, is_adrift=True).at == 101 + TIMES.loss_ms(62) < 500
+    assert announcer.is_due(lost, 200, is_adrift=False).at == TIMES.gap_ms(62) > 1000
+    assert announcer.is_due(lost, 500, is_adrift=True) is True
+
+
+def test_the_loss_of_the_controller_and_any_among_nine_nodes_is_told_at_once():
+    announcer, words = having_spoken()
+
+    assert announcer.is_due(replace(words, hears=PEERS[:8]), 101) is True
     assert announcer.is_due(replace(words, controller="restarting"), 102) is True
 
 
