@@ -53,8 +53,9 @@ def _constraint(element: Element) -> list[str]:
         names = [element.get("with-rsc", ""), element.get("rsc", "")] if element.get("rsc") else _members(element)
         style = " [style=dashed]"
     elif location := node_location(element):
-        names = [location.resource or location.pattern, location.node]
+        meant = _members(element) or [location.resource or location.pattern]
         style = f" [style=dotted, label={_name(location.score)}]"
+        return [f"  {_name(each)} -> {_name(location.node)}{style};" for each in meant]
     else:
         return []
     return [f"  {_name(a)} -> {_name(b)}{style};" for a, b in pairwise(names)]

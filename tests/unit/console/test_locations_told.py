@@ -26,7 +26,7 @@ def test_the_graph_has_an_arrow_for_each_that_names_a_node() -> None:
         '"web" -> "n1" [style=dotted, label="+INFINITY"];',
         '"web" -> "n2" [style=dotted, label="-5"];',
         '"^j" -> "n2" [style=dotted, label="7"];',
-        '"" -> "n1" [style=dotted, label="8"];',
+        '"web" -> "n1" [style=dotted, label="8"];',
         '"web" -> "job";',
     ]
 
