@@ -10,7 +10,7 @@ from cib.document import Document
 from cib.values.attribute_names import base_name
 from crmd.events import CibPatched, Effect, Event, FencingRecorded, FromHeartbeat, Paused
 from crmd.incidents.records import SILENT
-from heartbeat.messages import SettingsChanged, ViewInstalled, ViewLost, unheard
+from heartbeat.messages import SettingsChanged, ViewInstalled, ViewLost, Welcome, unheard
 from pengine.explain.service_values import failure_words
 from pengine.wire import Result
 from stonith.messages import MANUAL, FenceRecord
@@ -109,6 +109,8 @@ class FactCollector:
         """`now` is the same instant as `at`, on the controller's clock."""
         if isinstance(event, FromHeartbeat) and isinstance(event.message, ViewInstalled):
             yield from self._of_view(event.message, at, now)
+        elif isinstance(event, FromHeartbeat) and isinstance(event.message, Welcome) and event.message.view:
+            self._members = frozenset(event.message.view.names)
         elif isinstance(event, Paused):
             self._pause = at - event.duration_ms, at
         elif isinstance(event, FromHeartbeat) and isinstance(event.message, ViewLost) and self._members:

@@ -13,7 +13,7 @@ from crmd.incidents.chronicle import Chronicle, UnfinishedIncidents
 from crmd.incidents.facts import Came, FactCollector, Fenced, NodeLost, Occasion, OperationEnded, of_result
 from crmd.incidents.files import IncidentFiles
 from crmd.incidents.records import SILENT, Incident, Outage, Step, merged
-from heartbeat.messages import Member, Quorum, View, ViewInstalled, ViewLost
+from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, Quorum, View, ViewInstalled, ViewLost, Welcome
 from lab.soak.soak import compare
 from manage.history.incidents import Incidents, availability, bounds_in_words, story
 from pengine.explain.service_values import Service, ServicePart
@@ -252,3 +252,13 @@ def test_who_left_before_the_end_does_not_say_alone_for_how_long_it_was_at_most(
     first.outages[0].lost_with = "n1"
     (told,) = merged([later, first], 60_000)
     assert told.outages[0].bounds(0, 60_000) == (500, most)
+
+
+def test_a_controller_that_was_restarted_knows_who_is_new_in_the_next_view() -> None:
+    collector, n1, n2 = FactCollector(1000), Member("n1", 1), Member("n2", 1)
+    welcome = Welcome("n1", 1, ("n1", "n2"), ClusterSettings(1000), View(1, "n1", (n1,)), NO_QUORUM, ())
+    grown = ViewInstalled(View(2, "n1", (n1, n2)), NO_QUORUM, (), (), 0)
+
+    facts = [fact for each in (welcome, grown) for fact in collector.facts(FromHeartbeat(each), [], None, 5, 5)]
+
+    assert facts == [Came(5, "n2"), Occasion(5, "n2 joined")]
