@@ -87,18 +87,16 @@ def main() -> int:
 @contextmanager
 def _cut_in_time(lab: Lab, gap_s: float) -> Iterator[None]:
     """Nodes in a real-time class can take the whole machine, this program's share too. So their power is cut in time
-    by a process that goes before them. Not that of the last two: one of them may be gone by then."""
+    by a process that goes before them, and at the end all at once. Not that of the last two: one may be gone."""
     seconds = round(len(lab.nodes) * max(gap_s, START_S) + LIMIT_MS / 1000)
     pids = [str(node.pid) for node in lab.nodes.values()][:-2]
     with subprocess.Popen(
-        ["bash", "-c", f'read -t {seconds} || kill -KILL "$@"', "-", *pids], stdin=subprocess.PIPE
+        ["bash", "-c", f'read -t {seconds}; kill -KILL "$@"', "-", *pids], stdin=subprocess.PIPE
     ) as it:
         with suppress(PermissionError):
             os.sched_setscheduler(it.pid, os.SCHED_FIFO, os.sched_param(99))
-        try:
-            yield
-        finally:
-            it.kill()
+        yield
+    lab.wait_for("the end of the nodes", lambda: not any(node.is_on for node in list(lab.nodes.values())[:-2]))
 
 
 def _ours(names: list[str], gap_s: float, seconds: int, logs: Path | None) -> tuple[str, ...]:
