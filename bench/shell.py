@@ -77,23 +77,28 @@ def main() -> int:
         prompts = [[_prompt(shell, environment) for _ in range(options.batches)] for shell in shells]
         rows.append(row("prompt that takes keys", prompts[0], prompts[1] if prompts[1:] else []))
         say("\n" + table(rows))
-        say(_typed_and_loaded(directory, shells[0], {**environment, "CIB_file": f"{directory}/new.xml"}))
+        say(
+            _typed_and_loaded(
+                directory, shells[0], options.batches, {**environment, "CIB_file": f"{directory}/new.xml"}
+            )
+        )
         say(_completion(directory / "1000.xml"))
     return 0
 
 
-def _typed_and_loaded(directory: Path, shell: str, environment: dict[str, str]) -> str:
+def _typed_and_loaded(directory: Path, shell: str, batches: int, environment: dict[str, str]) -> str:
     """What a long text costs on standard input, and by `load update`."""
     service = (
         "primitive a{n} Dummy op monitor interval=10s\nprimitive b{n} Dummy op monitor interval=10s\n"
         "group site{n} a{n} b{n}\nlocation at{n} site{n} 5: node1\norder after{n} Mandatory: r9 site{n}\n"
     )
     (directory / "long").write_text("".join(service.format(n=n) for n in range(TYPED // service.count("\n"))))
-    costs = []
-    for way in ("<", "load update "):
+    costs: dict[str, list[float]] = {"<": [], "load update ": []}
+    for way in list(costs) * batches:
         script = f'cp {directory}/10.xml {directory}/new.xml; exec "$0" configure {way}{directory}/long'
-        costs.append(cell([call.cpu_ms for call in calls(["sh", "-c", script, shell], 1, environment, list)]))
-    return f"{TYPED} lines, processor: {costs[0]} ms on standard input, {costs[1]} ms by load update"
+        costs[way] += [call.cpu_ms for call in calls(["sh", "-c", script, shell], 1, environment, list)]
+    typed, loaded = map(cell, costs.values())
+    return f"{TYPED} lines, processor: {typed} ms on standard input, {loaded} ms by load update"
 
 
 def _prompt(shell: str, environment: dict[str, str]) -> Call:
