@@ -290,9 +290,10 @@ class ShellSession(Struct, eq=False):
 
     def tell_notices(self) -> None:
         """Say what the working copy did besides what was asked."""
-        for notice in self.copy.notices:
+        notices = self.copy.notices
+        for notice in notices:
             self.info(notice)
-        self.copy.notices.clear()
+        notices.clear()
 
     def renew(self, age_s: float = 0) -> None:
         """Let the next use read the configuration again, if it was read that long ago and nothing was done to it."""

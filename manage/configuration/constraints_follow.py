@@ -76,7 +76,7 @@ class Around:
         named = [each for name in names for each in index.all_with_id(name)]
         if any(each.tag == "tag" or outermost(each).tag in ("clone", "master", "bundle") for each in named):
             return True
-        moved = self._moved_names()
+        moved = self._moved_names() if self._members else []
         return bool(moved) and (bool(index.with_patterns()) or any(index.is_named(name) for name in moved))
 
     def _moved_names(self) -> list[str]:

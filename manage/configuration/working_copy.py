@@ -202,10 +202,10 @@ class WorkingCopy:
 
     def note_step(self, line: str) -> None:
         """Remember what a command line has done, so that it can be taken back."""
-        if self.document.mark() != self._noted:
+        if (mark := self.document.mark()) != self._noted:
             self._done.append((line.strip(), self._noted))
             self._undone.clear()
-            self._noted = self.document.mark()
+            self._noted = mark
 
     def undo(self) -> str:
         """Take the last step back that has made a difference; returns its line, empty where there is none."""
