@@ -158,3 +158,30 @@ def test_a_released_node_and_one_of_today_are_one_cluster(mixed: Mixed) -> None:
             if ALARMS.search(line)
         ]
         assert alarms == []
+
+
+@pytest.mark.long(seconds=60, watches=("crmd/member/election.py", "heartbeat/views/"))
+def test_many_nodes_elect_with_a_released_one_as_collector_and_as_voter(released_commands: Path) -> None:
+    if reason := available():
+        pytest.skip(f"the lab can't run here: {reason}")
+    names = ("a-old", "b", "c", "d", "e", "f", "g-old")
+    with Lab.create(names) as lab:
+        lab["a-old"].commands = lab["g-old"].commands = released_commands
+        slower = ha_cf(list(names), initdead=120).replace("deadtime 1\n", "deadtime 4\n").replace("500ms", "2")
+        lab.write_cluster_files(slower, KEYS)
+        lab.write_cib(cib(lab, fencing=True, first="a-old"))
+        lab.boot()
+        mixed = Mixed(lab)
+
+        def agree(online: tuple[str, ...]) -> bool:
+            (dc, seen, active), *others = (mixed.sees(name) for name in online)
+            is_whole = bool(dc) and seen == set(online) and all(active.get(name) in online for name in RESOURCES)
+            return is_whole and all(other == (dc, seen, active) for other in others)
+
+        with told(mixed):
+            lab.start(list(names))
+            mixed.wait("all have one DC, where a released node is the first of the view", lambda: agree(names))
+            lab.power_cut("a-old")
+            mixed.wait("six have one DC, and the collector is of today", lambda: agree(names[1:]))
+            assert double_starts(read(lab.journal)) == []
+            assert [name for *_, name in lab.fencings] == ["a-old"]
