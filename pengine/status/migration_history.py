@@ -272,15 +272,17 @@ def _note_lost_target(cluster: Cluster, resource: Resource, journey: _Journey) -
 
 def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: Node) -> None:
     """A target is gone. Where the resource was sent there only its fencing stops it, and even a restart on the source
-    has to wait for that. For one that is fenced anyway the doubt is enough: the source's history may be gone."""
+    has to wait for that. For one that is fenced anyway the doubt is enough, and so is an early stop: the source's
+    history may be gone."""
     here, there = _entries(cluster, resource, source), _entries(cluster, resource, target.name_lower)
     sent = any(
         _is_step(each, "migrate_to", source, target.name_lower)
         and (not _changes_after(here, each) or (bool(there) and _is_announcement_of(_last_word(there), each)))
         for each in here
     )
+    stopped_early = bool(there) and _is_early_stop(_last_word(there))
     if (
-        (sent or (target.unclean and cluster.state.as_run))
+        (sent or stopped_early or (target.unclean and cluster.state.as_run))
         and resource.managed
         and cluster.options.fencing_enabled
         and not target.maintenance

@@ -205,3 +205,16 @@ def test_with_no_record_of_a_journey_a_probe_counts_only_after_the_fencing_of_wh
 def test_a_probe_does_not_wait_for_a_node_that_can_not_be_sending(quorum: str) -> None:
     assert probe_of(quorum, "history n1 vm monitor 7") == (None, False)
     assert probe_of(quorum, live="false") == (None, False)
+
+
+@pytest.mark.parametrize("source", ["", "history n1 vm stop 0"])
+@pytest.mark.parametrize(("stop", "fenced"), [(EARLY_STOP, ["n2"]), ("stop 0", [])])
+def test_a_target_that_has_left_after_an_early_stop_is_fenced_before_a_start(source, stop, fenced) -> None:
+    text = SOURCE.format(quorum="yes", state="", last="", target=stop).replace("history n1 vm  0", source)
+    graph = schedule(unpack_element(read(text.replace("node n2", "node n2 offline")).root, as_run=True), NOW).graph
+    fencings = [each.actions[0] for each in graph.synapses if each.actions[0].task == "stonith"]
+    before = {each.actions[0].id: set(each.inputs) for each in graph.synapses}
+    (start,) = (each.actions[0].id for each in graph.synapses if each.actions[0].task_key == "vm_start_0")
+
+    assert [each.node_name for each in fencings] == fenced
+    assert all(any(fencing.id in before[each] | {each} for each in before[start]) for fencing in fencings)
