@@ -26,6 +26,8 @@ class MembershipWatch(Watch):
         self._lives: dict[tuple[str, int], int] = {}
         self._votes: dict[tuple[str, int], str] = {}
         self._met_majority: set[Member] = set()
+        self.majorities: list[View] = []
+        """The views with more than half of all nodes, in the order of their first installation."""
 
     def sent(self, node: str, process: int, packet: Packet, on_disk: DurableState) -> None:
         """A packet leaves: the life and the vote that it speaks of are this process's alone, and on disk."""
@@ -58,6 +60,8 @@ class MembershipWatch(Watch):
         Two partitions may use one number at the same time; their coordinators differ, and no node is in both.
         """
         name = view_id(view)
+        if name not in self._views and self.is_majority(view):
+            self.majorities.append(view)
         known = self._views.setdefault(name, view)
         if known != view:
             self.fail(3, f"two views are called {name}: {known} and {view} (on {node})")

@@ -42,8 +42,8 @@ class ResourceWatch(Watch):
         self._lied: set[tuple[str, str]] = set()
         self._left: dict[str, str] = {}
         """Resource -> the node that left it running when its software was stopped."""
-        self._told: dict[str, tuple[str, ...]] = {}
-        """Such a node -> who was in its view, and so knows of it."""
+        self._told: dict[str, tuple[frozenset[str], int]] = {}
+        """Such a node -> who was in its view, and so knows of it; and which majority was the newest then."""
         self._last_action: dict[tuple[str, str], str] = {}
         self._unnoticed: set[tuple[str, str]] = set()
         """(Node, guest), where the guest has arrived after a stop, and no agent has run for it since."""
@@ -187,7 +187,7 @@ class ResourceWatch(Watch):
         view = self._membership.view_of(node)
         if view is None or life not in view.members:
             return
-        self._told[node] = view.names
+        self._told[node] = frozenset(view.names), max(0, len(self._membership.majorities) - 1)
         for resource in active:
             if not self.scenario.fencing and (node, resource) in self._unnoticed:
                 continue  # only fencing keeps a guest from a host that has stopped it and gone
@@ -196,9 +196,12 @@ class ResourceWatch(Watch):
 
     def _may_know(self, node: str, left: str) -> bool:
         """Whether anybody in a node's view was there when another one left. Of two nodes one may have been off; without
-        fencing it can't know then."""
+        fencing it can't know then. Nor where a majority went on without all of them: its CIB replaces theirs."""
         view = self._membership.view_of(node)
-        return view is not None and any(name in self._told.get(left, ()) for name in view.names)
+        told, since = self._told.get(left, (frozenset(), 0))
+        if not self.scenario.fencing and any(told.isdisjoint(one.names) for one in self._membership.majorities[since:]):
+            return False
+        return view is not None and not told.isdisjoint(view.names)
 
     def down(self, node: str) -> None:
         """A fence device confirmed that a node is down."""
