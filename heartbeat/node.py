@@ -412,7 +412,8 @@ class HeartbeatNode:
     def _announce(self, now: Milliseconds) -> list[Effect]:
         if self._life is not Life.LIVING:
             return []
-        due = self._announcer.is_due(self._words(), now, is_adrift=self._membership.is_adrift)
+        membership = self._membership
+        due = self._announcer.is_due(self._words(), now, is_adrift=membership.is_adrift, others=membership.others)
         if isinstance(due, SetTimer):
             return [due]
         if due and len(self._detector.heard) > FEW_PEERS:

@@ -57,18 +57,18 @@ class Announcer:
         """The number of the newest one."""
         return self._sequence
 
-    def is_due(self, words: Words, now: Milliseconds, *, is_adrift: bool = False) -> SetTimer | bool:
+    def is_due(self, words: Words, now: Milliseconds, *, is_adrift: bool = False, others: int = 0) -> SetTimer | bool:
         """Whether to say something new at once, but not in floods: then a timer for the next possible time.
 
         While many nodes start, each hears of another one every moment, and all would tell all of it.
-        `is_adrift`: the view is broken, and no other one is in sight.
+        `is_adrift`: the view is broken, and no other one is in sight. `others`: how many a first view waits for.
         """
         if words == self._said:
             return False
         if self._said is None:
             return True
         if words != self._news:
-            self._news, self._is_urgent = words, self._cannot_wait(words, self._said)
+            self._news, self._is_urgent = words, self._cannot_wait(words, self._said, others)
             is_loss = not set(self._said.hears) <= set(words.hears)
             self._lost_at = (now if self._lost_at is None else self._lost_at) if is_loss else None
         at = self._time_of_news(len(words.hears), is_adrift=is_adrift)
@@ -88,9 +88,11 @@ class Announcer:
             return Milliseconds(latest)
         return Milliseconds(max(soonest, self._lost_at + wait_ms, 0 if is_adrift else latest))
 
-    def _cannot_wait(self, words: Words, said: Words) -> bool:
+    def _cannot_wait(self, words: Words, said: Words, others: int) -> bool:
         """The loss of the view or the controller; a view that is new by the word of its coordinator, which stands for
-        an Install that is lost."""
+        an Install that is lost; the last that the first view has waited for."""
+        if not words.installed and _is_complete(words, others) and not _is_complete(said, others):
+            return True
         if words.view != said.view and (words.view is None or words.view.coordinator == self._me.name):
             return True
         return words.controller not in (said.controller, "up")
@@ -121,3 +123,7 @@ class Announcer:
             newest=versions.NEWEST,
         )
         return SendDatagram((), heartbeat)
+
+
+def _is_complete(words: Words, others: int) -> bool:
+    return words.ready and len(words.hears) >= others

@@ -85,7 +85,8 @@ class Membership:
         self._grows_at = Milliseconds(0)
         """Before then an intact view is not given up for a larger one."""
         self._looked_at = Milliseconds(0)
-        self._look_planned = False
+        self._news_at: Milliseconds | None = None
+        """When the first news came that wait for the next look."""
 
     @property
     def view(self) -> View | None:
@@ -101,6 +102,11 @@ class Membership:
     def voted(self) -> int:
         """The highest view number that this node voted for."""
         return self._agreement.voted
+
+    @property
+    def others(self) -> int:
+        """How many a first view waits for."""
+        return len(self._expected) - 1
 
     @property
     def is_agreeing(self) -> bool:
@@ -200,18 +206,21 @@ class Membership:
     def _evaluate_soon(self, now: Milliseconds) -> list[MembershipEffect]:
         """One look for all the news that many peers tell together."""
         at = Milliseconds(self._looked_at + self._timing.look_ms(len(self._detector.heard)))
-        if now >= at and not self._look_planned:
+        if self._news_at is not None:
+            return []
+        if now >= at:
             return self._evaluate(now)
-        planned, self._look_planned = self._look_planned, True
-        return [] if planned else [SetTimer(LOOK_TIMER, at)]
+        self._news_at = now
+        return [SetTimer(LOOK_TIMER, at)]
 
     def _evaluate(self, now: Milliseconds) -> list[MembershipEffect]:
         """Look at who hears whom, and work for another view where the present one is not the right one."""
         if self._leaving:
             return []
-        self._looked_at, self._look_planned = now, False
+        known_at = now if self._news_at is None else self._news_at
+        self._looked_at, self._news_at = now, None
         intact = self._is_intact(now)
-        effects = self._watch_bound(intact, now)
+        effects = self._watch_bound(intact, known_at)
         if intact and self._view is not None and now < self._grows_at and self._may_find_more():
             return [*effects, *self._stop_wanting(now), SetTimer(TRY_TIMER, self._grows_at)]
         wish = self._wish(intact, now)
@@ -247,12 +256,13 @@ class Membership:
         # It did not install the view yet, or it left it: `installed` tells these apart.
         return heartbeat.installed < view.number and now < self._confirmed_by
 
-    def _watch_bound(self, intact: bool, now: Milliseconds) -> list[MembershipEffect]:
+    def _watch_bound(self, intact: bool, known_at: Milliseconds) -> list[MembershipEffect]:
+        """Others count on the bound from when this node could know, however long the look was put off."""
         if intact and self._bound_at is not None:
             self._bound_at = None
             return [CancelTimer(BOUND_TIMER)]
         if not intact and self._bound_at is None:
-            self._bound_at = Milliseconds(now + self._timing.deadtime_ms)
+            self._bound_at = Milliseconds(known_at + self._timing.deadtime_ms)
             return [SetTimer(BOUND_TIMER, self._bound_at)]
         return []
 

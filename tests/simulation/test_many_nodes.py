@@ -12,5 +12,5 @@ def test_many_nodes_elect_once_for_their_start_and_once_for_a_loss(count):
     course = begin_and_lose_one(count)
 
     assert course.elections == 2
-    assert course.to_idle_ms < 5000
+    assert course.to_idle_ms < 3000
     assert course.to_decision_ms < DEADTIME_MS + 1000

@@ -7,12 +7,15 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from heartbeat.events import DatagramReceived
 from heartbeat.messages import Member
 from heartbeat.network.link_watch import LinkWatch
 from heartbeat.network.packet_reader import PacketReader
 from heartbeat.packets import SizeProbe
 from heartbeat.timing import Timing
 from heartbeat.views.announcer import Announcer, HeartbeatExtras, Words
+from heartbeat.views.membership import BOUND_TIMER
+from tests.unit.heartbeat.cluster import Cluster
 
 TIMES = Timing(keepalive_ms=2000, warntime_ms=5000, deadtime_ms=10_000, initdead_ms=30_000)
 PEERS = tuple(Member(f"n{number:02}", 1) for number in range(1, 64))
@@ -29,6 +32,31 @@ def test_a_newcomer_among_many_is_told_later():
     announcer, words = having_spoken()
 
     assert announcer.is_due(replace(words, hears=PEERS), 100).at == TIMES.gap_ms(63) > 1000
+
+
+def test_the_last_for_whom_the_first_view_waits_is_told_at_once():
+    announcer, words = having_spoken()
+
+    assert announcer.is_due(replace(words, hears=PEERS), 100, others=63) is True
+    assert announcer.is_due(replace(words, hears=PEERS, installed=4), 100, others=63) is not True
+
+
+def test_the_bound_of_a_broken_view_counts_from_the_news_and_not_from_the_look_at_them():
+    cluster = Cluster([f"n{number:02}" for number in range(24)])
+    cluster.boot()
+    cluster.run(3000)
+    sent = {}
+    cluster.network.swallows = lambda sender, receiver, packet: sent.update({sender: packet})
+    cluster.run(500)
+    assert cluster.in_one_view()
+    known_at = cluster.now
+
+    for name, news in (("n06", {"ready": False}), ("n07", {"view": None})):
+        cluster.give("n00", DatagramReceived(replace(sent[name], sequence=sent[name].sequence + 1, **news), "eth0"))
+    assert BOUND_TIMER not in cluster.hosts["n00"].timers
+    cluster.run(cluster.settings.look_ms(23))
+
+    assert cluster.hosts["n00"].timers[BOUND_TIMER][0] == known_at + cluster.settings.deadtime_ms
 
 
 def test_a_loss_is_told_before_other_news_unless_a_view_without_the_lost_comes_first():
