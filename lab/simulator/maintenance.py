@@ -15,14 +15,16 @@ SET_MS = (1_000, 3_000)
 AWAY_MS = (2_000, 25_000)
 ENDED_MS = (1_000, 30_000)
 """When after the stop maintenance ends: before the node is back as often as after that."""
+UPDATED_MAX = 5
+"""Of more nodes the last would be stopped when all should long be well."""
 
 
 def update_software(cluster: SimulatedCluster, rng: random.Random) -> str:
-    """Stop one node's software in maintenance, or all nodes' one after the other, and start it again."""
+    """Stop one node's software in maintenance, or several nodes' one after the other, and start it again."""
     world = cluster.world
     names = list(cluster.scenario.nodes)
     rng.shuffle(names)
-    chosen = names if rng.random() < 0.3 else names[:1]
+    chosen = names[:UPDATED_MAX] if rng.random() < 0.3 else names[:1]
     cluster.clients.set_maintenance(on=True)
     at = rng.randint(*SET_MS)
     for name in chosen:
