@@ -203,6 +203,8 @@ class Finished(msgspec.Struct, frozen=True, tag=True):
     queue_ms: int
     traits: AgentTraits | None = None
     """None: the operation needs none, or the agent's meta-data could not be had in time."""
+    outdated: bool = False
+    """It is of an earlier life of this node: a failure counts, but it says nothing of the resource as it is now."""
 
     def answered(self, *codes: int) -> bool:
         """Whether the agent itself ended with one of these; beside another status the code is not its word."""

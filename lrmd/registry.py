@@ -183,7 +183,7 @@ class Registry:
         history every resource is probed. One with a report that waits is `unknown`, or that would become its history.
         """
         for resource in self.all():
-            resource.history.clear()
+            resource.outdate()
             resource.unknown = resource.unknown or self.is_active(resource.name) or bool(resource.unacknowledged)
             self._save_or_drop(resource)
 

@@ -156,6 +156,12 @@ class ResourceQueue:
         if not waiting:
             self.unacknowledged.pop(call_id, None)
 
+    def outdate(self) -> None:
+        """Nothing that was found so far is known to hold."""
+        self.history.clear()
+        for waiting in self.unacknowledged.values():
+            waiting[:] = [msgspec.structs.replace(result, outdated=True) for result in waiting]
+
     def disown(self) -> None:
         """Who ordered what goes on is gone."""
         for job in (self.running, *self.queue):

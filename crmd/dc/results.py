@@ -14,7 +14,7 @@ from cib.status import recorded_task
 from cib.values.attribute_names import fail_count_name, last_failure_name
 from crmd.dc.outbox import DcOutbox, ResultsRecorded
 from crmd.dc.result_verdict import Judgement
-from crmd.peer_messages import Recorded, Results, result_key
+from crmd.peer_messages import Recorded, ResultKey, Results, result_key
 from crmd.recorded import live_migrations, shutdown_locks
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.result_places import call_place, newest_calls, single_results, unknown_resources, with_a_place
@@ -49,6 +49,8 @@ class ResultIntake:
         self._cib = cib
         self._judges = judges
         self._arrived: list[tuple[str, Results]] = []
+        self._past: set[tuple[str, ResultKey]] = set()
+        """What was only counted: the CIB does not show it, and a copy may still be on its way."""
 
     @property
     def waiting(self) -> bool:
@@ -72,13 +74,20 @@ class ResultIntake:
 
     def _take_in(self, node: str, results: tuple[Finished, ...]) -> None:
         """Write the results that are new, with what they do to fail counts."""
-        fresh = tuple(result for result in results if not self._cib.is_recorded(node, result))
+        fresh = self._fresh(node, results)
         if old := tuple(result for result in results if result not in fresh):
             self._say_recorded(node, old)
             for result in old:
                 self._judges.landed(node, result)
         if fresh:
             self.write(node, fresh)
+
+    def _fresh(self, node: str, results: tuple[Finished, ...]) -> tuple[Finished, ...]:
+        return tuple(
+            result
+            for result in results
+            if (node, result_key(result)) not in self._past and not self._cib.is_recorded(node, result)
+        )
 
     def missed(self, node: str, results: tuple[Finished, ...], table: ResourceTable | None) -> None:
         """A joining member's results that nobody said are in the CIB: written, and counted where they are failures.
@@ -87,7 +96,7 @@ class ResultIntake:
         a resource whose state the member does not know: its history was left out so that it is probed.
         """
         newest, unknown = newest_calls(table), unknown_resources(table)
-        fresh = tuple(result for result in results if not self._cib.is_recorded(node, result))
+        fresh = self._fresh(node, results)
         past = tuple(
             result
             for result in fresh
@@ -114,6 +123,8 @@ class ResultIntake:
     ) -> None:
         """Those in `past` have no place in the history any more; `has_single`: see `with_a_place`."""
         requests = []
+        past += tuple(result for result in results if result.outdated)
+        self._past.update((node, result_key(result)) for result in past)
         judged = tuple((result, self._judges.judge(result)) for result in results)
         candidates = tuple(result for result in results if result not in past)
         placed = with_a_place(candidates, has_single)

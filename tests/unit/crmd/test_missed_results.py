@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from crmd.dc.outbox import DcOutbox, Write
 from crmd.dc.result_verdict import Judgement
 from crmd.dc.results import ResultIntake
 from crmd.outbox import take
+from crmd.peer_messages import Results
 from lrmd.messages import Finished, ResourceState, ResourceTable
 from tests.unit.crmd.test_cib_view import AGENT, held, result
 
@@ -15,6 +18,9 @@ class Counting:
 
     def judge(self, result: Finished) -> Judgement:
         return Judgement(None, "unexpected", "value++")
+
+    def landed(self, node: str, result: Finished) -> None:
+        pass
 
 
 def test_a_failure_is_in_the_history_of_a_node_that_the_dc_knew_nothing_of() -> None:
@@ -32,3 +38,37 @@ def test_a_failure_is_in_the_history_of_a_node_that_the_dc_knew_nothing_of() -> 
             world.write(list(effect.requests))
     monitors = [entry for entry in world.view.history("n1", "a") if entry.interval_ms]
     assert 7 in [entry.rc for entry in monitors]
+
+
+def written(world, outbox) -> int:
+    writes = [effect for effect in take(outbox) if isinstance(effect, Write)]
+    for effect in writes:
+        world.write(list(effect.requests))
+    return len(writes)
+
+
+def test_a_result_that_was_left_out_at_the_join_gets_no_place_when_it_comes_again() -> None:
+    """It would stand for the probe that has to find what was started by hand."""
+    world, outbox, stop = held("n1"), DcOutbox(), result(4, "stop")
+    table = ResourceTable((ResourceState("a", AGENT, (), (), (), unknown=True),), (), None)
+    intake = ResultIntake(outbox, world.view, Counting())
+    world.write(world.view.member_joined("n1"))
+
+    intake.missed("n1", (stop,), table)
+    intake.came("n1", Results((stop,)), 0)
+    intake.turn_over(0)
+
+    assert written(world, outbox) == 1
+    assert not world.view.history("n1", "a")
+
+
+def test_a_result_of_an_earlier_life_that_comes_after_the_join_is_only_counted() -> None:
+    world, outbox = held("n1"), DcOutbox()
+    intake = ResultIntake(outbox, world.view, Counting())
+    world.write(world.view.member_joined("n1"))
+
+    intake.came("n1", Results((replace(result(4, "stop"), outdated=True),)), 0)
+    intake.turn_over(0)
+
+    assert written(world, outbox) == 1
+    assert not world.view.history("n1", "a")

@@ -3,7 +3,7 @@
 from ipc.note import Note
 from ipc.supervision import ViewState
 from lrmd.events import CrmdConnected, LeftoverGone, SavedResource, SupervisorConnected, ViewChanged
-from lrmd.messages import Acknowledge, AgentName, Hello, OcfExit, OperationStatus, ResourceTable, RunOnce
+from lrmd.messages import Acknowledge, AgentName, Finished, Hello, OcfExit, OperationStatus, ResourceTable, RunOnce
 from lrmd.settings import ExecutorSettings
 from tests.unit.lrmd.node import DUMMY, WALL, Node, RunDirectory, operation
 
@@ -210,6 +210,14 @@ def test_a_controller_that_hears_of_a_new_life_first_gets_no_history_of_the_old_
     node.say(Hello("crmd", generation=8))
     *_, same, new = (message for message in node.reports if isinstance(message, ResourceTable))
     assert [bool(each.history) for each in (*same.resources, *new.resources)] == [True, False]
+
+
+def test_a_report_that_waits_over_a_new_life_is_told_as_outdated() -> None:
+    node = Node.ready()
+    node.run(operation("vip", "stop"))
+    node.say(Hello("crmd", generation=7))
+    node.say(Hello("crmd", generation=8))
+    assert [each.outdated for each in node.reports if isinstance(each, Finished)] == [False, False, True]
 
 
 def test_a_resource_in_the_order_of_start_whose_record_is_lost_is_reported_loudly() -> None:
