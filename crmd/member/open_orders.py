@@ -51,8 +51,8 @@ class OpenOrders:
         self._outbox = outbox
         self._last = first_request
         self._open: dict[int, _Entry] = {}
-        self._adopted: dict[str, Operation] = {}
-        """In flight in lrmd by transition key, ordered by an earlier controller of this node."""
+        self._adopted: dict[tuple[str, str], Operation] = {}
+        """In flight in lrmd without an open request, by transition key and resource: a node's own stops share a key."""
         self._greetings: deque[int] = deque()
         """The newest request at each Hello that lrmd has not answered, oldest first."""
 
@@ -99,7 +99,7 @@ class OpenOrders:
         entry = self._open.pop(self._request_of(result), None)
         own = entry is not None and entry.kind == "local"
         operation = result.operation
-        self._adopted.pop(operation.transition_key, None)
+        self._adopted.pop((operation.transition_key, operation.resource), None)
         if result.was_cancelled:
             if not own:
                 self._answer(entry.key if entry is not None else operation.transition_key, "done")
@@ -142,8 +142,9 @@ class OpenOrders:
         was sent after the Hello that this answers is still on its way to an lrmd that was slow.
         """
         asked_at = self._greetings.popleft() if self._greetings else self._last
-        running = {operation.transition_key: operation for state in table.resources for operation in state.in_flight}
-        known = {*running, *(done.operation.transition_key for state in table.resources for done in state.history)}
+        running = [operation for state in table.resources for operation in state.in_flight]
+        done = [result.operation for state in table.resources for result in state.history]
+        known = {operation.transition_key for operation in (*running, *done)}
         for request, entry in list(self._open.items()):
             if request > asked_at or (entry.operation is not None and entry.key in known):
                 continue
@@ -151,7 +152,7 @@ class OpenOrders:
             if entry.kind != "local":
                 self._answer(entry.key, "failed", "lost with the executor")
         ours = {entry.key for entry in self._open.values()}
-        self._adopted = {key: operation for key, operation in running.items() if key not in ours}
+        self._adopted = {(one.transition_key, one.resource): one for one in running if one.transition_key not in ours}
 
     def in_flight(self) -> tuple[Operation, ...]:
         """Single operations without a result, in the order in which they were ordered."""

@@ -163,6 +163,15 @@ class TestOpenOrders:
         self.orders.finished(finished(1, operation("b")))
         assert self.orders.in_flight() == ()
 
+    def test_each_of_a_nodes_own_stops_is_in_flight_until_its_own_result(self) -> None:
+        stops = tuple(operation(name, "stop", key=LOCAL_STOP_KEY) for name in "ab")
+        states = tuple(ResourceState(stop.resource, AGENT, (), (), (stop,), unknown=False) for stop in stops)
+        self.orders.table(ResourceTable(states, (), None))
+
+        assert self.orders.in_flight() == stops
+        self.orders.finished(finished(1, stops[1]))
+        assert self.orders.in_flight() == stops[:1]
+
     def test_recurring_operations_are_not_waited_for(self) -> None:
         self.order(operation("a", "monitor", 10_000))
 
