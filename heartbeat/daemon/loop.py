@@ -88,8 +88,8 @@ from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
 
 EVENTS_PER_TURN = 64
-WILL_S = 0.5
-"""How often it is looked whether the process that would speak for this one knows all that it has to."""
+WILL_MS = 500
+"""How often at most it is looked whether the process that would speak for this one knows all that it has to."""
 
 MISTAKE = 70
 """Exit code after a failed assertion or the like (EX_SOFTWARE of sysexits.h)."""
@@ -152,6 +152,7 @@ class HeartbeatDaemon:
         self._will = LastWordsProcess(
             place.directories, config.rtprio or PRIORITY_DEFAULT if config.realtime else None, log
         )
+        self._will_at = 0
         self._control = ControlSocket(self)
         self._streams = StreamHub(
             keys, config.streamport, config.deadtime, self.give, self._count_refusal, random_bytes=os.urandom
@@ -194,7 +195,6 @@ class HeartbeatDaemon:
         self._alive_at = boot_clock()
         self.give(Booted(self._children.find_earlier(), self._watchdog.resets_after_ms))
         self._tick()
-        self._keep_will()
         self._meter.begin()
         ready()
         try:
@@ -317,6 +317,7 @@ class HeartbeatDaemon:
         self._notice_pause()
         for _ in range(min(len(self._queue), EVENTS_PER_TURN)):
             self._handle(self._queue.popleft())
+        self._keep_will()
         rested, self._watch.rest_ms = self._watch.rest_ms, self._node.rest_ms
         if rested and not self._watch.rest_ms:
             self._watch.catch_up()
@@ -358,10 +359,11 @@ class HeartbeatDaemon:
         self._timers["shell.tick"] = asyncio.get_running_loop().call_later(self._config.deadtime / 4000, self._tick)
 
     def _keep_will(self) -> None:
-        understood = self._node.last_words_understood
-        self._will.keep(self._place.name, self._watch.links, boot_clock(), understood=understood)
-        pause_s = min(WILL_S, self._config.deadtime / 4000)
-        self._timers["shell.will"] = asyncio.get_running_loop().call_later(pause_s, self._keep_will)
+        """In passing: turns come often enough, and to be woken costs more than the look."""
+        now = self._alive_at
+        if now >= self._will_at:
+            self._will_at = now + min(WILL_MS, self._config.deadtime // 4)
+            self._will.keep(self._place.name, self._watch.links, now, understood=self._node.last_words_understood)
 
     def _links_renewed(self) -> None:
         self._listening = asyncio.get_running_loop().create_task(self._listen())
