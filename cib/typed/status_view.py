@@ -50,8 +50,8 @@ class ShutdownLock(msgspec.Struct, frozen=True):
     """Wall clock seconds."""
 
 
-def node_states(document: Document) -> tuple[NodeStateView, ...]:
-    """All node states of cluster nodes (remote nodes have none of these values), in the document's order."""
+def node_states(document: Document, name: str | None = None) -> tuple[NodeStateView, ...]:
+    """The states of all cluster nodes (remote nodes have none of these values), or of one, in the document's order."""
     status = document.section("status")
     if status is None:
         return ()
@@ -65,6 +65,7 @@ def node_states(document: Document) -> tuple[NodeStateView, ...]:
             element.get("expected", ""),
         )
         for element in elements(status)
+        if name is None or name == element.get("uname", element.get("id"))
         if element.tag == "node_state" and not is_true(element.get("remote_node"))
     )
 

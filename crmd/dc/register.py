@@ -122,7 +122,7 @@ class NodeRegister:
 
     def _may_run_something(self, name: str) -> bool:
         """Whether the CIB does not say that the node is down, or that it left something running before."""
-        row = self._cib.node_rows().get(name)
+        row = self._cib.node_row(name)
         is_up = row is None or row.in_ccm or row.online or row.expected_member
         return bool(is_up) or any(mark.node == name for mark in self._cib.left_running())
 

@@ -216,7 +216,7 @@ class Follower:
 
     def _is_held(self) -> bool:
         """Whether the last DC gave this node nothing because it was to be reset: then it has no part in that quorum."""
-        row = self._cib.node_rows().get(self._me)
+        row = self._cib.node_row(self._me)
         return row is not None and row.held
 
     def _point(self) -> HistoryPoint:

@@ -132,6 +132,11 @@ class CibView:
         """State of each cluster node that has one, by name."""
         return {row.uname: _row(row) for row in node_states(self.document)}
 
+    def node_row(self, name: str) -> NodeRow | None:
+        """That of one."""
+        states = node_states(self.document, name)
+        return _row(states[-1]) if states else None
+
     def transient(self, name: str) -> dict[str, str]:
         """A node's transient attributes."""
         return transient_values(self.document, self.id_of(name))
@@ -446,12 +451,12 @@ class CibView:
         """
         if not idle:
             return [self._present(name, join="pending", expected="member")]
-        row = self.node_rows().get(name)
+        row = self.node_row(name)
         online = row.online if row is not None and row.online else self.wall
         return [self._update(name, in_ccm=0, crmd=online, join="pending", expected="down")]
 
     def _present(self, name: str, *, join: str, expected: str | None = None) -> Request:
-        row = self.node_rows().get(name)
+        row = self.node_row(name)
         since = row.in_ccm if row is not None and row.in_ccm else self.wall
         online = row.online if row is not None and row.online else self.wall
         return self._update(name, in_ccm=since, crmd=online, join=join, expected=expected)
@@ -461,7 +466,7 @@ class CibView:
 
         That of one that is held back is for the DC to know, not for whoever finds the record later.
         """
-        row = self.node_rows().get(name)
+        row = self.node_row(name)
         doubtful = "member" if row is not None and row.held else None
         return [self._update(name, in_ccm=0, crmd=0, join="down", expected="down" if clean else doubtful)]
 
@@ -470,7 +475,7 @@ class CibView:
 
         What runs there is not known. It was to be a member, so the policy engine calls it unclean.
         """
-        row = self.node_rows().get(name)
+        row = self.node_row(name)
         since = row.in_ccm if row is not None and row.in_ccm else self.wall
         return [self._update(name, in_ccm=since, crmd=0, join="down", expected="member")]
 
