@@ -254,7 +254,7 @@ class Execution:
         self._adopted.drop(node)
         for transition in self._open:
             for action in transition.in_flight:
-                if action.node_name == node and action.kind != CRM_EVENT:
+                if action.node_name == node and action.task != "stonith":
                     transition.fail(action.id, now)
                     self._go_on(now)
 

@@ -1,0 +1,33 @@
+"""A process dies in the moment in which a node is told that it may leave: the node leaves, and the DC goes on."""
+
+from dataclasses import replace
+
+import pytest
+
+from lab.simulator.cluster import SimulatedCluster
+from lab.simulator.scenario import FIRST_WITH_HABITS, make, names
+from lab.simulator.world import World
+
+pytestmark = pytest.mark.simulation
+
+
+@pytest.mark.parametrize("victim", ["its controller", "its executor", "the DC"])
+def test_a_node_leaves_whoever_dies_with_the_order_on_its_way(victim):
+    world = World(1, verbose=True)
+    scenario = replace(make(FIRST_WITH_HABITS), nodes=names(3), fencing=False, faults=(), marks_at_ms=())
+    cluster = SimulatedCluster(world, scenario)
+    cluster.start()
+    world.run(12_000)
+    dc = cluster.dc()
+    node = next(machine for machine in cluster.machines.values() if machine is not dc)
+    node.stop_messaging()
+    while not any("may leave" in line for line in world.lines[-5:]):
+        assert world.step(60_000)
+
+    {"its controller": node.controller, "its executor": node.executor, "the DC": dc.controller}[victim].die("SIGKILL")
+    world.run(world.now + 15_000)
+
+    state = cluster.dc().controller_state()
+    assert node.messaging is None
+    assert state.idle
+    assert node.name not in state.members
