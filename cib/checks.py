@@ -12,7 +12,7 @@ from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.former_names import CLUSTER_NAMES_OF_3
 from cib.catalogue.problems import problem
 from cib.catalogue.resource_meta import META_BY_NAME
-from cib.catalogue.runners import NO_BUNDLES, NO_REMOTE, sentence, why_not_run
+from cib.catalogue.runners import sentence, why_not_run
 from cib.checking.placement import check_placement
 from cib.checking.start_loops import described, start_loops
 from cib.configuration import ClusterOptions, cluster_options, resources
@@ -130,8 +130,6 @@ def _check_resources(document: Document) -> Iterable[Report]:
             case "primitive":
                 yield from _check_template(document, element)
                 yield from _check_runner(document, element)
-            case "bundle":
-                yield _not_run(element, element.get("id", ""), NO_BUNDLES)
             case "operations":
                 yield from _check_operations(element)
             case "clone" | "master":
@@ -183,17 +181,13 @@ def _check_template(document: Document, primitive: Element) -> Iterable[Report]:
 
 
 def _check_runner(document: Document, primitive: Element) -> Iterable[Report]:
-    """Whatever Pacekeeper has no runner for: such a resource, and a guest node that one is to bring."""
+    """Whatever Pacekeeper has no runner for."""
     section, name = document.section("resources"), primitive.get("template")
     template = document.child(section, "template", name) if section is not None and name is not None else None
     agent = primitive if template is None else template
-    why = why_not_run(agent.get("class"), agent.get("provider"), agent.get("type"))
+    why = why_not_run(agent.get("class"))
     if why:
         yield _not_run(primitive, primitive.get("id", ""), why)
-    for holder in primitive.iterchildren("meta_attributes"):
-        for pair in holder.iterchildren("nvpair"):
-            if pair.get("name") == "remote-node":
-                yield _not_run(primitive, pair.get("value", ""), NO_REMOTE)
 
 
 def _not_run(element: Element, name: str, why: str) -> Report:

@@ -8,6 +8,8 @@ Source: Pacemaker Explained, "Cluster options", "Nodes", "Fencing".
 
 from __future__ import annotations
 
+import re
+from collections.abc import Mapping
 from typing import Literal
 
 import msgspec
@@ -248,6 +250,65 @@ def _resource(document: Document, element: Element) -> ConfiguredResource:
         meta=values_of(sources, "meta_attributes"),
         container=parent.get("id", "") if inside and parent is not None else "",
     )
+
+
+REMOTE_PORT = 3121
+
+
+class MachineAddress(msgspec.Struct, frozen=True):
+    """Where a remote machine is reached."""
+
+    host: str
+    port: int
+
+
+class ConfiguredRemote(msgspec.Struct, frozen=True):
+    """A remote or guest node."""
+
+    address: MachineAddress
+    launcher: str = ""
+    """The resource in which a guest runs."""
+
+
+def machine_address(node: str, parameters: Mapping[str, str]) -> MachineAddress:
+    """Return where the parameters of its connection say that a machine is."""
+    host = parameters.get("addr") or parameters.get("server") or node
+    return MachineAddress(host, leading_integer(parameters.get("port")) or REMOTE_PORT)
+
+
+_MAY_BE_REMOTE = finder(
+    "descendant::primitive[@type = 'remote' or @template or meta_attributes/nvpair/@name = 'remote-node']"
+)
+
+
+def remote_nodes(document: Document) -> dict[str, ConfiguredRemote]:
+    """Return the remote and guest nodes by name, without those of bundles."""
+    section = document.section("resources")
+    found = {}
+    for element in _MAY_BE_REMOTE(section) if section is not None else ():
+        resource = _resource(document, element)
+        if (resource.provider, resource.type) == ("pacemaker", "remote"):
+            found[resource.id] = ConfiguredRemote(machine_address(resource.id, resource.parameters))
+        elif name := resource.meta.get("remote-node"):
+            said = {key: resource.meta.get(f"remote-{key}", "") for key in ("addr", "port")}
+            found[name] = ConfiguredRemote(machine_address(name, said), resource.id)
+    return found
+
+
+_BUNDLES = finder("bundle")
+
+
+def bundle_parts(document: Document) -> dict[str, set[str]]:
+    """Return by bundle the names under which its containers, addresses and connections have a history."""
+    section, status = document.section("resources"), document.section("status")
+    bundles = _BUNDLES(section) if section is not None else []
+    if not bundles or status is None:
+        return {}
+    known = {each.get("id", "") for each in status.iterdescendants("lrm_resource")}
+    return {
+        name: set(filter(re.compile(rf"{re.escape(name)}-((docker-|podman-)?\d+|ip-[0-9a-fA-F.]+)").fullmatch, known))
+        for name in (each.get("id", "") for each in bundles)
+    }
 
 
 _MAY_FENCE = finder("descendant::primitive[@class = 'stonith' or @template]")

@@ -37,6 +37,11 @@ def add_node(node_id: str, uname: str) -> Request:
     return _modify("nodes", f"{tag('node', [('id', node_id), ('uname', uname)])}/>")
 
 
+def add_remote_node(name: str) -> Request:
+    """Enter a node without a vote, so that it can have attributes."""
+    return _modify("nodes", f"{tag('node', [('id', name), ('uname', name), ('type', 'remote')])}/>")
+
+
 def remove_node(node_id: str) -> Request:
     """Delete a node's entry and with it its vote."""
     return Request("delete", xpath=f"/cib/configuration/nodes/node[@id='{node_id}']")

@@ -44,6 +44,7 @@ __all__ = [
     "set_transient_attribute",
     "update_cib_attributes",
     "update_node_state",
+    "update_remote_state",
 ]
 
 PENDING_RC = 193
@@ -153,6 +154,12 @@ def history_ids(resource: str, record: OperationRecord) -> tuple[str, ...]:
 def update_node_state(update: NodeStateUpdate, *, origin: str = _ORIGIN) -> Request:
     """Write a `node_state`, creating it where it is missing."""
     return _into_status(f"{_node_state_tag(update, origin)}/>")
+
+
+def update_remote_state(name: str, **values: str) -> Request:
+    """Write the `node_state` of a node that is no member, creating it where it is missing."""
+    names = [("id", name), ("uname", name), ("remote_node", "true")]
+    return _into_status(f"{tag('node_state', [*names, *values.items()])}/>")
 
 
 def _node_state_tag(update: NodeStateUpdate, origin: str) -> str:

@@ -35,7 +35,9 @@ from crmd.events import (
     ExecutorGone,
     FromExecutor,
     FromHeartbeat,
+    FromLink,
     HeartbeatGone,
+    LinkEnded,
     Paused,
     Scheduled,
     ScheduleFailed,
@@ -56,6 +58,7 @@ from crmd.local_replica import (
     WriteEnded,
 )
 from crmd.member.accepted_dc import OfferVerdict
+from crmd.member.connections import SEARCH_TIMER
 from crmd.member.election import (
     VOTE_TIMER,
     Candidacy,
@@ -82,9 +85,11 @@ from crmd.peer_messages import (
     JoinConfirm,
     JoinRequest,
     Offer,
+    OfRemote,
     OrderDone,
     PeerMessage,
     PeerMessageError,
+    Reached,
     Refuse,
     Results,
     Term,
@@ -116,7 +121,7 @@ from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
 from stonith.fencer import Fencer
 
-_LIMITS_FOR_OTHERS = (VOTE_TIMER, OFFER_TIMER, SILENCE_TIMER, JOIN_TIMER)
+_LIMITS_FOR_OTHERS = (VOTE_TIMER, OFFER_TIMER, SILENCE_TIMER, JOIN_TIMER, SEARCH_TIMER)
 
 
 class Controller:
@@ -259,9 +264,11 @@ class Controller:
                 member.node.from_executor(message, now)
             case ExecutorGone():
                 member.executor_gone(self.state, now)
+            case FromLink() | LinkEnded():
+                member.over_link(event, now)
             case Scheduled(request, graph, notes, plans):
                 if dc is not None:
-                    dc.coordinator.scheduled(request, graph, notes, plans, self.state)
+                    dc.coordinator.scheduled(request, graph, notes, plans, self.state, now)
             case ScheduleFailed(request, reason):
                 if dc is not None:
                     dc.coordinator.schedule_failed(request, reason, now)
@@ -455,6 +462,8 @@ class Controller:
                 member.cib.numbers.look(self.document)
                 if dc is not None and member.membership.quorum.config_writes:
                     dc.coordinator.register.keep_numbers()
+                if dc is not None:
+                    dc.coordinator.remotes.configured(now)
                 if member.local_fencer.configure(now) and dc is not None:
                     dc.coordinator.execution.fencings.devices_changed()
             case ReplicaInStep(view, round_):
@@ -522,13 +531,15 @@ class Controller:
             case FsaAction.SERVE:
                 follower.serve(quorate=membership.quorum.quorate)
                 member.clients.new_dc(follower.term.dc)
+                member.connections.joined(now)
             case FsaAction.FINALIZE:
                 self._coordinator.finalize(now)
             case FsaAction.RECORD:
                 follower.serve_oneself(quorate=membership.quorum.quorate)
                 # Only now: a winner that nobody has confirmed has nothing that would speak for it.
                 election.standing = Candidacy(is_dc=True, served=len(self._coordinator.taking_part()))
-                self._coordinator.record(now)
+                if self._coordinator.record(now):
+                    member.connections.joined(now)
                 member.was_recorded()
                 if membership.own_resets:
                     self._coordinator.nodes_reset_themselves(now)
@@ -608,9 +619,12 @@ class Controller:
             case Forward() | ForwardAnswer():
                 if not member.forwarded(sender, message, now) and dc is not None:
                     dc.heard(sender, message, self.state, now)
-            case JoinRequest() | CibHere() | JoinConfirm() | OrderDone() | Results() | FilesAnswer():
+            case JoinRequest() | CibHere() | JoinConfirm() | OrderDone() | Results() | FilesAnswer() | OfRemote():
                 if dc is not None:
                     dc.heard(sender, message, self.state, now)
+            case Reached(node) if dc is not None:
+                dc.coordinator.remotes.reached(node, now)
+                member.heard(sender, message, now)
             case _:
                 member.heard(sender, message, now)
 

@@ -45,8 +45,10 @@ from crmd.dc.outbox import (
     TakeRole,
     Write,
 )
+from crmd.dc.remote_nodes import REMOTE_TIMER
 from crmd.dc.resets import Resets
 from crmd.dc.results import ARRIVED_TIMER
+from crmd.dc.routes import Routes
 from crmd.dc.tool_requests import runs
 from crmd.dc.transition import ACTION_TIMER
 from crmd.events import ControllerSettings, StopWorker, ToPolicyEngine
@@ -64,6 +66,7 @@ from crmd.peer_messages import (
     ForwardAnswer,
     JoinConfirm,
     JoinRequest,
+    OfRemote,
     OrderDone,
     Results,
     Term,
@@ -76,7 +79,7 @@ from ipc import exit_codes
 from ipc.patience import STRETCH_MAX
 from ipc.units import Milliseconds
 
-ToDc = JoinRequest | CibHere | JoinConfirm | OrderDone | Results | Forward | ForwardAnswer | FilesAnswer
+ToDc = JoinRequest | CibHere | JoinConfirm | OrderDone | Results | Forward | ForwardAnswer | FilesAnswer | OfRemote
 
 AWAKE_MS = 3000
 """For the answer of a member that has stood still."""
@@ -135,9 +138,13 @@ class DcTerm:
             restart_bound_ms=STRETCH_MAX * cluster.crmd_restart_bound_ms + cluster.deadtime_ms,
         )
         number = self._before.last_transition
-        execution = Execution(outbox, term, self._me, settings.uuid, cib, number, resets, join.joined, join.all_know)
+        execution = Execution(
+            outbox, term, self._me, settings.uuid, cib, number, resets, join, Routes(outbox, cib, join)
+        )
         private = self._member.follower.private
-        return Coordinator(outbox, term, me, settings, cib, execution, join, resets, private, self._before.last_request)
+        return Coordinator(
+            outbox, term, me, settings, cib, execution, join, resets, private, cluster, self._before.last_request
+        )
 
     # its beginning and its end
 
@@ -215,7 +222,9 @@ class DcTerm:
                 point = self._member.local_replica.point
                 self._outbox.put(ToPolicyEngine(request, self._cib.wall, point.version, point.digest, busy))
             case FenceTarget(number, target, action, timeout_ms, delay_ms, why):
-                spare_ms = 0 if action == "on" or delay_ms else self._head_start_ms(target)
+                spare_ms = (
+                    0 if action == "on" or delay_ms or self._cib.is_remote(target) else self._head_start_ms(target)
+                )
                 told = (pair for each in dc.join.members if each.request is not None for pair in each.request.deaf)
                 if action != "on" and target not in self._membership.names:
                     why = unheard(target, told) or why
@@ -243,6 +252,10 @@ class DcTerm:
 
     def _fence_for_tool(self, dc: Coordinator, effect: FenceForTool, now: Milliseconds) -> None:
         asked = Asked(dc.term, effect.number, effect.origin, effect.asker)
+        if effect.confirmed and self._cib.is_remote(effect.target) and dc.execution.routes.takes_orders(effect.target):
+            text = f"{effect.target} is connected, so it is not down"
+            self._outbox.say(effect.origin, ForwardAnswer(effect.number, Failed(0, 1, text)))
+            return
         if effect.confirmed:
             self._member.local_fencer.confirm(asked, effect.target, now)
             return
@@ -250,6 +263,8 @@ class DcTerm:
         for name in self._member.local_fencer.resets:
             if name.lower() == effect.target.lower():
                 dc.register.reset_by_tool(name, now)
+                if self._cib.is_remote(name):
+                    dc.execution.abort(f"{name} is to be reset", now)
 
     def _take_role(self, dc: Coordinator, members: tuple[str, ...], now: Milliseconds) -> None:
         votes = self._cib.voters
@@ -282,6 +297,9 @@ class DcTerm:
                 dc.clients.asked(sender, message)
             case ForwardAnswer(number):
                 dc.register.heard(sender, number, now)
+            case OfRemote():
+                if (done := dc.remotes.heard(sender, message, now)) is not None:
+                    dc.order_done(message.node, done, now)
             case FilesAnswer(term, taken):
                 if term == dc.term:
                     dc.clients.files.answered(sender, taken, now)
@@ -371,6 +389,8 @@ class DcTerm:
             dc.clients.dampening.over(number, now)
         elif kind == FILES_TIMER:
             dc.clients.files.expired(now)
+        elif kind == REMOTE_TIMER:
+            dc.remotes.expired(now)
         elif kind == FOREIGN_TIMER:
             dc.execution.foreign_lost(now)
         elif kind == ACTION_TIMER:

@@ -8,12 +8,16 @@ event loop, and the result comes back as an event.
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import msgspec
 
+from cib.configuration import MachineAddress
 from cib.patchset import Patch
 from cib.replica import StoreEffect, StoreEvent
 from cib.replication.apart import ApartResult, ApartWork
 from crmd.messages import ClientReply, ClientRequest, ClusterState, Errand
+from crmd.remote_messages import MachineToMember, MemberToMachine
 from heartbeat.messages import ControllerToHeartbeat, HeartbeatToController
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
@@ -102,6 +106,30 @@ class ErrandDone(msgspec.Struct, frozen=True, tag=True):
     reply: ClientReply
 
 
+class Link(NamedTuple):
+    """One attempt to talk to a remote machine."""
+
+    node: str
+    number: int
+
+
+class FromLink(msgspec.Struct, frozen=True, tag=True):
+    """A remote machine says something."""
+
+    link: Link
+    message: MachineToMember
+
+
+class LinkEnded(msgspec.Struct, frozen=True, tag=True):
+    """A link could not be made, or has ended without CloseLink."""
+
+    link: Link
+    reason: str
+    stranger: bool = False
+    """Trying again is of no use: the machine is not known to the cluster, or another program answers. `reason` says
+    what to do."""
+
+
 Event = (
     FromHeartbeat
     | HeartbeatGone
@@ -114,6 +142,8 @@ Event = (
     | StoreEvent
     | ApartResult
     | ErrandDone
+    | FromLink
+    | LinkEnded
     | WallClock
     | Paused
     | TimerFired
@@ -203,12 +233,35 @@ class DoErrand(msgspec.Struct, frozen=True, tag=True):
     asker: str
 
 
+class OpenLink(msgspec.Struct, frozen=True, tag=True):
+    """Connect to a remote machine. Nothing is sent before it has shown the certificate of that node."""
+
+    link: Link
+    address: MachineAddress
+
+
+class OverLink(msgspec.Struct, frozen=True, tag=True):
+    """Send to a remote machine, as soon as the link stands."""
+
+    link: Link
+    message: MemberToMachine
+
+
+class CloseLink(msgspec.Struct, frozen=True, tag=True):
+    """End a link: after what was sent where it stands, else at once and without a word."""
+
+    link: Link
+
+
 Effect = (
     ToHeartbeat
     | ToExecutor
     | StoreEffect
     | ApartWork
     | DoErrand
+    | OpenLink
+    | OverLink
+    | CloseLink
     | CibPatched
     | CibReplaced
     | ToPolicyEngine

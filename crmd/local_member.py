@@ -7,6 +7,7 @@ this node it knows no more than of one elsewhere.
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import count
 from typing import assert_never
 
 import msgspec
@@ -17,6 +18,8 @@ from crmd.events import (
     ClientAsked,
     ControllerSettings,
     DoErrand,
+    FromLink,
+    LinkEnded,
     ToClient,
     ToHeartbeat,
 )
@@ -26,6 +29,7 @@ from crmd.local_replica import (
     LocalReplica,
     member_role,
 )
+from crmd.member.connections import LINK_BEAT_TIMER, Connections
 from crmd.member.election import (
     ALL_TO_ALL_MAX,
     Candidacy,
@@ -34,6 +38,7 @@ from crmd.member.election import (
 )
 from crmd.member.fencing_checks import FencingChecks
 from crmd.member.follower import OFFER_TIMER, Follower, LetGo
+from crmd.member.knocks import KNOCK_TIMER, Knocks
 from crmd.member.local_executor import LocalExecutor, NodeEffect
 from crmd.member.local_fencer import FencingOver, LocalFencer
 from crmd.member.local_files import LocalFiles
@@ -66,7 +71,10 @@ from crmd.peer_messages import (
     OfReplica,
     Order,
     PrivateChanged,
+    Reached,
     Recorded,
+    ToRemote,
+    TryToReach,
     Vote,
 )
 from crmd.recorded.cib_view import CibView
@@ -102,7 +110,7 @@ PartEffect = ElectionEffect | NodeEffect | CibEffect | FencingOver | LetGo | Too
 
 ToMember = (
     Vote | FetchCib | JoinAck | DcStatus | PrivateChanged | Order | CancelOrder | ForgetOrder | LeaveOrder | FilesOrder
-    | Recorded | OfReplica | OfFencer
+    | Recorded | OfReplica | OfFencer | ToRemote | TryToReach | Reached
 )  # fmt: skip
 
 
@@ -129,7 +137,12 @@ class LocalMember:
         self.local_replica = LocalReplica(outbox, replica, cib)
         self.election = Election(outbox, me, settings.incarnation, now, settings.vote_bound_ms)
         self.node = node = LocalExecutor(outbox, me, settings.resend_ms)
-        self.follower = follower = Follower(outbox, me, settings.incarnation, node, cib, settings.beat_ms)
+        links = count(1)
+        self.connections = Connections(outbox, me, cib, membership, node.recorder, links, self._serves_for_remotes)
+        self.knocks = Knocks(outbox, links)
+        self.follower = follower = Follower(
+            outbox, me, settings.incarnation, node, self.connections, cib, settings.beat_ms
+        )
         self.local_fencer = LocalFencer(outbox, fencer, cib, node.open_orders)
         self.fencing_checks = FencingChecks(outbox, me, cib, membership, node.open_orders)
         self.files = LocalFiles(outbox)
@@ -289,6 +302,16 @@ class LocalMember:
         if not self.local_fencer.ran(answer, now) and not self.fencing_checks.ran(answer, now):
             self.clients.ran(answer)
 
+    # remote machines
+
+    def _serves_for_remotes(self) -> bool:
+        return self.follower.serving and self.follower.dc_knows_remotes
+
+    def over_link(self, event: FromLink | LinkEnded, now: Milliseconds) -> None:
+        """A remote machine said something, or a link to one ended."""
+        if not self.knocks.heard(event, now):
+            self.connections.heard(event, now)
+
     # tools
 
     def asked(self, event: ClientAsked, now: Milliseconds) -> None:
@@ -331,8 +354,9 @@ class LocalMember:
                 if term == self.follower.term:
                     document = self.cib.document.to_compact_bytes()
                     self._outbox.say(sender, CibHere(term, document, self.cib.point(), self.local_replica.settled))
-            case JoinAck(term, private):
+            case JoinAck(term, private, remote_nodes):
                 if self.follower.acknowledged(term, private):
+                    self.follower.dc_knows_remotes = remote_nodes
                     self.local_fencer.wants_history((sender,), now)
                     self.local_replica.role(member_role(term, self.cib.voters, self.membership.quorum), now)
             case DcStatus():
@@ -341,7 +365,14 @@ class LocalMember:
             case PrivateChanged():
                 self.follower.private_changed(message)
             case Order() | CancelOrder() | ForgetOrder() | LeaveOrder():
-                self.follower.order(sender, message)
+                self.follower.order(sender, message, now)
+            case ToRemote():
+                if self.follower.serving and sender == self.follower.term.dc:
+                    self.connections.pass_on(message)
+            case TryToReach():
+                self.knocks.asked(message, now)
+            case Reached(node):
+                self.connections.reached(sender, node, now)
             case FilesOrder(term):
                 if term == self.follower.term:
                     self.files.ordered(message)
@@ -363,6 +394,10 @@ class LocalMember:
                 self.election.expired(now)
             case Whose.RECORDER:
                 self.node.recorder.expired(now)
+            case Whose.REMOTE if timer == LINK_BEAT_TIMER:
+                self.connections.beat(now)
+            case Whose.REMOTE:
+                (self.knocks if timer == KNOCK_TIMER else self.connections).go_on(now)
             case Whose.TOOLS if timer.of() == PRIVATE_TIMER:
                 self.private.expired(*timer.about)
             case Whose.TOOLS:

@@ -11,6 +11,7 @@ from typing import Literal
 
 import msgspec
 
+from cib.configuration import MachineAddress
 from cib.replica_messages import ReplicaMessage, Settled
 from cib.replication.history import HistoryPoint
 from crmd.messages import ClientReply, ClientRequest
@@ -47,7 +48,9 @@ PRIVATE_ATTRIBUTES = "private-attributes"
 """The ability to keep private attributes outside of the CIB (`PrivateChanged`)."""
 ERRANDS = "errands"
 """The ability to do something for a tool at another node (`crmd.messages.Errand`)."""
-ABILITIES = (LEFT_RUNNING, FENCING_CHECKS, DAMPENING, FILES, NODE_NUMBERS, PRIVATE_ATTRIBUTES, ERRANDS)
+REMOTE_NODES = "remote-nodes"
+"""The ability to hold connections to remote machines, and to run agents in containers (`ToRemote`, `TryToReach`)."""
+ABILITIES = (LEFT_RUNNING, FENCING_CHECKS, DAMPENING, FILES, NODE_NUMBERS, PRIVATE_ATTRIBUTES, ERRANDS, REMOTE_NODES)
 """What a controller of this version can do that one of release 0.1 can't. What needs all members to be able to do it is
 done only when all have said so in their JoinRequest."""
 
@@ -156,6 +159,8 @@ class JoinRequest(msgspec.Struct, frozen=True, tag=True):
     """The members whose state a DC recorded last, as far as this controller knows: of these lives the CIB speaks."""
     deaf: tuple[Deaf, ...] = ()
     """What this node knows of why nodes were lost that are still heard."""
+    connections: tuple[str, ...] = ()
+    """The remote machines whose connection it holds or is making: each will join, or be reported."""
 
 
 class FetchCib(msgspec.Struct, frozen=True, tag=True):
@@ -180,6 +185,8 @@ class JoinAck(msgspec.Struct, frozen=True, tag=True):
     term: Term
     private: tuple[PrivateSet, ...] | None = None
     """The private attributes of all nodes; None: this DC can't keep them."""
+    remote_nodes: bool = False
+    """This DC knows the messages about remote machines."""
 
 
 class JoinConfirm(msgspec.Struct, frozen=True, tag=True):
@@ -312,6 +319,72 @@ class FilesAnswer(msgspec.Struct, frozen=True, tag=True):
     taken: FilesTaken
 
 
+class RemoteState(msgspec.Struct, frozen=True, tag=True):
+    """A remote machine's join: what a JoinRequest says of a member's executor."""
+
+    life: int
+    """Another one after a start of its software, and after it has stopped everything by itself."""
+    number: int
+    """Grows with each state that it tells."""
+    table: ResourceTable
+    unrecorded: tuple[Finished, ...]
+    in_flight: tuple[Operation, ...]
+    stopping: bool
+
+
+class Stopping(msgspec.Struct, frozen=True, tag=True):
+    """A remote machine was asked to stop: its resources are to be moved away."""
+
+
+class Rival(msgspec.Struct, frozen=True, tag=True):
+    """A remote machine has refused this member as its owner."""
+
+    member: str
+
+
+class Sought(msgspec.Struct, frozen=True, tag=True):
+    """The link is lost, and what was on its way. A RemoteState follows, or a result of the connection."""
+
+
+class TryToReach(msgspec.Struct, frozen=True, tag=True):
+    """DC to member: tell `asker` by Reached if this remote machine answers. Within OfRemote: have all others try."""
+
+    node: str
+    address: MachineAddress
+    asker: str
+    for_ms: int
+    """How long to go on trying."""
+
+
+class WasFenced(msgspec.Struct, frozen=True, tag=True):
+    """To a remote machine that counts as down: stop everything."""
+
+
+FromMachine = RemoteState | Results | OrderDone | Stopping | Rival
+ToMachine = Order | CancelOrder | ForgetOrder | Recorded | WasFenced
+
+
+class OfRemote(msgspec.Struct, frozen=True, tag=True):
+    """Member to DC: of a remote machine whose connection it holds."""
+
+    node: str
+    message: FromMachine | Sought | TryToReach
+
+
+class ToRemote(msgspec.Struct, frozen=True, tag=True):
+    """DC to the owner of a remote machine: pass this on. `join`: life and number of the state that the DC knows."""
+
+    node: str
+    join: tuple[int, int]
+    message: ToMachine
+
+
+class Reached(msgspec.Struct, frozen=True, tag=True):
+    """Answer to TryToReach."""
+
+    node: str
+
+
 class OfReplica(msgspec.Struct, frozen=True, tag=True):
     """A message between replicas of the CIB."""
 
@@ -347,6 +420,10 @@ PeerMessage = (
     | ForwardAnswer
     | FilesOrder
     | FilesAnswer
+    | OfRemote
+    | ToRemote
+    | TryToReach
+    | Reached
     | OfReplica
     | OfFencer
 )

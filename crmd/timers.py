@@ -19,6 +19,7 @@ class Whose(Enum):
     RECORDER = "recorder"
     LEAVING = "leaving"
     TOOLS = "tools"
+    REMOTE = "remote"
     DC = "dc"
     """They end with its term."""
 

@@ -88,6 +88,19 @@ class Operation(msgspec.Struct, frozen=True):
     """`action:transition:expected-rc:uuid`; kept with the result."""
     secrets_of: str = ""
     """Whose values are meant where parameters are kept in files of the node; empty: those of `resource`."""
+    container: str = ""
+    """The resource of this executor that is the container in which the agent runs; see `outer_name`."""
+
+
+def outer_name(resource: str, node: str) -> str:
+    """What an executor calls a resource on the node of a bundle, several of which may be on one host."""
+    return f"{resource}@{node}"
+
+
+def inner_name(name: str) -> tuple[str, str]:
+    """Resource and node of such a name; the node is empty for all others."""
+    resource, _, node = name.partition("@")
+    return resource, node
 
 
 class AgentTraits(msgspec.Struct, frozen=True):

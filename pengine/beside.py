@@ -30,11 +30,13 @@ def beside(graph: Graph, cluster: Cluster, components: Components, busy: Collect
             return msgspec.structs.replace(graph, synapses=())
         held.add(component.name)
     nodes = {one.node for one in busy}
+    # With its connection a remote node is in flight itself.
+    connecting = {node.name for node in cluster.nodes if node.is_remote_kind} & {one.resource for one in busy}
     waiting = [
         action.id
         for synapse in graph.synapses
         for action in synapse.actions
-        if action.kind != PSEUDO_EVENT and _waits(action, components, held, nodes)
+        if action.kind != PSEUDO_EVENT and (action.node_name in connecting or _waits(action, components, held, nodes))
     ]
     return msgspec.structs.replace(graph, synapses=_without(graph.synapses, waiting))
 

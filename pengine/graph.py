@@ -23,6 +23,10 @@ ANNOUNCED = "CRM_meta_migrate_announced"
 MAY_ARRIVE_FROM = "CRM_meta_may_arrive_from"
 """Attribute of a stop or a probe after which the resource may still come from this node, which is out of reach. Its
 result is recorded with a `migrate_source` and no `migrate_target`."""
+BUNDLE_PART = "CRM_meta_bundle"
+"""Attribute of the operations of a bundle's containers, addresses and connections, as they are run: its id."""
+BUNDLE_HOST = "CRM_meta_bundle_host"
+"""Attribute of those of its connections: the node of the container."""
 
 
 class Busy(NamedTuple):

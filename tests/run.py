@@ -24,6 +24,7 @@ CODE = (
     "pengine",
     "crmd",
     "stonith",
+    "remoted",
     "lrmd",
     "ocf",
     "manage",

@@ -9,14 +9,9 @@ from cib.values.element import Element
 from ipc.agent_classes import RUN
 from ipc.version import NAME
 
-NO_REMOTE = "Pacekeeper has no Pacemaker Remote"
-NO_BUNDLES = "Pacekeeper does not run bundles"
 
-
-def why_not_run(standard: str | None, provider: str | None, kind: str | None) -> str:
-    """Return why nothing runs resources with this agent; empty where there is a runner for them."""
-    if provider == "pacemaker" and kind == "remote":
-        return NO_REMOTE
+def why_not_run(standard: str | None) -> str:
+    """Return why nothing runs agents of this class; empty where there is a runner for them."""
     if not standard or standard in RUN:
         return ""
     return f"Pacekeeper does not run class {standard}"

@@ -8,7 +8,7 @@ from __future__ import annotations
 import msgspec
 
 from cib.document import Document
-from cib.tree.xml import Element, elements
+from cib.tree.xml import Element, elements, finder
 from cib.typed.transient import transient_values
 from cib.values.scalars import is_true, leading_integer
 
@@ -22,6 +22,21 @@ class NodeStateView(msgspec.Struct, frozen=True):
     crmd: int
     join: str
     expected: str
+
+
+class RemoteStateView(msgspec.Struct, frozen=True):
+    """The same of a remote, guest or bundle node."""
+
+    name: str
+    in_ccm: int | None = None
+    """Since when something may run there; 0: nothing does. None: it was never seen."""
+    life: int = 0
+    in_maintenance: bool = False
+    absent: str = ""
+    """Why it is neither connected to nor fenced."""
+    host: str = ""
+    """Of a bundle's node that is up: where its container runs, and which resource that is."""
+    container: str = ""
 
 
 class HistoryEntryView(msgspec.Struct, frozen=True):
@@ -67,6 +82,35 @@ def node_states(document: Document, name: str | None = None) -> tuple[NodeStateV
         for element in elements(status)
         if name is None or name == element.get("uname", element.get("id"))
         if element.tag == "node_state" and not is_true(element.get("remote_node"))
+    )
+
+
+def remote_states(document: Document) -> tuple[RemoteStateView, ...]:
+    """The states of all nodes that are no members."""
+    status = document.section("status")
+    return tuple(_remote_state(each) for each in _REMOTE(status)) if status is not None else ()
+
+
+_REMOTE = finder("node_state[@remote_node = 'true']")
+
+
+def remote_state(document: Document, name: str) -> RemoteStateView | None:
+    """That of one, whose id is its name; None where it has none."""
+    status = document.section("status")
+    element = document.child(status, "node_state", name) if status is not None else None
+    return _remote_state(element) if element is not None and is_true(element.get("remote_node")) else None
+
+
+def _remote_state(element: Element) -> RemoteStateView:
+    since = element.get("in_ccm")
+    return RemoteStateView(
+        element.get("id", ""),
+        None if since is None else _since(since),
+        _number(element.get("life"), 0),
+        element.get("node_in_maintenance", "0") not in ("", "0"),
+        element.get("absent", ""),
+        element.get("host", ""),
+        element.get("container", ""),
     )
 
 

@@ -37,6 +37,7 @@ from crmd.dc.outbox import (
 from crmd.dc.pending_operations import entries
 from crmd.dc.private_changes import PrivateChanges
 from crmd.dc.register import NodeRegister
+from crmd.dc.remote_nodes import RemoteNodes
 from crmd.dc.resets import Resets
 from crmd.dc.tool_requests import DcClients
 from crmd.events import ControllerSettings, KeepInput
@@ -57,7 +58,7 @@ from crmd.recorded.cib_view import CibView
 from crmd.recorded.left_running import sentence, withhold, without_starts
 from crmd.states import FsaInput, State
 from crmd.timers import Timer, Whose
-from heartbeat.messages import NO_QUORUM, Member, PeerState, Quorum
+from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, PeerState, Quorum
 from ipc.units import Milliseconds
 from pengine.graph import Graph
 
@@ -96,6 +97,7 @@ class Coordinator:
         join: Join,
         resets: Resets,
         private: PrivateAttributes,
+        cluster: ClusterSettings,
         last_request: int = 0,
     ) -> None:
         """`last_request` is the number of this node's last question to the policy engine in its earlier terms.
@@ -109,6 +111,7 @@ class Coordinator:
         self.clients = DcClients(outbox, term, cib, join, execution)
         self.private = PrivateChanges(outbox, term, cib, join, private)
         self.register = NodeRegister(outbox, term, cib, join, execution, resets, settings.join_bound_ms)
+        self.remotes = RemoteNodes(outbox, me.name, cib, join, execution, resets, cluster)
         self._to_start = False
         """Whether a graph waits until every member knows what was written of the nodes."""
         self._notes: tuple[str, ...] = ()
@@ -165,6 +168,7 @@ class Coordinator:
         if own is not None:
             self._answered.add(self._me.name)
             self.register.told(own, self._me.name)
+            self.remotes.member_told(self._me.name, own.connections, now)
         self.join.fencing = self._cib.options().stonith_enabled
         self.join.begin(members, peers, own, now, known, previous)
         self._beat(now)
@@ -213,6 +217,7 @@ class Coordinator:
             return
         self._answered.add(sender)
         self.register.told(request, sender)
+        self.remotes.member_told(sender, request.connections, now)
         if self._agreed:
             # Until it is acknowledged (again), its replica does not count.
             self.take_role()
@@ -228,7 +233,7 @@ class Coordinator:
     def results(self, sender: str, message: Results, now: Milliseconds) -> None:
         """A member's results came."""
         if self.join.joined(sender) and not self.join.told_later(sender, message.results):
-            self.execution.results.came(sender, message, now)
+            self.execution.came(sender, message.results, now)
 
     def unheard(self, state: State, now: Milliseconds) -> None:
         """GATE_TIMER fired: whoever did not answer has to join again, and that has bounds of its own."""
@@ -277,6 +282,7 @@ class Coordinator:
     def _phase_changed(self, entry: JoinMember, why: str, state: State, now: Milliseconds) -> None:
         if entry.phase in (JoinPhase.ABSENT, JoinPhase.GONE, JoinPhase.OFFERED):
             self.register.away(entry.member.name, now)
+            self.remotes.member_told(entry.member.name, (), now)
             self.clients.files.away(entry.member.name, now)
             if self._agreed:
                 self.take_role()
@@ -356,6 +362,7 @@ class Coordinator:
     def advance(self, state: State, now: Milliseconds) -> None:
         """Do what can be done next; to be called again whenever the state changed."""
         self.execution.look_at_ended(now)
+        self.remotes.go_on(now)
         self._dirty = max(self._dirty, self.execution.take_recompute())
         match state:
             case State.INTEGRATION:
@@ -388,7 +395,7 @@ class Coordinator:
         private = self.private.gather()
         for name in self.join.acked(now):
             if name != self._me.name:
-                self._outbox.say(name, JoinAck(self.term, private))
+                self._outbox.say(name, JoinAck(self.term, private, remote_nodes=True))
         self.join.expired(now)
         self.take_role()
 
@@ -406,10 +413,13 @@ class Coordinator:
             if entry.phase in (JoinPhase.ACKED, JoinPhase.CONFIRMED) or entry.member.name == self._me.name
         )
 
-    def record(self, now: Milliseconds) -> None:
-        """Write what the members told, and what became of those that are not here."""
+    def record(self, now: Milliseconds) -> bool:
+        """Write what the members told, and what became of those that are not here; whether this node is among them."""
+        own = self._me.name not in self.recorded_members()
         self.execution.disturbed_at = None  # all is known now, and nothing more is to be expected
         self.register.record(self._quorum, self._left, now)
+        self.remotes.recorded(now)
+        return own
 
     def nodes_reset_themselves(self, now: Milliseconds) -> None:
         """Some have promised it: where there is no device, nothing was started without that."""
@@ -436,6 +446,14 @@ class Coordinator:
             return
         if requests := self._cib.stray_states():
             self._outbox.write(Upkeep("what is known of a node under its new id"), requests)
+            return
+        if requests := self.remotes.upkeep():
+            self._outbox.write(Upkeep("which remote nodes are used"), requests)
+            return
+        if now < self.remotes.awaited_until and self.remotes.are_joining:
+            if self._held_until != self.remotes.awaited_until:
+                self._held_until = self.remotes.awaited_until
+                self._outbox.timer(HOLD_TIMER, self._held_until)
             return
         repetition = self.execution.repetition
         hold = max(self._hold, self._transition_delay(), Hold(repetition.until, f"because {repetition.reason}"))
@@ -468,10 +486,16 @@ class Coordinator:
         """What people should be told."""
         reason = self.execution.repetition.reason
         repeats = (f"{reason[0].upper()}{reason[1:]}.",) if reason else ()
-        return (*self._notes, *self._plans, *self.register.advice, *repeats)
+        return (*self._notes, *self._plans, *self.register.advice, *self.remotes.advice, *repeats)
 
     def scheduled(
-        self, request: int, graph: Graph, notes: tuple[str, ...], plans: tuple[str, ...], state: State
+        self,
+        request: int,
+        graph: Graph,
+        notes: tuple[str, ...],
+        plans: tuple[str, ...],
+        state: State,
+        now: Milliseconds,
     ) -> None:
         """The policy engine answered."""
         if request != self._asked:
@@ -480,6 +504,7 @@ class Coordinator:
         self._dirty = max(self._dirty, self.execution.take_recompute())
         if state is not State.POLICY_ENGINE or self._dirty or self._writes or not self.execution.is_as_told:
             return
+        graph = self.remotes.decided(graph, now)
         # On a member that is given nothing yet nobody looks what runs.
         probed = self.register.probed()
         absent = tuple(mark for mark in self._cib.left_running() if mark.node not in probed)

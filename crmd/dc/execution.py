@@ -8,39 +8,49 @@ long, the policy engine is asked for the rest, and again as soon as it has ended
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Literal
 
+from cib.requests import Request
 from cib.values.attribute_names import failures_of
 from cib.values.scalars import INFINITY
+from crmd.dc import containers
 from crmd.dc.abort_reasons import Due
+from crmd.dc.containers import NodesPart
 from crmd.dc.fencing_orders import FENCE_RETRY_TIMER, FencingOrders
 from crmd.dc.foreign_operations import ForeignOperations
 from crmd.dc.in_flight_load import Load
+from crmd.dc.join import Join
 from crmd.dc.outbox import ActionWritten, DcOutbox, Upkeep
 from crmd.dc.pending_operations import UnderWay, under_way_since
+from crmd.dc.remote_doubts import connection_of
 from crmd.dc.repeated_decisions import Repetition
 from crmd.dc.resets import Resets
 from crmd.dc.result_verdict import FailureOffsets, Judgement, in_words, is_unanswered_probe, judge
 from crmd.dc.results import ResultIntake
+from crmd.dc.routes import Routes
 from crmd.dc.transition import Completed, Fire, Progress, Transition, TransitionEffect
 from crmd.outbox import Outbox, take
 from crmd.peer_messages import (
     LEFT_RUNNING,
+    REMOTE_NODES,
     CancelOrder,
     ForgetOrder,
     LeaveOrder,
     Order,
     OrderDone,
+    Recorded,
     Term,
+    result_key,
 )
+from crmd.recorded import remote_states
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.clearing import forget_last_failure, forget_resource
 from crmd.recorded.orders import RSC_OP, TransitionKey, is_cancel, is_delete, leaves_unwatched, meta, operation_of
+from crmd.recorded.remote_states import Container
 from crmd.timers import Timer, Whose
 from ipc.units import Milliseconds
-from lrmd.messages import Finished, OcfExit, Operation, OperationStatus, OrderStamp
-from pengine.graph import CRM_EVENT, Action, Busy, Graph
+from lrmd.messages import Finished, OcfExit, Operation, OperationStatus, OrderStamp, ResourceTable
+from pengine.graph import CRM_EVENT, PSEUDO_EVENT, Action, Busy, Graph
 
 PATIENCE_TIMER = Timer(Whose.DC, "patience")
 PATIENCE_MS = 500
@@ -66,10 +76,9 @@ class Execution:
         cib: CibView,
         first_transition: int,
         resets: Resets,
-        joined: Callable[[str], bool],
-        all_know: Callable[[str], bool],
+        join: Join,
+        routes: Routes,
     ) -> None:
-        """`joined` tells who takes orders, `all_know` whether every member has an ability."""
         self._outbox = outbox
         self._term = term
         self._me = me
@@ -89,16 +98,16 @@ class Execution:
         """What the policy engine left out of its last decision."""
         self._offsets = FailureOffsets()
         self._adopted = ForeignOperations(outbox, self._load)
-        self.results = ResultIntake(outbox, cib, self)
-        self.fencings = FencingOrders(outbox, me, cib, resets, self, joined)
+        self.results = ResultIntake(outbox, cib, routes, self)
+        self.fencings = FencingOrders(outbox, me, cib, resets, self, join.joined, routes)
         self._recompute = Due.NOT
         self.disturbed_at: Milliseconds | None = None
         """When the first thing happened that the last decision did not know; None: nothing did."""
         self.repetition = Repetition()
         self.unfinished = 0
         """How many actions of the last transition were not done."""
-        self._joined = joined
-        self._all_know = all_know
+        self._join = join
+        self.routes = routes
 
     # the transition
 
@@ -188,6 +197,10 @@ class Execution:
         if self._transition is None or self._transition.over or not self._transition.part():
             self.abort(f"what was in flight for {ended[0].resource} has ended", now, own=True)
             return
+        self.look_again(now)
+
+    def look_again(self, now: Milliseconds) -> None:
+        """There is more to decide, and what was decided still holds."""
         self._recompute = Due.NOW
         if self.disturbed_at is None:
             self.disturbed_at = now
@@ -250,18 +263,50 @@ class Execution:
                 self._drop_waiting_fencing(action, now)
 
     def node_away(self, node: str, now: Milliseconds) -> None:
-        """A member does not answer for a moment or for good: what it was doing is told when it joins again."""
-        self._adopted.drop(node)
+        """A node does not answer for a moment or for good: what it was doing is told when it joins again."""
+        nodes = (node, *self.routes.inside(node))
+        for each in nodes:
+            self._adopted.drop(each)
+            if self._join.find(each) is None:
+                self.results.drop(each)
         for transition in self._open:
             for action in transition.in_flight:
-                if action.node_name == node and action.task != "stonith":
+                if action.node_name in nodes and action.task != "stonith":
                     transition.fail(action.id, now)
                     self._go_on(now)
 
-    def adopt_in_flight(self, node: str, operations: tuple[Operation, ...], now: Milliseconds) -> None:
-        """What a member that joins has in flight; nothing is decided about it before it has ended."""
-        found = (UnderWay(node, each, under_way_since(self._cib, node, each, now)) for each in operations)
-        self._adopted.take(node, found, now)
+    def inside(self, host: str, table: ResourceTable | None, parts: dict[str, NodesPart]) -> list[Request]:
+        """What is to be written of the nodes of bundles when their host joins. Takes out of `parts` those that are
+        elsewhere by now: their container is found twice, and stopped."""
+        requests: list[Request] = []
+        for node in self.routes.inside(host) if table is not None else ():
+            parts.setdefault(node, NodesPart())
+        for node, part in list(parts.items())[1:]:
+            known = self.routes.container(node)
+            if known is not None and known.host != host and self.routes.takes_orders(node):
+                del parts[node]
+                continue
+            if part.container:
+                requests += self.routes.found_in(node, Container(host, part.container))
+            if (own := part.table(table)) is not None and self.routes.container(node) is not None:
+                requests += remote_states.history(self._cib, node, own)
+        return requests
+
+    def take_over(self, parts: dict[str, NodesPart], table: ResourceTable | None, now: Milliseconds) -> None:
+        """Of a node that joins: nothing is decided about what is in flight, and what is not recorded is written."""
+        for node, part in parts.items():
+            found = (UnderWay(node, each, under_way_since(self._cib, node, each, now)) for each in part.in_flight)
+            self._adopted.take(node, found, now)
+            self.results.missed(node, tuple(part.results), part.table(table))
+
+    def came(self, host: str, results: tuple[Finished, ...], now: Milliseconds) -> None:
+        """Results of an executor that has joined. Those from a container that is gone say nothing any more."""
+        for node, part in containers.by_node(host, None, results).items():
+            container = self.routes.container(node) if node != host else None
+            if node != host and (container is None or container.host != host):
+                self.routes.say(host, Recorded(tuple(map(result_key, part.results))))
+            elif part.results:
+                self.results.came(node, tuple(part.results), now)
 
     def _go_on(self, now: Milliseconds) -> None:
         """Do what the transitions want next, after anything was said to one of them."""
@@ -301,17 +346,25 @@ class Execution:
         stamp = OrderStamp(self._term.view, self._term.round, self._me, self.number)
         if action.kind == CRM_EVENT:
             self._fire_event(action, key, stamp, now)
-        elif not self._joined(node):
+        elif action.kind == PSEUDO_EVENT:
+            self._outbox.note("notice", "guest.down", f"{node} is down with what it ran in", node=node)
+            self._outbox.write(Upkeep("that a guest is down"), self.routes.is_down(node, fenced=True))
+            self.node_away(node, now)
+        elif not self.routes.takes_orders(node):
             self._failed(action, key, f"{node or 'its node'} takes no orders", now)
         elif is_cancel(action):
             resource = action.resource.id if action.resource else ""
             interval = int(meta(action, "interval", "0") or "0")
-            self._outbox.say(node, CancelOrder(stamp, key, resource, meta(action, "operation", "monitor"), interval))
+            self.routes.say(node, CancelOrder(stamp, key, resource, meta(action, "operation", "monitor"), interval))
         elif is_delete(action):
-            self._outbox.say(node, ForgetOrder(stamp, key, action.resource.id if action.resource else ""))
+            self.routes.say(node, ForgetOrder(stamp, key, action.resource.id if action.resource else ""))
+        elif connection_of(action) and self._join.lacks(node, REMOTE_NODES):
+            why = f"{node} is of a version that holds no connections"
+            code = OcfExit.OK if action.task == "stop" else OcfExit.NOT_INSTALLED
+            self._record(node, operation_of(action, key), code, OperationStatus.DONE, why, 0)
         else:
             self._note_order(action, key, node)
-            self._outbox.say(node, Order(stamp, operation_of(action, key)))
+            self.routes.say(node, Order(stamp, operation_of(action, key)))
 
     def _note_order(self, action: Action, key: str, node: str) -> None:
         """An earlier transition may go on beside the newest one: the key says whose the action is."""
@@ -327,8 +380,8 @@ class Execution:
                 self.fencings.fire(action, now)
             case "do_shutdown":
                 self._outbox.note("notice", "order.leave", f"{node} may leave: nothing runs there any more", node=node)
-                if self._joined(node):
-                    self._outbox.say(node, LeaveOrder(stamp, key, self._all_know(LEFT_RUNNING)))
+                if self._join.joined(node):
+                    self._outbox.say(node, LeaveOrder(stamp, key, self._join.all_know(LEFT_RUNNING)))
                 else:
                     self._failed(action, key, f"{node} takes no orders", now)
             case "clear_failcount":
@@ -382,22 +435,15 @@ class Execution:
 
     def _record_lost(self, node: str, operation: Operation) -> None:
         """Write a failed result where there will be none, so that the policy engine recovers or probes."""
+        why = "no result came back from the node"
+        self._record(node, operation, OcfExit.GENERIC, OperationStatus.TIMEOUT, why, operation.timeout_ms)
+
+    def _record(
+        self, node: str, operation: Operation, code: OcfExit, status: OperationStatus, why: str, took_ms: int
+    ) -> None:
         wall = self._cib.wall
         call_id = self._cib.newest_call_id(node, operation.resource) + 1
-        result = Finished(
-            0,
-            call_id,
-            operation,
-            None,
-            int(OcfExit.GENERIC),
-            OperationStatus.TIMEOUT,
-            "no result came back from the node",
-            "",
-            wall,
-            wall,
-            operation.timeout_ms,
-            0,
-        )
+        result = Finished(0, call_id, operation, None, int(code), status, why, "", wall, wall, took_ms, 0)
         self.results.write(node, (result,))
 
     def _transition_of(self, number: int) -> Transition | None:
@@ -414,9 +460,13 @@ class Execution:
 
     # results
 
-    def judge(self, result: Finished) -> Judgement:
-        """What a result means for the transition that ordered it."""
-        return judge(result, self._that_ordered(result), self._uuid, self._offsets)
+    def judge(self, node: str, result: Finished) -> Judgement:
+        """What a result means for the transition that ordered it. No node confirms what another was to do."""
+        judgement = judge(result, transition := self._that_ordered(result), self._uuid, self._offsets)
+        action = transition.action(judgement.action) if transition and judgement.action is not None else None
+        if action is not None and action.node_name != node:
+            return judge(result, None, self._uuid, self._offsets)
+        return judgement
 
     def landed(self, node: str, result: Finished) -> None:
         """The CIB has a result: its operation is waited for no more."""
@@ -452,11 +502,16 @@ class Execution:
 
     def order_done(self, node: str, done: OrderDone, now: Milliseconds) -> None:
         """A member answered an order whose outcome is no result for the CIB."""
-        for operation in self._adopted.ended(node, done.key):
-            self._not_under_way(node, operation.resource, done.key)
+        for each in (node, *self.routes.inside(node)) if self._adopted else ():
+            for operation in self._adopted.ended(each, done.key):
+                self._not_under_way(each, operation.resource, done.key)
         transition, action = self._action_of(done.key)
         if transition is None or action is None:
             return
+        container = self.routes.container(action.node_name or "") if action.node_name != node else None
+        if action.node_name != node and (container is None or container.host != node):
+            return  # a remote machine can't answer for others
+        node = action.node_name or ""
         if action.resource is not None:
             self._not_under_way(node, action.resource.id, done.key)
         if done.outcome == "refused" or (done.outcome == "failed" and not is_delete(action)):

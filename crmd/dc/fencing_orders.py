@@ -11,6 +11,7 @@ from typing import Protocol
 
 from crmd.dc.outbox import ActionWritten, DcOutbox, FencedRecorded, FenceTarget, Upkeep
 from crmd.dc.resets import Resets
+from crmd.dc.routes import Routes
 from crmd.events import ToHeartbeat
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.orders import meta
@@ -82,9 +83,11 @@ class FencingOrders:
         resets: Resets,
         transitions: Transitions,
         joined: Callable[[str], bool],
+        routes: Routes,
     ) -> None:
         """`joined` tells who takes orders."""
         self._joined = joined
+        self._routes = routes
         self._outbox = outbox
         self._me = me
         self._cib = cib
@@ -187,14 +190,17 @@ class FencingOrders:
                 self._transitions.end(action, now, done=False)
             self._transitions.abort(f"{entry.target} was fenced and has been back since", now)
             return
-        self.fenced[entry.target] = life
+        is_remote = self._cib.is_remote(entry.target)
         self._transitions.node_away(entry.target, now)
-        self._outbox.put(ToHeartbeat(KnownDown(entry.target, life)))
+        if not is_remote:
+            self.fenced[entry.target] = life
+            self._outbox.put(ToHeartbeat(KnownDown(entry.target, life)))
         if requests := self._cib.clear_marks((entry.target,)):
             self._outbox.write(Upkeep("what runs on a node"), requests, force=True)
         if self._cib.takes_histories_along(entry.target):
             self._transitions.abort(f"what was to migrate from {entry.target} has to be looked for", now)
-        self._outbox.write(FencedRecorded(entry.target), self._cib.fenced(entry.target))
+        down = self._routes.is_down(entry.target, fenced=True) if is_remote else self._cib.fenced(entry.target)
+        self._outbox.write(FencedRecorded(entry.target), down)
 
     def _unfenced(self, entry: _Fencing, now: Milliseconds) -> None:
         """A node has its disks back. Without a record of it the next decision would have that done again."""

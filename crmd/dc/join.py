@@ -267,6 +267,15 @@ class Join:
         """Whether every member of the view has said that it can do this."""
         return all(entry.request is not None and ability in entry.request.knows for entry in self._members.values())
 
+    def some_lack(self, ability: str) -> bool:
+        """Whether a member has said what it can do, and this is not among it."""
+        return any(self.lacks(name, ability) for name in self._members)
+
+    def lacks(self, name: str, ability: str) -> bool:
+        """Whether this one has."""
+        entry = self._members.get(name)
+        return entry is not None and entry.request is not None and ability not in entry.request.knows
+
     def find(self, name: str) -> JoinMember | None:
         """The entry of a member."""
         return self._members.get(name)

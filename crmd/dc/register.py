@@ -9,8 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from msgspec.structs import replace
+
 from cib.requests import Request as CibRequest
 from cib.values.attribute_names import SHUTDOWN, promotion_score_name
+from crmd.dc import containers
 from crmd.dc.admission import Admission
 from crmd.dc.execution import Execution
 from crmd.dc.join import Join, JoinMember, JoinPhase
@@ -192,11 +195,15 @@ class NodeRegister:
         over = [name for name in self._resets.over() if not self._join.joined(name)]
         idle = self._idle_and_gone(rows, left) if quorum.quorate else ()
         names = []
+        told: dict[str, dict[str, containers.NodesPart]] = {}
         for entry in self._join.members:
             name = entry.member.name
             if entry.phase is JoinPhase.CONFIRMED and not entry.recorded and entry.request is not None:
-                requests += self._member_requests(entry, entry.request, rows.get(name), quorum)
-                self._execution.adopt_in_flight(name, entry.request.in_flight, now)
+                request = entry.request
+                parts = told[name] = containers.by_node(name, request.table, request.unrecorded, request.in_flight)
+                own = replace(request, table=parts[name].table(request.table))
+                requests += self._member_requests(entry, own, rows.get(name), quorum)
+                requests += self._execution.inside(name, request.table, parts)
                 names.append(name)
             elif entry.phase is JoinPhase.GONE and name not in over and not self._was_fenced(entry.member):
                 requests += self._cib.controller_gone(name)
@@ -218,7 +225,7 @@ class NodeRegister:
             assert member is not None
             assert member.request is not None
             member.recorded = True
-            self._execution.results.missed(name, member.request.unrecorded, member.request.table)
+            self._execution.take_over(told[name], member.request.table, now)
         self._resets_changed(over, now)  # also by what was told while members joined
 
     def _was_fenced(self, member: Member) -> bool:

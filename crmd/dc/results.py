@@ -14,7 +14,8 @@ from cib.status import recorded_task
 from cib.values.attribute_names import fail_count_name, last_failure_name
 from crmd.dc.outbox import DcOutbox, ResultsRecorded
 from crmd.dc.result_verdict import Judgement
-from crmd.peer_messages import Recorded, ResultKey, Results, result_key
+from crmd.dc.routes import Routes
+from crmd.peer_messages import Recorded, ResultKey, result_key
 from crmd.recorded import live_migrations, shutdown_locks
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.result_places import call_place, newest_calls, single_results, unknown_resources, with_a_place
@@ -31,7 +32,7 @@ RESULTS_PER_TURN = 24
 class Judges(Protocol):
     """Whoever ordered the operations."""
 
-    def judge(self, result: Finished) -> Judgement:
+    def judge(self, node: str, result: Finished) -> Judgement:
         """What a result means."""
 
     def landed(self, node: str, result: Finished) -> None:
@@ -44,11 +45,12 @@ class Judges(Protocol):
 class ResultIntake:
     """Owns the results that have come and are not yet taken in."""
 
-    def __init__(self, outbox: DcOutbox, cib: CibView, judges: Judges) -> None:
+    def __init__(self, outbox: DcOutbox, cib: CibView, routes: Routes, judges: Judges) -> None:
+        self._routes = routes
         self._outbox = outbox
         self._cib = cib
         self._judges = judges
-        self._arrived: list[tuple[str, Results]] = []
+        self._arrived: list[tuple[str, tuple[Finished, ...]]] = []
         self._past: set[tuple[str, ResultKey]] = set()
         """What was only counted: the CIB does not show it, and a copy may still be on its way."""
 
@@ -57,18 +59,22 @@ class ResultIntake:
         """Whether any are."""
         return bool(self._arrived)
 
-    def came(self, node: str, message: Results, now: Milliseconds) -> None:
+    def came(self, node: str, results: tuple[Finished, ...], now: Milliseconds) -> None:
         """A member's results came. They are taken in at the end of the shell's turn, so that what comes together
         becomes one change."""
         if not self._arrived:
             self._outbox.timer(ARRIVED_TIMER, now)
-        self._arrived.append((node, message))
+        self._arrived.append((node, results))
+
+    def drop(self, node: str) -> None:
+        """A node that is no member will tell again what has come from it, or is down."""
+        self._arrived = [each for each in self._arrived if each[0] != node]
 
     def turn_over(self, now: Milliseconds) -> None:
         """ARRIVED_TIMER fired."""
         arrived, self._arrived = self._arrived[:RESULTS_PER_TURN], self._arrived[RESULTS_PER_TURN:]
-        for node, message in arrived:
-            self._take_in(node, message.results)
+        for node, results in arrived:
+            self._take_in(node, results)
         if self._arrived:
             self._outbox.timer(ARRIVED_TIMER, now)
 
@@ -112,7 +118,7 @@ class ResultIntake:
             self._say_recorded(node, known)
 
     def _say_recorded(self, node: str, results: tuple[Finished, ...]) -> None:
-        self._outbox.say(node, Recorded(tuple(result_key(result) for result in results)))
+        self._routes.say(node, Recorded(tuple(result_key(result) for result in results)))
 
     def write(self, node: str, results: tuple[Finished, ...]) -> None:
         """Write results and what they do to fail counts."""
@@ -125,7 +131,7 @@ class ResultIntake:
         requests = []
         past += tuple(result for result in results if result.outdated)
         self._past.update((node, result_key(result)) for result in past)
-        judged = tuple((result, self._judges.judge(result)) for result in results)
+        judged = tuple((result, self._judges.judge(node, result)) for result in results)
         candidates = tuple(result for result in results if result not in past)
         placed = with_a_place(candidates, has_single)
         for result, judgement in judged:
@@ -134,6 +140,7 @@ class ResultIntake:
                 requests += shutdown_locks.after_result(self._cib, node, result)
             else:
                 requests += live_migrations.left_out(self._cib, result)
+            requests += self._routes.after_result(node, result)
             if judgement.count:
                 operation = result.operation
                 task = recorded_task(operation.action, int(result.status))

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from cib.configuration import resources
 from cib.typed.status_view import HistoryEntryView
+from cib.typed.status_view import remote_states as recorded_states
 from cib.values.attribute_names import FailureName, base_name, failures_of, scores_of
 from crmd.dc.dampening import Dampening
 from crmd.dc.execution import Execution
 from crmd.dc.ha_cf_rollout import FileChanges
 from crmd.dc.join import Join
-from crmd.dc.outbox import CleanedUp, DcOutbox, FenceForTool
+from crmd.dc.outbox import CleanedUp, DcOutbox, FenceForTool, Upkeep
 from crmd.messages import (
     ChangeFiles,
     CleanupResource,
@@ -24,9 +24,9 @@ from crmd.messages import (
     WaitIdle,
 )
 from crmd.peer_messages import ForgetOrder, Forward, ForwardAnswer, OrderDone, Term
-from crmd.recorded import shutdown_locks
+from crmd.recorded import remote_states, shutdown_locks
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.clearing import forget_resource, is_configured
+from crmd.recorded.clearing import configured_names, forget_resource, is_configured, names_within
 from crmd.recorded.live_migrations import may_arrive
 from ipc.units import Milliseconds
 from lrmd.actions import announces_migration
@@ -100,7 +100,7 @@ class DcClients:
             case WaitIdle():
                 self._waiting[origin, message.number] = None
             case CleanupResource():
-                self._clean_up(origin, message, request)
+                self._clean_up(origin, message, request, now)
             case Fence():
                 self._fence(origin, message, request.target, request.action, request.timeout_ms)
             case ConfirmFenced():
@@ -148,14 +148,19 @@ class DcClients:
 
     # cleaning up
 
-    def _clean_up(self, origin: str, message: Forward, request: CleanupResource) -> None:
+    def _clean_up(self, origin: str, message: Forward, request: CleanupResource, now: Milliseconds) -> None:
         number = message.number
         what = request.resource or "all resources"
         asker = message.asker or f"a tool on {origin}"
         self._outbox.note("notice", "cleanup", f"{what} on {request.node or 'all nodes'}: cleaned up for {asker}")
         found = 0
-        configured = {entry.id for entry in resources(self._cib.document)}
-        for node in self._cib.node_rows():
+        configured = configured_names(self._cib)
+        remotes = [each.name for each in recorded_states(self._cib.document)]
+        for node in remotes:
+            if request.resource in ("", node) and (requests := remote_states.back(self._cib, node)):
+                self._outbox.write(Upkeep("that a remote node is tried again"), requests)
+                self._execution.abort(f"{node} is tried again", now)
+        for node in (*self._cib.node_rows(), *remotes):
             if request.node and node != request.node:
                 continue
             for resource in self._resources_on(node, request, configured):
@@ -178,7 +183,8 @@ class DcClients:
     def _stops_removed(self, node: str) -> bool:
         """Then not even its name gives one up: the request may be older than the deletion."""
         options = self._cib.options()
-        return options.stop_removed_resources and not options.maintenance_mode and self._join.find(node) is not None
+        is_here = self._join.find(node) is not None or self._execution.routes.takes_orders(node)
+        return options.stop_removed_resources and not options.maintenance_mode and is_here
 
     def _is_awaited(self, node: str, resource: str) -> bool:
         """Only this history says that a guest may come, whatever becomes of its source. It is looked for anyway."""
@@ -190,7 +196,7 @@ class DcClients:
 
     def _note_gone(self, gone: _Gone, node: str, resource: str) -> None:
         gone.names[resource] = None
-        if _may_run(self._cib.history(node, resource)):
+        if may_run(self._cib.history(node, resource)):
             gone.may_run.append(f"{resource} on {node}")
 
     def _resources_on(self, node: str, request: CleanupResource, configured: set[str]) -> list[str]:
@@ -210,20 +216,16 @@ class DcClients:
 
     def _names(self, resource: str) -> set[str] | None:
         """The primitives that a name stands for (a group's or clone's are its members); None: all."""
-        if not resource:
-            return None
-        configured = resources(self._cib.document)
-        inner = {entry.id for entry in configured if entry.container == resource}
-        return {base_name(resource), *inner}
+        return {base_name(resource), *names_within(self._cib, resource)} if resource else None
 
     def _forget(self, cleanup: _Cleanup) -> None:
         self._last += 1
         key = f"{CLEANUP}{self._term.view}.{self._term.round}.{self._last}"
         self._cleanups[key] = cleanup
-        if self._join.joined(cleanup.node):
+        if self._execution.routes.takes_orders(cleanup.node):
             stamp = OrderStamp(self._term.view, self._term.round, self._term.dc, self._execution.number)
             gone = not is_configured(self._cib, cleanup.resource)
-            self._outbox.say(cleanup.node, ForgetOrder(stamp, key, cleanup.resource, for_good=gone))
+            self._execution.routes.say(cleanup.node, ForgetOrder(stamp, key, cleanup.resource, for_good=gone))
         else:
             self._write(key, cleanup)
 
@@ -271,7 +273,7 @@ def _is_failure(entry: HistoryEntryView) -> bool:
     return is_last_change and entry.status != OperationStatus.PENDING and entry.rc != OcfExit.OK
 
 
-def _may_run(entries: tuple[HistoryEntryView, ...]) -> bool:
+def may_run(entries: tuple[HistoryEntryView, ...]) -> bool:
     """Say whether the last result of a resource on a node leaves it open that it runs there."""
     single = [entry for entry in entries if not entry.interval_ms]
     if not single:

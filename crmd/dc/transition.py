@@ -268,6 +268,8 @@ class Transition:
     def _fire(self, action: Action, now: Milliseconds) -> None:
         assert self._progress[action.id] is Progress.WAITING
         if action.kind == PSEUDO_EVENT:
+            if action.task == "stonith":
+                self._outbox.put(Fire(action, self.key(action)))  # a guest is down, which has to be recorded
             self._settle(action.id)
             return
         if not waits_for_result(action):

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import msgspec
+from msgspec.structs import replace
 
 from cib.replication.history import HistoryPoint
 from crmd.member.accepted_dc import AcceptedDc, OfferVerdict
+from crmd.member.connections import Connections
 from crmd.member.local_executor import LocalExecutor
 from crmd.member.private_attributes import PrivateAttributes
 from crmd.outbox import Outbox
@@ -61,11 +63,19 @@ class Follower:
     """Owns this node's obedience. Invariant: an order is carried out only while `serving` its DC's very term."""
 
     def __init__(
-        self, outbox: Outbox[LetGo], me: str, incarnation: int, node: LocalExecutor, cib: CibView, beat_ms: int
+        self,
+        outbox: Outbox[LetGo],
+        me: str,
+        incarnation: int,
+        node: LocalExecutor,
+        connections: Connections,
+        cib: CibView,
+        beat_ms: int,
     ) -> None:
         self._me = me
         self._incarnation = incarnation
         self._node = node
+        self._connections = connections
         self._cib = cib
         self._outbox = outbox
         self._beat_ms = beat_ms
@@ -94,6 +104,8 @@ class Follower:
         self.private = PrivateAttributes()
         self.dc_keeps_private = False
         """Whether the DC that this node joined last can keep private attributes."""
+        self.dc_knows_remotes = False
+        """Whether it knows the messages about remote machines."""
         self.met_quorum = False
         """Whether this controller took part while there was quorum since it started."""
         self.status: DcStatus | None = None
@@ -150,7 +162,7 @@ class Follower:
         if self._accepted_dc.offered(term) is not OfferVerdict.ACCEPT:
             return False
         self._dc_incarnation, self._dc_tells_first = self._incarnation, True
-        self.dc_keeps_private = True
+        self.dc_keeps_private = self.dc_knows_remotes = True
         return True
 
     def forget_dc(self) -> None:
@@ -195,13 +207,15 @@ class Follower:
         # Before that the replica has what the others knew of this node's last life.
         attributes = self._cib.transient(self._me) if self.recorded else None
         self._fencing_told = self.fencing
+        if table is not None:
+            table = replace(table, resources=(*table.resources, *self._connections.histories.states()))
         return JoinRequest(
             term,
             self._incarnation,
             self._point(),
             table,
             self._node.recorder.unrecorded(),
-            self._node.open_orders.in_flight(),
+            (*self._node.open_orders.in_flight(), *self._connections.in_flight()),
             None if attributes is None else tuple(attributes.items()),
             stopping,
             not self.joined_once,
@@ -212,6 +226,7 @@ class Follower:
             self.private.sets,
             self.recorded,
             self.deaf,
+            self._connections.names(),
         )
 
     def _is_held(self) -> bool:
@@ -320,7 +335,7 @@ class Follower:
 
     # orders
 
-    def order(self, sender: str, order: Order | CancelOrder | ForgetOrder | LeaveOrder) -> None:
+    def order(self, sender: str, order: Order | CancelOrder | ForgetOrder | LeaveOrder, now: Milliseconds) -> None:
         """Carry an order out, if it is one of this node's DC."""
         term = _term_of(order.stamp)
         if sender == term.dc and term == self.term and not self.serving:
@@ -330,6 +345,8 @@ class Follower:
             self.refuse(sender, term, f"{type(order).__name__}")
         elif isinstance(order, LeaveOrder):
             self._outbox.put(LetGo(sender, order.key, order.leave_running))
+        elif self._connections.takes(order):
+            self._connections.order(order, now)
         else:
             self._node.order(order)
 

@@ -108,7 +108,7 @@ class LocalFencer:
     def configure(self, now: Milliseconds) -> bool:
         """The configuration may have other devices or levels; if it has, what failed is worth a new attempt at once."""
         document = self._cib.document
-        self._names = {name.lower(): name for name in voters(document)}
+        self._names = {name.lower(): name for name in (*self._cib.remote_nodes(), *voters(document))}
         options = self._cib.options()
         devices = devices_of(document, concurrent=options.concurrent_fencing, watchdog_ms=options.watchdog_timeout_ms)
         if devices == self._devices:
@@ -217,7 +217,8 @@ class LocalFencer:
                     if old is not None:
                         self._kill(old)
                 case FencingDone():
-                    if effect.ok and effect.action != "on":
+                    # Lives of remote machines are not numbered here: this would stand for all that follow.
+                    if effect.ok and effect.action != "on" and not self._cib.is_remote(effect.target):
                         self._ended[effect.target] = effect.life
                     # Done for another member (0) it belongs to whoever is DC by now.
                     asked = self._asked.pop(effect.id, None) if effect.id else Asked(NO_TERM, 0)

@@ -12,12 +12,21 @@ from typing import Protocol
 import msgspec
 
 from cib import status
-from cib.configuration import ClusterOptions, attribute_places, cluster_options, node_name, nodes, voters
+from cib.configuration import (
+    ClusterOptions,
+    ConfiguredRemote,
+    attribute_places,
+    cluster_options,
+    node_name,
+    nodes,
+    remote_nodes,
+    voters,
+)
 from cib.document import Document
 from cib.editing.merge import incremented
 from cib.replication.history import HistoryPoint
 from cib.requests import Request
-from cib.settings import add_node, delete_node_attribute, set_node_attribute, set_property
+from cib.settings import add_node, add_remote_node, delete_node_attribute, set_node_attribute, set_property
 from cib.tree.xml import serialise
 from cib.typed.status_view import (
     HistoryEntryView,
@@ -25,6 +34,7 @@ from cib.typed.status_view import (
     node_history,
     node_states,
     recorded_agent,
+    remote_state,
     resource_history,
 )
 from cib.typed.transient import foreign_names, transient_values
@@ -92,6 +102,7 @@ class CibView:
         self._options_text = b""
         self._options_of: Document | None = None
         self._options_version: ConfigurationVersion | None = None
+        self._remotes: tuple[Document, ConfigurationVersion, dict[str, ConfiguredRemote]] | None = None
 
     # reading
 
@@ -119,6 +130,17 @@ class CibView:
     def node_names(self) -> tuple[str, ...]:
         """The cluster nodes of the configuration, in the document's order."""
         return voters(self.document)
+
+    def remote_nodes(self) -> dict[str, ConfiguredRemote]:
+        """The remote and guest nodes of the configuration; read anew when that changed."""
+        document, known = self.document, self._remotes
+        if known is None or known[0] is not document or known[1] != document.version.configuration:
+            known = self._remotes = (document, document.version.configuration, remote_nodes(document))
+        return known[2]
+
+    def is_remote(self, name: str) -> bool:
+        """Whether a node is a remote, guest or bundle node, or was one."""
+        return remote_state(self.document, name) is not None or name in self.remote_nodes()
 
     def id_of(self, name: str) -> str:
         """A node's id."""
@@ -349,7 +371,9 @@ class CibView:
             return [delete_node_attribute(node_id, attribute)]
         entry = next((node for node in nodes(self.document) if node.id == node_id), None)
         present = entry is not None and attribute in entry.attributes
-        requests = [] if entry is not None else [add_node(node_id, name)]
+        requests = []
+        if entry is None:
+            requests.append(add_remote_node(name) if self.is_remote(name) else add_node(node_id, name))
         # A tool of another program may have set it in a set of its own: one of two values would not count.
         places = [] if set_name else attribute_places(self.document, node_id, attribute)
         if places:
@@ -530,7 +554,8 @@ def _row(state: NodeStateView) -> NodeRow:
 def _resource(result: Finished) -> status.HistoryResource:
     operation = result.operation
     agent = operation.agent
-    return status.HistoryResource(operation.resource, agent.standard, agent.provider, agent.type)
+    launcher = operation.meta.get("CRM_meta_container", "")
+    return status.HistoryResource(operation.resource, agent.standard, agent.provider, agent.type, launcher)
 
 
 def _record(name: str, result: Finished) -> status.OperationRecord:

@@ -7,7 +7,7 @@ corrected, or failure-timeout is over. The recorded failure by itself can keep t
 
 from __future__ import annotations
 
-from cib.configuration import resources
+from cib.configuration import bundle_parts, resources
 from cib.requests import Request
 from cib.status import delete_history_entry
 from cib.values.attribute_names import base_name, scores_of
@@ -49,5 +49,19 @@ def forget_resource(cib: CibView, node: str, resource: str) -> list[Request]:
 
 def is_configured(cib: CibView, resource: str) -> bool:
     """Say whether there is a primitive of this name, which may be that of an instance."""
-    name = base_name(resource)
-    return any(entry.id == name for entry in resources(cib.document))
+    return base_name(resource) in configured_names(cib)
+
+
+def configured_names(cib: CibView) -> set[str]:
+    """Those of all primitives, with those that the cluster makes for guests and bundles."""
+    made = (name for parts in bundle_parts(cib.document).values() for name in parts)
+    return {*(entry.id for entry in resources(cib.document)), *cib.remote_nodes(), *made}
+
+
+def names_within(cib: CibView, resource: str) -> set[str]:
+    """The primitives of a group, clone or bundle, and the connection of a guest that runs in a resource."""
+    return {
+        *(entry.id for entry in resources(cib.document) if entry.container == resource),
+        *(name for name, remote in cib.remote_nodes().items() if remote.launcher == resource),
+        *bundle_parts(cib.document).get(resource, ()),
+    }

@@ -101,14 +101,19 @@ def withhold(
 
 def without_starts(graph: Graph, cluster_size: int) -> Graph:
     """The graph while anything may run on some node: without what must not be started or promoted twice."""
-    gone = {
-        action.id
+    gone = {action.id for action in activations(graph, cluster_size)}
+    return without(graph, gone) if gone else graph
+
+
+def activations(graph: Graph, cluster_size: int) -> list[Action]:
+    """The starts and promotions that must not be done twice."""
+    return [
+        action
         for synapse in graph.synapses
         for action in synapse.actions
         if action.resource is not None and action.kind != PSEUDO_EVENT and action.resource.standard != "stonith"
         if action.task == "promote" or (action.task == "start" and not _may_run_beside(action, cluster_size))
-    }
-    return without(graph, gone) if gone else graph
+    ]
 
 
 def sentence(withheld: tuple[Withheld, ...]) -> str:

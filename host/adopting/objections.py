@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from cib.catalogue.runners import NO_BUNDLES, why_not_run
+from cib.catalogue.runners import why_not_run
 from cib.tree.name_values import values_of
 from cib.tree.xml import Element
 from host.adopting.corosync_conf import Corosync
@@ -33,10 +33,12 @@ def objections(corosync: Corosync, configuration: Element, machine: str, service
         needs = _ON_COROSYNC.get(kind) or (_FILESYSTEMS.get(filesystem) if kind == "filesystem" else None)
         if needs:
             yield Finding(f"resource {primitive.get('id')} is {needs}, which lives on Corosync", _STAY)
-        elif why := why_not_run(primitive.get("class"), primitive.get("provider"), primitive.get("type")):
+        elif why := why_not_run(primitive.get("class")):
             yield Finding(f"resource {primitive.get('id')}: {why}", _STAY)
+        elif (primitive.get("provider"), kind) == ("pacemaker", "remote"):
+            yield Finding(f"resource {primitive.get('id')} is a machine with Pacemaker's own executor", _STAY)
     for bundle in configuration.iter("bundle"):
-        yield Finding(f"bundle {bundle.get('id')}: {NO_BUNDLES}", _STAY)
+        yield Finding(f"bundle {bundle.get('id')}: Pacemaker's own executor runs in its containers", _STAY)
     if corosync.quorum_device:
         text = f"the cluster has a quorum device ({corosync.quorum_device}), which belongs to Corosync"
         yield Finding(text, "remove it first; an arbiter does its work here (ha.cf)")

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 
 import msgspec
 
-from cib.catalogue.runners import NO_BUNDLES, why_not_run
+from cib.catalogue.runners import why_not_run
 from cib.values.element import Element
 from cib.values.scalars import bounded_integer, interval_ms_or, is_false
 from ipc.agent_classes import REMOVED
@@ -109,14 +109,8 @@ class ResourceReader:
                 derived.extend(made_of)
                 if definition is not None:
                     inside.append(definition)
-        tag, not_run = "clone" if element.tag == "master" else str(element.tag), ""
-        if self._as_run:
-            not_run = why_not_run(standard, attributes.get("provider"), attributes.get("type"))
-            if tag == "bundle":
-                # Nothing is made for its replicas; what constraints may name stays.
-                tag, not_run = "group" if inside else "primitive", NO_BUNDLES
         definition = ResourceDefinition(
-            tag=tag,
+            tag="clone" if element.tag == "master" else str(element.tag),
             id=attributes.get("id") or "",
             standard=standard,
             provider=attributes.get("provider"),
@@ -130,7 +124,7 @@ class ResourceReader:
             bundle=unpack_bundle(element) if element.tag == "bundle" else None,
             promotable_element=element.tag == "master",
             guest=_guest(element) if element.tag == "primitive" else None,
-            not_run=not_run,
+            not_run=why_not_run(standard) if self._as_run else "",
         )
         return definition, tuple(derived)
 

@@ -30,16 +30,13 @@ _UTILIZATION_MAX = 2_147_483_647
 
 def build_nodes(cluster: Cluster) -> None:
     """Make the configured nodes, then those that remote and guest resources bring."""
-    as_run = cluster.state.as_run
     for definition in cluster.state.nodes:
-        if as_run and definition.kind == "remote":
-            continue
         kind = "remote" if definition.kind == "remote" else "cluster"
         node = add_node(cluster, definition.id, definition.name, kind, definition.score)
         node.unclean = kind == "cluster" and cluster.options.startup_fencing
         add_attributes(cluster, node, definition.attributes, overwrite=False)
         node.utilization = utilization_of(definition.utilization, cluster)
-    for resource in cluster.state.resources if not as_run else ():
+    for resource in cluster.state.resources:
         _add_remote_nodes(cluster, resource)
 
 

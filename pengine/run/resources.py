@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from cib.catalogue.runners import NO_REMOTE, sentence
+from cib.catalogue.runners import sentence
 from cib.values.rules import RuleContext
 from cib.values.scalars import (
     INFINITY,
@@ -91,7 +91,7 @@ def build_resources(cluster: Cluster, build_bundle: BundleBuilder) -> None:
     definitions = list(cluster.state.resources)
     known = {definition.id for definition in definitions}
     for definition in cluster.state.resources:
-        definitions.extend(_implicit_connections(definition, known, as_run=cluster.state.as_run))
+        definitions.extend(_implicit_connections(definition, known))
     for definition in definitions:
         resource = build_resource(cluster, definition, None, None, build_bundle)
         if resource is not None:
@@ -487,24 +487,22 @@ def _add_missing_entries(cluster: Cluster, resource: Resource) -> None:
             table.modes[node.index] = node.mode
 
 
-def _implicit_connections(definition: ResourceDefinition, known: set[str], *, as_run: bool) -> list[ResourceDefinition]:
+def _implicit_connections(definition: ResourceDefinition, known: set[str]) -> list[ResourceDefinition]:
     """Return the connections of the guests that a primitive (or a group's members) launch."""
     if definition.tag == "group":
-        return [item for child in definition.children for item in _implicit_connections(child, known, as_run=as_run)]
+        return [item for child in definition.children for item in _implicit_connections(child, known)]
     if definition.tag != "primitive":
         return []
     values = definition.guest
     if values is None or values["remote-node"] in known:
         return []
     known.add(values["remote-node"])
-    return [_connection(definition.id, values, NO_REMOTE if as_run else "")]
+    return [_connection(definition.id, values)]
 
 
-def _connection(launcher: str, values: dict[str, str], not_run: str) -> ResourceDefinition:
+def _connection(launcher: str, values: dict[str, str]) -> ResourceDefinition:
     name = values["remote-node"]
-    meta = [("internal", "true")]
-    if not not_run:  # where there is no guest, its launcher is a resource like any other
-        meta.append(("container", launcher))
+    meta = [("internal", "true"), ("container", launcher)]
     if "remote-allow-migrate" in values:
         meta.append(("allow-migrate", values["remote-allow-migrate"]))
     if "is-managed" in values:
@@ -526,7 +524,6 @@ def _connection(launcher: str, values: dict[str, str], not_run: str) -> Resource
             connection_operation(name, "monitor", "30s", "30s"),
             connection_operation(name, "start", "0", values.get("remote-connect-timeout", "60s")),
         ),
-        not_run=not_run,
     )
 
 

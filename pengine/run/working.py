@@ -156,6 +156,16 @@ class Node:
         return self.kind != "cluster"
 
     @property
+    def may_run_something(self) -> bool:
+        """Of these: it has joined, and has not been stopped or fenced since."""
+        return self.status_attributes.get("in_ccm", "0") not in ("0", "false")
+
+    @property
+    def is_known_down(self) -> bool:
+        """Of these: it has been stopped or fenced, and has not joined since."""
+        return self.status_attributes.get("in_ccm") == "0"
+
+    @property
     def is_guest(self) -> bool:
         """True for guest and bundle nodes: their connection has a launcher."""
         return self.connection is not None and self.connection.launcher is not None

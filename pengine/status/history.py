@@ -34,7 +34,7 @@ def read_resource_history(cluster: Cluster, node: Node, history: ResourceHistory
     """Interpret one `lrm_resource` of a node."""
     if history.not_running and _take_as_stopped(cluster, node, history):
         return
-    if cluster.state.as_run and why_not_run(history.standard, history.provider, history.type):
+    if cluster.state.as_run and why_not_run(history.standard):
         return  # an earlier version tried to run it
     if not history.entries and not (cluster.options.shutdown_lock and history.shutdown_lock is not None):
         return

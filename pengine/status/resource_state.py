@@ -175,6 +175,8 @@ def mark_known(resource: Resource, node: Node) -> None:
 def _fence_for_lost_resource(cluster: Cluster, resource: Resource, node: Node) -> None:
     """A resource that may still be active on a node that is not there makes that node dangerous."""
     if node.is_guest:
+        if cluster.state.as_run and _is_only_unconnected(node):
+            return
         resource.found.failed = True
         resource.found.stop_if_failed = True
         fence_node(cluster, node, f"{resource.id} is thought to be active there")
@@ -189,6 +191,18 @@ def _fence_for_lost_resource(cluster: Cluster, resource: Resource, node: Node) -
             "re-established elsewhere)"
         )
     fence_node(cluster, node, reason)
+
+
+def _is_only_unconnected(guest: Node) -> bool:
+    """Whether a guest is well, and its connection has ended with a controller that was restarted."""
+    connection = guest.connection
+    assert connection is not None
+    assert connection.launcher is not None
+    launcher = connection.launcher.found
+    is_up = bool(launcher.running_on) and not any(
+        host.unclean for host in launcher.running_on if not host.is_remote_kind
+    )
+    return is_up and guest.may_run_something and not (guest.reset or launcher.failed or connection.found.failed)
 
 
 def _apply_reaction(cluster: Cluster, resource: Resource, node: Node, reaction: int) -> None:

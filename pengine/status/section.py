@@ -7,12 +7,13 @@ in passes until nothing more becomes readable.
 from __future__ import annotations
 
 from pengine.document.state import NodeStatus
-from pengine.run.actions import request_task
+from pengine.run.actions import fence_node, request_task
 from pengine.run.history_owner import link_removed_launched
 from pengine.run.nodes import find_node
 from pengine.run.working import (
     Cluster,
     Node,
+    Resource,
 )
 from pengine.status.history import read_resource_history
 from pengine.status.migration_history import settle_possible_arrivals
@@ -38,25 +39,33 @@ def read_status(cluster: Cluster) -> None:
             cluster.maintenance_possible = True
     while _history_pass(cluster, everything=False):
         pass
+    for node in cluster.nodes if cluster.state.as_run else ():
+        if node.is_remote_kind and not node.history_unpacked and _is_accounted_for(node):
+            _history_pass(cluster, everything=False, also=node)
     _history_pass(cluster, everything=cluster.options.fencing_enabled)
     settle_possible_arrivals(cluster)
     _stop_failed_containers(cluster)
     _finish_remote_nodes(cluster)
 
 
-def _history_pass(cluster: Cluster, everything: bool) -> bool:
+def _history_pass(cluster: Cluster, everything: bool, also: Node | None = None) -> bool:
     """Read the history of every node that has become readable; False where there was none."""
     progress = False
     for status in cluster.state.node_status:
         if status.id is None or status.name is None:
             continue
         node = find_node(cluster, status.id, status.name)
-        if node is None or node.history_unpacked or not (everything or _readable(cluster, node)):
+        if node is None or node.history_unpacked or not (everything or node is also or _readable(cluster, node)):
             continue
         node.history_unpacked = True
         progress = True
         _read_node_history(cluster, node, status)
     return progress
+
+
+def _is_accounted_for(node: Node) -> bool:
+    """Our controller says of a node without a connection whether something may run there, or why it is left alone."""
+    return node.may_run_something or bool(node.status_attributes.get("absent"))
 
 
 def _readable(cluster: Cluster, node: Node) -> bool:
@@ -89,7 +98,18 @@ def _finish_remote_nodes(cluster: Cluster) -> None:
         connection = node.connection
         if not node.is_remote_kind:
             continue
+        if cluster.state.as_run and connection is not None:
+            _heed_controller(cluster, node, connection)
         if node.shutdown and connection is not None:
             connection.placement.next_role = STOPPED
         if not node.history_unpacked:
             update_remote_state(cluster, node)
+
+
+def _heed_controller(cluster: Cluster, node: Node, connection: Resource) -> None:
+    """A connection fails only where no member reaches the machine, so another attempt elsewhere is not waited for."""
+    if node.status_attributes.get("absent"):
+        node.shutdown = True
+    elif connection.found.failed and not (node.is_guest or node.is_known_down) and cluster.options.fencing_enabled:
+        node.seen = True
+        fence_node(cluster, node, "no member reaches it")

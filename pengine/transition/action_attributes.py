@@ -17,6 +17,7 @@ from pengine.run.working import (
 from pengine.status.digest_check import name_host
 from pengine.status.resource_state import current_node
 from pengine.vocabulary import (
+    BUNDLE,
     CLONE,
     KIND_NAMES,
     PRIMITIVE,
@@ -149,6 +150,8 @@ def _add_attributes(cluster: Cluster, described: graph.Action, action: Action, m
     if resource is not None:
         _add_resource_meta(attributes, resource)
         _add_guest_meta(attributes, resource, action)
+        if cluster.state.as_run:
+            _add_bundle_meta(attributes, resource)
     # Other names, such as those that begin with a digit, can't be attributes in the graph.
     elsewhere = [name for name in attributes if not (name.isidentifier() or is_name(name))]
     if elsewhere:
@@ -177,6 +180,15 @@ def _add_resource_meta(attributes: dict[str, str], resource: Resource) -> None:
         current = current.parent
     if launcher is not None:
         attributes["CRM_meta_container"] = launcher.id
+
+
+def _add_bundle_meta(attributes: dict[str, str], resource: Resource) -> None:
+    if resource.parent is None or resource.parent.kind != BUNDLE or resource.kind != PRIMITIVE:
+        return
+    attributes[graph.BUNDLE_PART] = resource.parent.id
+    if resource.is_connection and resource.launcher is not None:
+        host = resource.launcher.placement.assigned or current_node(resource.launcher)
+        attributes[graph.BUNDLE_HOST] = host.name if host is not None else ""
 
 
 def _add_clone_meta(attributes: dict[str, str], clone: Resource) -> None:

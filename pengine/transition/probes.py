@@ -44,7 +44,7 @@ def schedule_probes(cluster: Cluster) -> None:
     unknown: list[Resource] | None = None
     for node in cluster.nodes:
         if not node.online:
-            if is_failed_remote(node):
+            if is_failed_remote(node) and not (cluster.state.as_run and node.is_known_down):
                 fence_node(cluster, node, "the connection is unrecoverable")
             continue
         if node.unclean or not node.discovery:

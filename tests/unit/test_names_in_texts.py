@@ -6,7 +6,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
-OURS = "ipc|heartbeat|cib|pengine|crmd|stonith|lrmd|ocf|manage|host|crmsh|console|lab|bench|tests"
+OURS = "ipc|heartbeat|cib|pengine|crmd|remoted|stonith|lrmd|ocf|manage|host|crmsh|console|lab|bench|tests"
 OF_DEBIAN = ("forked_client.py",)
 """Their `crmsh` is the peer."""
 IMPORT = re.compile(rf"\bfrom ((?:{OURS})(?:\.\w+)*) import (\w+(?:, \w+)*)")

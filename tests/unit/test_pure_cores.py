@@ -41,6 +41,7 @@ SHELLS = {
         "traits_cache", "warm_process",
     },
     "pengine": {"__main__", "local_zone"},
+    "remoted": set[str](),
     "stonith": set[str](),
 }  # fmt: skip
 

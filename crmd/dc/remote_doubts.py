@@ -1,0 +1,100 @@
+"""What of a graph has to wait while it is not known what runs on a remote machine (pure functions).
+
+The history of a machine that has not joined may lack what was ordered there last. The policy engine goes by that
+history, so the DC takes out what could be done twice.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from typing import NamedTuple
+
+from crmd.recorded.connection_results import CONNECTION, CONNECTS
+from crmd.recorded.left_running import activations, without
+from pengine.graph import BUNDLE_PART, PSEUDO_EVENT, RSC_OP, Action, Graph
+
+
+class Doubt(NamedTuple):
+    """What waits because of one machine."""
+
+    starts: Collection[str] | None
+    """The resources that are not started or promoted anywhere; None: all."""
+    there: bool = True
+    """Operations on the machine."""
+    fencing: bool = False
+    connection: bool = False
+    """Operations of its connection."""
+
+
+def _actions(graph: Graph) -> Iterator[Action]:
+    return (action for synapse in graph.synapses for action in synapse.actions)
+
+
+def connection_of(action: Action) -> str:
+    """The node whose connection an action is an operation of; empty where it is none."""
+    resource = action.resource
+    if resource is None or action.kind != RSC_OP:
+        return ""
+    agent = (resource.standard, resource.provider, resource.type)
+    return resource.id if agent == (CONNECTION.standard, CONNECTION.provider, CONNECTION.type) else ""
+
+
+def connected_by(graph: Graph) -> set[str]:
+    """The nodes to which a graph makes a connection."""
+    return {connection_of(action) for action in _actions(graph) if action.task in CONNECTS} - {""}
+
+
+def fenced_by(graph: Graph) -> set[str]:
+    """The nodes that are down after a graph; the stop of what a guest runs in counts."""
+    return {action.node_name or "" for action in _actions(graph) if action.task == "stonith" and action.downed}
+
+
+def maintenance_changes(graph: Graph) -> list[tuple[str, str]]:
+    """Which of them go into maintenance, or come out of it."""
+    return [change for action in _actions(graph) for change in action.maintenance or ()]
+
+
+def without_doubts(graph: Graph, doubts: Mapping[str, Doubt], cluster_size: int) -> Graph:
+    """The graph without what has to wait. What a connection needs is started all the same: it ends the doubt."""
+    if not doubts:
+        return graph
+    gone = {action.id for action in _actions(graph) if _waits(action, doubts)}
+    named = [doubt.starts for doubt in doubts.values()]
+    names = None if None in named else {name for each in named for name in each or ()}
+    needed = _needed_by_connections(graph)
+    gone |= {
+        action.id
+        for action in activations(graph, cluster_size)
+        if action.id not in needed and (names is None or (action.resource and action.resource.id in names))
+    }
+    return without(graph, gone) if gone else graph
+
+
+def _waits(action: Action, doubts: Mapping[str, Doubt]) -> bool:
+    if (doubt := doubts.get(connection_of(action))) is not None and doubt.connection:
+        return True
+    doubt = doubts.get(action.node_name or "")
+    if doubt is None:
+        return False
+    return doubt.fencing if action.task == "stonith" else doubt.there and action.kind == RSC_OP
+
+
+def _needed_by_connections(graph: Graph) -> set[int]:
+    inputs = {action.id: synapse.inputs for synapse in graph.synapses for action in synapse.actions}
+    waiting = [action.id for action in _actions(graph) if action.task in CONNECTS and connection_of(action)]
+    found = set(waiting)
+    while waiting:
+        new = [each for each in inputs.get(waiting.pop(), ()) if each not in found]
+        found.update(new)
+        waiting += new
+    return found
+
+
+def without_bundles(graph: Graph) -> Graph:
+    """The graph without the starts of bundles, for as long as some member can't run them."""
+    gone = {
+        action.id
+        for action in _actions(graph)
+        if action.task == "start" and action.kind != PSEUDO_EVENT and BUNDLE_PART in (action.attributes or {})
+    }
+    return without(graph, gone) if gone else graph

@@ -1,0 +1,144 @@
+"""By which way the DC reaches the executor of each node: a member's own, a remote machine's by its owner, a bundle's
+by its host's. And what follows for a node from the results of its connection.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from cib.requests import Request
+from cib.typed.status_view import remote_states as recorded_states
+from cib.values.attribute_names import fail_count_name, last_failure_name
+from crmd.dc import containers
+from crmd.dc.join import Join
+from crmd.dc.outbox import DcOutbox
+from crmd.peer_messages import ToMachine, ToRemote, WasFenced
+from crmd.recorded import remote_states
+from crmd.recorded.cib_view import CibView
+from crmd.recorded.connection_results import CONNECTION, CONNECTS, News, is_of_bundle, told_by
+from crmd.recorded.remote_states import Container, state_of
+from lrmd.messages import Finished
+from pengine.graph import BUNDLE_HOST
+
+
+@dataclass(slots=True)
+class Machine:
+    """What one term knows of a remote machine."""
+
+    owner: str = ""
+    """The member by which it has joined and takes orders; empty: it has not."""
+    join: tuple[int, int] = (0, 0)
+    """Life and number of the newest state that it told."""
+    awaited: dict[str, None] = field(default_factory=dict)
+    """Members that hold its connection, and by which it has not joined."""
+    was_in_flight: frozenset[str] | None = None
+    """The resources that had an operation there when it was lost; None: this DC can't know what was ordered there."""
+    owned: str = ""
+    """Its own word that it has another owner."""
+    empty_at: int = 0
+    """Where nothing fences: when it has stopped everything by itself; 0: that is not counted on."""
+
+
+class Routes:
+    """Owns who takes orders, and by whom."""
+
+    def __init__(self, outbox: DcOutbox, cib: CibView, join: Join) -> None:
+        self._outbox = outbox
+        self._cib = cib
+        self._join = join
+        self.machines: dict[str, Machine] = {}
+        self._containers: dict[str, Container | None] = {}
+        """What this term has found out; it may not be written yet."""
+        self.lost: Callable[[str], None] = lambda _node: None
+        """Told of a machine that takes no orders any more, by the result of its connection."""
+
+    def machine(self, node: str) -> Machine:
+        """That of a name."""
+        return self.machines.setdefault(node, Machine())
+
+    def container(self, node: str) -> Container | None:
+        """Where a bundle's node is; None for one that is not up, and for all other nodes."""
+        if node in self._containers:
+            return self._containers[node]
+        state = state_of(self._cib, node)
+        return Container(state.host, state.container) if state.host else None
+
+    def inside(self, host: str) -> list[str]:
+        """The nodes of bundles on a host."""
+        names = dict.fromkeys((*(each.name for each in recorded_states(self._cib.document)), *self._containers))
+        return [name for name in names if (found := self.container(name)) is not None and found.host == host]
+
+    def found_in(self, node: str, container: Container) -> list[Request]:
+        """A bundle's node is up."""
+        self._containers[node] = container
+        return remote_states.in_container(self._cib, node, container)
+
+    def takes_orders(self, node: str) -> bool:
+        """Whether the node's executor has told its state, and is reached."""
+        if self._join.find(node) is not None:
+            return self._join.joined(node)
+        container = self.container(node)
+        return self._is_joined(node if container is None else container.host)
+
+    def _is_joined(self, node: str) -> bool:
+        machine = self.machines.get(node)
+        return self._join.joined(node if machine is None else machine.owner)
+
+    def say(self, node: str, message: ToMachine) -> None:
+        """Say something to a node's executor; nothing is said to a machine without an owner."""
+        if self._join.find(node) is None and (container := self.container(node)) is not None:
+            node, message = container.host, containers.for_host(message, node, container.resource)
+        machine = self.machines.get(node)
+        if machine is not None and machine.owner:
+            self._outbox.say(machine.owner, ToRemote(node, machine.join, message))
+        elif self._join.find(node) is not None and not isinstance(message, WasFenced):
+            self._outbox.say(node, message)
+
+    def is_down(self, node: str, *, fenced: bool) -> list[Request]:
+        """Nothing runs on a node that is no member. Should it still hear, it makes that true."""
+        if self.container(node) is not None:
+            self._containers[node] = None
+        elif (machine := self.machines.get(node)) is not None:
+            self.say(node, WasFenced())
+            self.machines[node] = Machine(join=machine.join, awaited=machine.awaited)
+        return remote_states.empty(self._cib, node, fenced=fenced)
+
+    def after_result(self, member: str, result: Finished) -> list[Request]:
+        """What is written with the result of a connection."""
+        operation = result.operation
+        if operation.agent != CONNECTION:
+            return []
+        node, told = operation.resource, told_by(result)
+        if is_of_bundle(operation):
+            if operation.action in CONNECTS and result.succeeded:
+                return self.found_in(node, Container(operation.meta[BUNDLE_HOST], operation.meta["CRM_meta_container"]))
+            return self.is_down(node, fenced=False) if told is not None and told.news is News.RELEASED else []
+        if told is None:
+            return []
+        machine = self.machine(node)
+        machine.awaited.pop(member, None)
+        if machine.owner == member and told.news is not News.RELEASED:
+            self.lost(node)
+        requests = self._placed_by(member, node, told.reached_by) if told.news is News.ELSEWHERE else []
+        if machine.owner not in ("", member):
+            return requests
+        machine.owner = ""
+        match told.news:
+            case News.RELEASED:
+                return remote_states.released(self._cib, node)
+            case News.STRANGER:
+                return remote_states.absent(node, result.exit_reason)
+            case News.OWNED:
+                machine.owned, machine.was_in_flight, machine.empty_at = result.exit_reason, None, 0
+            case News.UNREACHED:
+                machine.owned = ""
+        return requests
+
+    def _placed_by(self, member: str, node: str, reached_by: tuple[str, ...]) -> list[Request]:
+        """Keep the connection off a member that does not reach the machine, and no longer off those that do."""
+        return [
+            *self._cib.set_transient(member, fail_count_name(node, "start", 0), "INFINITY"),
+            *self._cib.set_transient(member, last_failure_name(node, "start", 0), str(self._cib.wall)),
+            *(request for other in reached_by for request in self._cib.clear_failures(other, node)),
+        ]

@@ -1,0 +1,377 @@
+"""The connections to remote machines that this member holds: resources that the controller runs itself.
+
+A connection outlives its link. While there is none the machine is *sought*, by this member and, at its request, by all
+others. Only when nobody has reached it is that a failure, which has the machine fenced. Any other end is a result that
+is not known, after which the connection is probed and made anew (docs/design/nodes-and-views.md).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from typing import Never
+
+from msgspec.structs import replace
+
+from cib.configuration import MachineAddress, machine_address
+from crmd.events import FromLink, LinkEnded
+from crmd.member.connection_histories import ConnectionHistories
+from crmd.member.dialer import Dialer
+from crmd.member.membership import KnownMembership
+from crmd.member.recorder import Recorder
+from crmd.outbox import Outbox, TellDc
+from crmd.peer_messages import (
+    CancelOrder,
+    ForgetOrder,
+    OfRemote,
+    Order,
+    OrderDone,
+    RemoteState,
+    Sought,
+    ToRemote,
+    TryToReach,
+)
+from crmd.recorded.cib_view import CibView
+from crmd.recorded.connection_results import CONNECTION, CONNECTS, News, Told, is_of_bundle, is_of_guest
+from crmd.recorded.remote_states import state_of
+from crmd.recorded.result_places import NOT_KEPT
+from crmd.remote_messages import (
+    Beat,
+    Claim,
+    Here,
+    Ordered,
+    Owned,
+    Rank,
+    Release,
+    Standing,
+    TellState,
+    lease_ms,
+    silence_ms,
+)
+from crmd.timers import Timer, Whose
+from ipc.units import Milliseconds
+from lrmd.messages import OcfExit, Operation
+
+LINK_BEAT_TIMER = Timer(Whose.REMOTE, "beat")
+SEARCH_TIMER = Timer(Whose.REMOTE, "search")
+BEATS_OF_SILENCE = 4
+BEAT_MAX_MS = 2000
+LOST_KEY = "0:0:0:connection-lost"
+"""The transition key of a loss that no monitor stands for."""
+
+
+@dataclass(slots=True)
+class _Search:
+    since: Milliseconds
+    until: int
+    for_ms: int
+    asked: bool = False
+    """Whether the other members are trying too."""
+    reached_by: dict[str, None] = field(default_factory=dict)
+    owned: str = ""
+    """What the machine said to the last claim that it answered."""
+
+
+@dataclass(slots=True)
+class _Connection:
+    operation: Operation
+    """The one that made it."""
+    address: MachineAddress
+    dialer: Dialer
+    search: _Search | None = None
+    starting: bool = True
+    """That operation has no result yet."""
+    handed_over: bool = False
+    """Another member is to take it: the link's end is no loss."""
+    silent_ms: int = 0
+    """Counted in beats, so that a pause of this controller is not held against the machine."""
+
+
+class Connections:
+    """Invariant: each connection that is held and is no bundle's has a link that stands, or a search."""
+
+    def __init__(
+        self,
+        outbox: Outbox[Never],
+        me: str,
+        cib: CibView,
+        membership: KnownMembership,
+        recorder: Recorder,
+        numbers: Iterator[int],
+        serves: Callable[[], bool],
+    ) -> None:
+        """`numbers` gives those of links; `serves` tells whether this node serves a DC that knows remote nodes."""
+        self._outbox = outbox
+        self._me = me
+        self._cib = cib
+        self._membership = membership
+        self._numbers = numbers
+        self._serves = serves
+        self.histories = ConnectionHistories(cib, recorder)
+        self._held: dict[str, _Connection] = {}
+        self._bundles: set[str] = set()
+        """Only asked, never iterated."""
+        self._beating = False
+
+    # what the DC is told in a join
+
+    def names(self) -> tuple[str, ...]:
+        """The machines of which the DC will hear from this member."""
+        return tuple(self._held)
+
+    def in_flight(self) -> tuple[Operation, ...]:
+        """The operations without a result."""
+        return tuple(each.operation for each in self._held.values() if each.starting)
+
+    def joined(self, now: Milliseconds) -> None:
+        """This node serves a DC, perhaps another: it has to know each machine's state, and other members may help."""
+        for connection in self._held.values():
+            if (search := connection.search) is not None:
+                search.until, search.asked = max(search.until, now + min(search.for_ms, self._silence_ms)), False
+            elif self._serves():
+                connection.dialer.send(self._beat(connection))
+                connection.dialer.send(TellState())
+        self.go_on(now)
+
+    # orders
+
+    def takes(self, order: Order | CancelOrder | ForgetOrder) -> bool:
+        """Whether an order is about a connection."""
+        return order.operation.agent == CONNECTION if isinstance(order, Order) else order.resource in self.histories
+
+    def order(self, order: Order | CancelOrder | ForgetOrder, now: Milliseconds) -> None:
+        """Do what the DC orders of a connection."""
+        match order:
+            case Order(operation=operation) if operation.action in NOT_KEPT:
+                self._outbox.put(TellDc(OrderDone(operation.transition_key, "done")))
+            case Order(operation=operation):
+                self._execute(operation, now)
+            case CancelOrder():
+                self.histories.cancel(order.resource, order.action, order.interval_ms)
+                self._outbox.put(TellDc(OrderDone(order.key, "done")))
+            case ForgetOrder():
+                self.histories.forget(order.resource)
+                self._outbox.put(TellDc(OrderDone(order.key, "done")))
+
+    def _execute(self, operation: Operation, now: Milliseconds) -> None:
+        name, action = operation.resource, operation.action
+        if name in self._held and self._held[name].starting:
+            self._end(name, News.GIVEN_UP, f"{action} was ordered meanwhile", now)
+        connection = self._held.get(name)
+        stands = name in self._bundles or connection is not None
+        if action in CONNECTS and is_of_bundle(operation):
+            self._bundles.add(name)
+        elif action in CONNECTS and (connection is None or connection.handed_over):
+            self._connect(operation, now)
+            return
+        elif action == "stop":
+            self.histories.ended(operation, OcfExit.OK, now, Told(self._let_go(name)))
+            return
+        elif action == "migrate_to" and connection is not None:
+            connection.handed_over = True
+            if connection.search is not None:
+                self.histories.ended(operation, OcfExit.OK, now, Told(self._let_go(name)))
+                return
+        self.histories.ended(operation, OcfExit.OK if stands or action != "monitor" else OcfExit.NOT_RUNNING, now)
+
+    def _connect(self, operation: Operation, now: Milliseconds) -> None:
+        """One that is booting has the operation's time. One that was up a moment ago answers soon or never."""
+        name = operation.resource
+        if name in self._held:
+            self._held[name].dialer.close()
+        address = machine_address(name, operation.parameters)
+        was_up = state_of(self._cib, name).in_ccm and not is_of_guest(operation)
+        for_ms = min(operation.timeout_ms, self._silence_ms) if was_up else operation.timeout_ms
+        dialer = Dialer(self._outbox, self._numbers, name, address)
+        self._held[name] = _Connection(operation, address, dialer, _Search(now, now + for_ms, for_ms))
+        self.go_on(now)
+
+    def _let_go(self, name: str) -> News:
+        if name in self._bundles:
+            self._bundles.remove(name)
+            return News.RELEASED
+        connection = self._held.pop(name, None)
+        if connection is None:
+            return News.GIVEN_UP
+        is_owner = connection.search is None and not connection.handed_over
+        if is_owner:
+            connection.dialer.send(Release())
+        connection.dialer.close()
+        return News.RELEASED if is_owner else News.GIVEN_UP
+
+    def pass_on(self, order: ToRemote) -> None:
+        """The DC says something to a machine. Without a link it is lost, which the DC hears by Sought."""
+        connection = self._held.get(order.node)
+        if connection is not None and connection.search is None:
+            connection.dialer.send(Ordered(order.join, order.message))
+
+    # links
+
+    def heard(self, event: FromLink | LinkEnded, now: Milliseconds) -> None:
+        """Something came over a link, or it ended."""
+        name = event.link.node
+        connection = self._held.get(name)
+        if connection is None or connection.dialer.link != event.link:
+            return
+        connection.silent_ms = 0
+        match event:
+            case LinkEnded():
+                self._link_ended(connection, event, now)
+            case FromLink(message=Owned(reason)):
+                self._owned(connection, reason, now)
+            case FromLink(message=message) if not isinstance(message, Here | Owned):
+                linked = connection.search is not None and isinstance(message, RemoteState)
+                if linked:
+                    connection.dialer.send(self._beat(connection))
+                if self._serves() and (linked or connection.search is None):
+                    self._outbox.put(TellDc(OfRemote(name, message)))
+                if linked:
+                    self._linked(connection, now)
+
+    def _linked(self, connection: _Connection, now: Milliseconds) -> None:
+        assert connection.search is not None
+        name, took_ms = connection.operation.resource, now - connection.search.since
+        connection.search = None
+        if connection.starting:
+            connection.starting = False
+            self.histories.ended(connection.operation, OcfExit.OK, now, took_ms=took_ms)
+        else:
+            self._outbox.note("notice", "remote.found", f"{name} is reached again, after {took_ms} ms", node=name)
+        if not self._beating:
+            self._beating = True
+            self._outbox.timer(LINK_BEAT_TIMER, now + self._beat_ms)
+
+    def _link_ended(self, connection: _Connection, event: LinkEnded, now: Milliseconds) -> None:
+        name = connection.operation.resource
+        if connection.search is None:
+            self._lost(connection, event.reason, now)
+        elif event.stranger and connection.starting and not state_of(self._cib, name).in_ccm:
+            self._end(name, News.STRANGER, event.reason, now)
+        else:
+            connection.search.owned = ""
+            connection.dialer.failed(event.reason, now)
+        self.go_on(now)
+
+    def _owned(self, connection: _Connection, reason: str, now: Milliseconds) -> None:
+        name, search = connection.operation.resource, connection.search
+        if connection.handed_over:
+            self._let_go(name)
+        elif connection.starting and search is not None:
+            # The owner may have died a moment ago, and not be missed there yet.
+            search.owned, search.until = reason, min(search.until, now + self._silence_ms)
+            connection.dialer.failed(reason, now)
+            self.go_on(now)
+        else:
+            self._end(name, News.OWNED, reason, now)
+
+    def _lost(self, connection: _Connection, reason: str, now: Milliseconds) -> None:
+        name = connection.operation.resource
+        if connection.handed_over:
+            self._let_go(name)
+            return
+        self._outbox.note("warning", "remote.sought", f"the link to {name} is lost ({reason}); seeking it", node=name)
+        connection.search = _Search(now, now + self._silence_ms, self._silence_ms)
+        connection.dialer.begin_anew(now)
+        if self._serves():
+            self._outbox.put(TellDc(OfRemote(name, Sought())))
+
+    # searches
+
+    def reached(self, member: str, name: str, now: Milliseconds) -> None:
+        """Another member has reached a machine: this one has a little longer, as that may just have come up."""
+        connection = self._held.get(name)
+        if connection is not None and (search := connection.search) is not None and member != self._me:
+            if not search.reached_by:
+                search.until = now + self._silence_ms
+            search.reached_by[member] = None
+            self.go_on(now)
+
+    def go_on(self, now: Milliseconds) -> None:
+        """Do what is due in each search; SEARCH_TIMER says when."""
+        due = []
+        for name, connection in list(self._held.items()):
+            if (search := connection.search) is None:
+                continue
+            if search.until <= now and (not self._serves() or self._is_left_alone(connection)):
+                search.until, search.asked = now + search.for_ms, False
+            if search.until <= now:
+                self._give_up(connection, search, now)
+                continue
+            if connection.dialer.due <= now:
+                self._attempt(connection, now)
+            is_doubtful = connection.dialer.trouble or not connection.starting or now >= search.since + self._beat_ms
+            if not search.asked and is_doubtful and self._serves() and not is_of_guest(connection.operation):
+                search.asked = True
+                question = TryToReach(name, connection.address, self._me, search.until - now)
+                self._outbox.put(TellDc(OfRemote(name, question)))
+            due += [search.until, connection.dialer.due, *(() if is_doubtful else (search.since + self._beat_ms,))]
+        if due:
+            self._outbox.timer(SEARCH_TIMER, min(due))
+
+    def _is_left_alone(self, connection: _Connection) -> bool:
+        return not connection.starting and state_of(self._cib, connection.operation.resource).in_maintenance
+
+    def _attempt(self, connection: _Connection, now: Milliseconds) -> None:
+        name, members = connection.operation.resource, self._membership.names
+        claim = Claim(name, self._standing(), members, self._silence_ms, resumes=not connection.starting)
+        connection.dialer.attempt(claim, now + self._silence_ms)
+
+    def _give_up(self, connection: _Connection, search: _Search, now: Milliseconds) -> None:
+        name, why = connection.operation.resource, connection.dialer.why_not()
+        if search.owned:
+            self._end(name, News.OWNED, search.owned, now)
+        elif search.reached_by:
+            others = tuple(search.reached_by)
+            self._end(name, News.ELSEWHERE, f"{why}; it is reached from {', '.join(others)}", now, others)
+        else:
+            self._end(name, News.UNREACHED, why, now)
+
+    def _end(self, name: str, news: News, reason: str, now: Milliseconds, reached_by: tuple[str, ...] = ()) -> None:
+        """The connection is over, and nobody has ordered that."""
+        connection = self._held.pop(name)
+        connection.dialer.close()
+        failed, operation = news is News.UNREACHED, connection.operation
+        if not connection.starting:
+            watching = self.histories.monitor(name) if failed else None
+            operation = watching or replace(operation, action="asyncmon", transition_key=LOST_KEY)
+        took_ms = now - connection.search.since if connection.search is not None else 0
+        code = OcfExit.GENERIC if failed else OcfExit.UNKNOWN
+        self._outbox.note("warning", "remote.lost", f"no connection to {name}: {reason}", node=name)
+        self.histories.ended(operation, code, now, Told(news, reached_by), reason, took_ms)
+
+    # signs of life
+
+    def beat(self, now: Milliseconds) -> None:
+        """LINK_BEAT_TIMER fired."""
+        linked = [each for each in self._held.values() if each.search is None]
+        for connection in linked:
+            if connection.silent_ms >= self._silence_ms:
+                self._lost(connection, f"silent for {connection.silent_ms} ms", now)
+            else:
+                connection.silent_ms += self._beat_ms
+                connection.dialer.send(self._beat(connection))
+        self._beating = bool(linked)
+        if linked:
+            self._outbox.timer(LINK_BEAT_TIMER, now + self._beat_ms)
+        self.go_on(now)
+
+    def _beat(self, connection: _Connection) -> Beat:
+        options = self._cib.options()
+        in_maintenance = state_of(self._cib, connection.operation.resource).in_maintenance
+        lease = 0 if options.stonith_enabled or in_maintenance else lease_ms(self._membership.settings.deadtime_ms)
+        renews = self._membership.quorum.quorate or options.no_quorum_policy in ("ignore", "freeze")
+        return Beat(self._standing(), self._silence_ms, lease, renews, in_maintenance)
+
+    def _standing(self) -> Standing:
+        view, quorum = self._membership.view, self._membership.quorum
+        alone = quorum.basis == "majority" or quorum.undisputed
+        rank = (Rank.MAJORITY if alone else Rank.SHARED) if quorum.quorate else Rank.NONE
+        return Standing(self._me, view.number if view is not None else 0, rank)
+
+    @property
+    def _silence_ms(self) -> int:
+        return silence_ms(self._membership.settings.deadtime_ms)
+
+    @property
+    def _beat_ms(self) -> int:
+        return min(self._silence_ms // BEATS_OF_SILENCE, BEAT_MAX_MS)

@@ -1,0 +1,128 @@
+"""What the status says of remote, guest and bundle nodes, and how it is written (pure functions).
+
+Their `node_state` is Pacemaker's, with `in_ccm` from a join until it is known that nothing runs there any more. A lost
+connection leaves it as it is.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from cib import status
+from cib.requests import Request
+from cib.typed.status_view import RemoteStateView, remote_state
+from cib.values.attribute_names import SHUTDOWN
+from crmd.recorded import live_migrations, shutdown_locks
+from crmd.recorded.cib_view import CibView
+from crmd.recorded.result_places import kept
+from lrmd.messages import OperationStatus, ResourceTable
+
+STOPPED_THERE = "its cluster software was stopped"
+"""Why a machine is absent that said goodbye."""
+
+
+class Container(NamedTuple):
+    """Where the agents of a bundle's node run."""
+
+    host: str
+    resource: str
+    """The one that is the container."""
+
+
+def state_of(cib: CibView, name: str) -> RemoteStateView:
+    """That of a node; one that was never seen has one with nothing in it."""
+    return remote_state(cib.document, name) or RemoteStateView(name)
+
+
+def joined(cib: CibView, name: str, life: int, *, stopping: bool) -> list[Request]:
+    """A machine has told its state. Attributes end with its life, but for a restart of its software in maintenance."""
+    state, attributes = state_of(cib, name), cib.transient(name)
+    requests = []
+    if not state.in_ccm or state.life != life:
+        requests.append(_up(cib, name, life=str(life)))
+        if attributes and not state.in_maintenance:
+            requests.append(status.delete_transient_attributes(name))
+    if stopping:
+        return [*requests, *cib.ask_to_leave(name)]
+    return [*requests, *cib.delete_transient(name, attributes.keys() & {SHUTDOWN})]
+
+
+def in_container(cib: CibView, name: str, container: Container) -> list[Request]:
+    """A bundle's node is up."""
+    state = state_of(cib, name)
+    if state.in_ccm and (state.host, state.container) == container:
+        return []
+    return [_up(cib, name, host=container.host, container=container.resource)]
+
+
+def _up(cib: CibView, name: str, **values: str) -> Request:
+    return status.update_remote_state(name, in_ccm=str(cib.wall), node_fenced="0", absent="", **values)
+
+
+def history(cib: CibView, name: str, table: ResourceTable) -> list[Request]:
+    """Let its history be what its executor knows; nothing where it is, as after most changes of the owner."""
+    if _is_recorded(cib, name, table):
+        return []
+    return [*cib.replace_history(name, table), *shutdown_locks.kept(cib, name)]
+
+
+def _is_recorded(cib: CibView, name: str, table: ResourceTable) -> bool:
+    """Whether all that is recorded is in the table, and the newest result of each resource and monitor is recorded."""
+    entries = cib.history(name)
+    recorded = {(each.resource, each.call_id, each.rc, each.status, each.last_rc_change) for each in entries}
+    known = set()
+    for state in table.resources:
+        newest: dict[int, tuple[str, int, int, int, int]] = {}
+        for result in () if state.unknown else kept(state):
+            key = (state.resource, result.call_id, result.exit_code, int(result.status), result.changed_at)
+            known.add(key)
+            place = result.operation.interval_ms
+            newest[place] = max(newest.get(place, key), key, key=lambda each: (each[1], each[4]))
+        if not recorded.issuperset(newest.values()):
+            return False
+    # A monitor that a stop has ended stays in the CIB, where it counts for nothing.
+    singles: dict[str, int] = {}
+    for each in entries:
+        if not each.interval_ms:
+            singles[each.resource] = max(singles.get(each.resource, 0), each.call_id)
+    return all(
+        (each.resource, each.call_id, each.rc, each.status, each.last_rc_change) in known
+        or (
+            each.interval_ms and each.status != OperationStatus.PENDING and each.call_id < singles.get(each.resource, 0)
+        )
+        for each in entries
+    )
+
+
+def released(cib: CibView, name: str) -> list[Request]:
+    """Its connection was stopped in good order. One that had asked for it is left alone until it answers again."""
+    state, attributes = state_of(cib, name), cib.transient(name)
+    requests = [status.update_remote_state(name, in_ccm="0", absent=STOPPED_THERE if SHUTDOWN in attributes else "")]
+    if state.in_maintenance:
+        return [*requests, *cib.delete_transient(name, (SHUTDOWN,))]
+    return [*requests, status.delete_transient_attributes(name)]
+
+
+def empty(cib: CibView, name: str, *, fenced: bool) -> list[Request]:
+    """Nothing runs there: nothing that was recorded of it holds any more."""
+    return [
+        status.update_remote_state(name, in_ccm="0", host="", node_fenced=str(cib.wall) if fenced else "0"),
+        *live_migrations.lost_with(cib, name),
+        status.delete_history(name),
+        status.delete_transient_attributes(name),
+    ]
+
+
+def absent(name: str, why: str) -> list[Request]:
+    """It is neither connected to nor fenced, for this reason."""
+    return [status.update_remote_state(name, in_ccm="0", absent=why)]
+
+
+def back(cib: CibView, name: str) -> list[Request]:
+    """It is worth connecting to again."""
+    return [status.update_remote_state(name, absent="")] if state_of(cib, name).absent else []
+
+
+def maintenance(changes: list[tuple[str, str]]) -> list[Request]:
+    """What the policy engine has found: which have gone into maintenance ("1"), or come out of it."""
+    return [status.update_remote_state(name, node_in_maintenance=value) for name, value in changes]

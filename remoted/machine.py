@@ -1,0 +1,283 @@
+"""The core of a remote machine: one owner at a time, a join before any order, and a lease where nothing fences.
+
+Orders and results are dealt with by the very parts that a member has for its own executor.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+
+from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor, ToExecutor
+from crmd.member.local_executor import LocalExecutor, NodeEffect, TableHere
+from crmd.member.recorder import RESEND_TIMER
+from crmd.outbox import Outbox, TellDc, take
+from crmd.peer_messages import OrderDone, Recorded, RemoteState, Results, Rival, Stopping, ToMachine, WasFenced
+from crmd.remote_messages import (
+    Beat,
+    Claim,
+    Here,
+    Knock,
+    MachineToMember,
+    Ordered,
+    Owned,
+    Release,
+    Standing,
+    TellState,
+)
+from ipc.note import Level, Note
+from ipc.timers import CancelTimer, SetTimer, TimerFired
+from ipc.units import Milliseconds
+from lrmd.messages import OrderStamp, ResourceTable
+from remoted.events import (
+    VIEW,
+    Effect,
+    EmptyExecutor,
+    EndLink,
+    Event,
+    FromMember,
+    LifeBegan,
+    MemberGone,
+    OwnerChanged,
+    StopAsked,
+    ToMember,
+)
+from remoted.ownership import prevails
+
+LEASE_TIMER = "lease"
+STOP_TIMER = "stop"
+RESEND_MS = 2000
+STOP_ALONE_MS = 10_000
+"""How long a machine that is to stop waits for an owner, before it stops its resources itself."""
+STOP_OWNED_MS = 20 * 60_000
+"""How long it waits for the cluster to move them away."""
+_STAMP = OrderStamp(VIEW, 0, "the owner", 0)
+
+
+@dataclass(slots=True)
+class _Owner:
+    link: int
+    node: str
+    standing: Standing
+    silence_ms: int
+    heard_at: Milliseconds
+    joined: bool = False
+    """It was told the newest state."""
+
+
+class RemoteMachine:
+    """Takes events, returns effects; see `events` for both."""
+
+    def __init__(self) -> None:
+        self._out: list[Effect] = []
+        self._outbox: Outbox[NodeEffect] = Outbox()
+        self._node = LocalExecutor(self._outbox, "remoted", RESEND_MS)
+        self._now = Milliseconds(0)
+        self._owner: _Owner | None = None
+        self._life = 0
+        self._number = 0
+        """That of the newest state, which may not be told yet."""
+        self._tables_owed = 0
+        self._leased = False
+        self._in_maintenance = False
+        self._stopping = False
+        self._emptying = ""
+        """Why the executor stops everything."""
+
+    @property
+    def owner(self) -> str:
+        """The member that owns it; empty: none does."""
+        return self._owner.standing.member if self._owner is not None else ""
+
+    def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
+        """Take one event; the effects are to be performed in their order."""
+        self._now = now
+        match event:
+            case FromMember():
+                self._heard(event)
+            case MemberGone(link):
+                if self._owner is not None and self._owner.link == link:
+                    self._note("warning", "owner.lost", f"the link to {self.owner} has ended")
+                    self._disown("")
+            case LifeBegan(life):
+                self._node = LocalExecutor(self._outbox, "remoted", RESEND_MS)
+                self._life = self._node.generation = life
+                self._emptying = ""
+            case StopAsked():
+                self._stop_asked()
+            case ExecutorConnected():
+                # The first table comes before the results that nobody has acknowledged, so a second one is told.
+                self._node.executor_connected()
+                self._tables_owed = 1
+                self._ask_for_state()
+            case FromExecutor(message):
+                self._node.from_executor(message, now)
+            case ExecutorGone():
+                self._node.executor_gone(leaving=bool(self._emptying))
+            case TimerFired(name):
+                self._timer(name)
+        self._pass_on()
+        effects, self._out = self._out, []
+        return effects
+
+    def _pass_on(self) -> None:
+        for effect in take(self._outbox):
+            match effect:
+                case TableHere(table):
+                    self._table_here(table)
+                case TellDc(Results() | OrderDone() as message):
+                    self._tell(message)
+                case ToExecutor() | SetTimer() | CancelTimer() | Note():
+                    self._out.append(effect)
+
+    # members
+
+    def _heard(self, event: FromMember) -> None:
+        owner, message = self._owner, event.message
+        if isinstance(message, Knock):
+            self._out += [*([] if self._stopping else [ToMember(event.link, Here())]), EndLink(event.link)]
+        elif isinstance(message, Claim):
+            self._claimed(event.link, message)
+        elif owner is not None and owner.link == event.link:
+            owner.heard_at = self._now
+            match message:
+                case Beat():
+                    self._beat(owner, message)
+                case TellState():
+                    self._ask_for_state()
+                case Ordered(join, order):
+                    self._ordered(order, current=join == (self._life, self._number))
+                case Release():
+                    self._released()
+
+    def _claimed(self, link: int, claim: Claim) -> None:
+        member, owner = claim.standing.member, self._owner
+        if self._emptying:
+            self._refuse(link, f"it is stopping what it runs: {self._emptying}")
+            return
+        if owner is not None and self._now < owner.heard_at + owner.silence_ms:
+            if claim.node != owner.node:
+                self._refuse(link, f"it is connected to as {owner.node}, by {self.owner}")
+                return
+            if not prevails(claim, owner.standing):
+                self._refuse(link, f"it belongs to {self.owner}, which lives and is heard there")
+                self._tell(Rival(member))
+                return
+        self._disown(f"it belongs to {member} now")
+        self._owner = _Owner(link, claim.node, claim.standing, claim.silence_ms, self._now)
+        self._note("notice", "owner", f"{member} is the owner, in view {claim.standing.view}")
+        self._out.append(OwnerChanged(link, claim.node))
+        if self._stopping:
+            self._out.append(SetTimer(STOP_TIMER, Milliseconds(self._now + STOP_OWNED_MS)))
+        self._ask_for_state()
+
+    def _refuse(self, link: int, reason: str) -> None:
+        self._out += [ToMember(link, Owned(reason)), EndLink(link)]
+
+    def _disown(self, reason: str) -> None:
+        """`reason` is told to the owner, if there is one."""
+        owner, self._owner = self._owner, None
+        if owner is None:
+            return
+        if reason:
+            self._out.append(ToMember(owner.link, Owned(reason)))
+        self._out += [EndLink(owner.link), OwnerChanged(0, owner.node)]
+        if self._stopping:
+            self._out.append(SetTimer(STOP_TIMER, Milliseconds(self._now + STOP_ALONE_MS)))
+
+    def _beat(self, owner: _Owner, beat: Beat) -> None:
+        owner.standing, owner.silence_ms = beat.standing, beat.silence_ms
+        self._in_maintenance = beat.in_maintenance
+        self._out.append(ToMember(owner.link, Here()))
+        if not beat.lease_ms:
+            self._end_lease()
+        elif beat.renews or not self._leased:
+            self._leased = True
+            self._out.append(SetTimer(LEASE_TIMER, Milliseconds(self._now + beat.lease_ms)))
+        if self._stopping and beat.in_maintenance:
+            self._end(leave_running=True)
+
+    def _end_lease(self) -> None:
+        if self._leased:
+            self._leased = False
+            self._out.append(CancelTimer(LEASE_TIMER))
+
+    def _ordered(self, order: ToMachine, *, current: bool) -> None:
+        """The DC takes what it ordered before the newest state for failed, as soon as it hears that."""
+        if isinstance(order, Recorded):
+            if current:
+                self._node.recorder.recorded(order.keys)
+        elif isinstance(order, WasFenced):
+            self._empty("the cluster counts it as fenced")
+        elif current:
+            self._node.order(replace(order, stamp=_STAMP))
+
+    def _released(self) -> None:
+        self._note("notice", "owner.left", f"{self.owner} has stopped the connection")
+        self._end_lease()
+        self._disown("")
+        if self._stopping:
+            self._end(leave_running=True)
+
+    # joins
+
+    def _ask_for_state(self) -> None:
+        self._number += 1
+        if self._owner is not None:
+            self._owner.joined = False
+        if self._node.connected:
+            self._tables_owed += 1
+            self._node.greet()
+
+    def _table_here(self, table: ResourceTable) -> None:
+        self._tables_owed -= 1
+        if self._tables_owed or self._owner is None:
+            return
+        self._owner.joined = True
+        unrecorded, in_flight = self._node.recorder.unrecorded(), self._node.open_orders.in_flight()
+        self._tell(RemoteState(self._life, self._number, table, unrecorded, in_flight, self._stopping))
+
+    def _tell(self, message: MachineToMember) -> None:
+        """What is not told because there is no join is a part of the next one."""
+        if self._owner is not None and self._owner.joined:
+            self._out.append(ToMember(self._owner.link, message))
+
+    # stops
+
+    def _stop_asked(self) -> None:
+        if self._stopping:
+            return
+        self._stopping = True
+        if self._emptying or self._in_maintenance or (self._owner is None and not self._node.active.names()):
+            self._end(leave_running=self._in_maintenance and not self._emptying)
+            return
+        self._tell(Stopping())
+        wait_ms = STOP_ALONE_MS if self._owner is None else STOP_OWNED_MS
+        self._out.append(SetTimer(STOP_TIMER, Milliseconds(self._now + wait_ms)))
+
+    def _timer(self, name: str) -> None:
+        if name == RESEND_TIMER.name:
+            self._node.recorder.expired(self._now)
+        elif name == LEASE_TIMER and self._leased:
+            self._empty("no member that may run resources is heard, and nothing fences")
+        elif name == STOP_TIMER:
+            self._end(leave_running=False)
+
+    def _empty(self, reason: str) -> None:
+        self._note("critical", "machine.empties", f"Everything on this machine is stopped: {reason}")
+        self._disown(f"it is stopping what it runs: {reason}")
+        self._stop_executor(EmptyExecutor(reason, ends=self._stopping))
+
+    def _end(self, *, leave_running: bool) -> None:
+        self._disown("")
+        leave = self._node.active.names() if leave_running else ()
+        self._stop_executor(EmptyExecutor("its cluster software is stopped", leave, ends=True))
+
+    def _stop_executor(self, effect: EmptyExecutor) -> None:
+        self._emptying = effect.reason
+        self._end_lease()
+        self._out += [CancelTimer(STOP_TIMER), effect]
+
+    def _note(self, level: Level, event: str, text: str) -> None:
+        self._out.append(Note(level, event, text))
