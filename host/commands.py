@@ -43,7 +43,11 @@ TOOLS = CARRIED_OUT | {
     "hb_takeover": "crmsh.tools.hb_moves:main_takeover",
 }
 """With those that work for longer than a start takes."""
-COMMANDS = TOOLS | {"crm": "crmsh.shell.crm:main", "heartbeat": "heartbeat.command:main"}
+COMMANDS = TOOLS | {
+    "crm": "crmsh.shell.crm:main",
+    "heartbeat": "heartbeat.command:main",
+    "pacekeeper-remoted": "remoted.__main__:main",
+}
 ON_THIS_MACHINE = {
     "console": "console.privileged.__main__:main",
     "install": "crmsh.tools.placing:main_install",

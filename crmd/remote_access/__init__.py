@@ -1,4 +1,4 @@
 """Clients on machines that are no nodes: the port, TLS, users and passwords, and the way from there to a cluster.
 
-Not to be taken for remote nodes, which run resources.
+Remote nodes, which run resources, are something else: only their certificates are here, in `machines`.
 """

@@ -1,0 +1,56 @@
+"""The authority that vouches for members and remote machines to each other, and the certificates that it signs."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from crmd.remote_access.files import CA, CA_KEY
+from crmd.remote_access.machines import DIRECTORY, MACHINE, MEMBER
+from ipc import exit_codes
+from ipc.modes import confine, make_directory
+from manage.certificates import NotSigned, fingerprint, issue, make_ca
+from manage.ground.failure import Failure
+from manage.ground.whole_files import write_whole
+
+_ORGANISATION = "Pacekeeper remote nodes"
+_COMMON_NAME_BYTES_MAX = 64
+"""Source: RFC 5280, ub-common-name."""
+
+
+def provide_authority(config: Path) -> None:
+    """Make the authority and the members' certificate on this node, where it has none. Raises Failure."""
+    directory = config / DIRECTORY
+    if (directory / MEMBER).exists():
+        return
+    try:
+        make_directory(directory, 0o755)
+        confine(directory, 0o755)
+    except OSError as error:
+        raise Failure(exit_codes.CANNOT_CREATE, f"cannot make {directory}: {error.strerror}") from None
+    if not ((directory / CA).exists() and (directory / CA_KEY).exists()):
+        ca, key = make_ca(_ORGANISATION)
+        write_whole(directory / CA_KEY, key, 0o600)
+        write_whole(directory / CA, ca, 0o644)
+    write_whole(directory / MEMBER, _signed(directory, "member", server=False), 0o600)
+
+
+def issue_for(config: Path, name: str) -> tuple[dict[str, bytes], str]:
+    """A new certificate for a machine: its files by name, and the fingerprint. Raises Failure."""
+    directory = config / DIRECTORY
+    own = _signed(directory, name.encode()[:_COMMON_NAME_BYTES_MAX].decode(errors="ignore"), server=True)
+    return {CA: _read(directory / CA), MACHINE: own}, fingerprint(own)
+
+
+def _signed(directory: Path, name: str, *, server: bool) -> bytes:
+    try:
+        return issue(_read(directory / CA), _read(directory / CA_KEY), name, server=server)
+    except NotSigned as error:
+        text = f"{directory / CA_KEY} can't sign ({error}): copy {directory} from another node"
+        raise Failure(exit_codes.CONFIG, text) from None
+
+
+def _read(path: Path) -> bytes:
+    try:
+        return path.read_bytes()
+    except OSError as error:
+        raise Failure(exit_codes.IO_ERROR, f"cannot read {path}: {error.strerror}") from None
