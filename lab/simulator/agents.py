@@ -205,6 +205,7 @@ class SimulatedResources:
         resource = operation.resource
         if operation.action == "start":
             self.active[resource] = "started"
+            self._machine.cluster.resource_changed(self._machine, resource)
         elif operation.action == "stop":
             if resource in self.active and resource in self.held and self._sees_what_holds(resource):
                 return self._fail(operation, OcfExit.GENERIC)
@@ -319,6 +320,7 @@ class SimulatedResources:
         joins one.
         """
         was_active = self.active.pop(operation.resource, None) is not None
+        self._machine.cluster.resource_changed(self._machine, operation.resource)
         if was_active and (operation.resource in self.held or not self._is_meant(operation)):
             self._left_behind.add(operation.resource)
             return
@@ -329,6 +331,7 @@ class SimulatedResources:
     def _vanish(self, resource: str) -> None:
         """It is gone without anybody's order."""
         self.active.pop(resource, None)
+        self._machine.cluster.resource_changed(self._machine, resource)
         self._watch.gone(self._machine.name, resource)
 
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from cib.configuration import resources
+from cib.configuration import remote_nodes, resources
+from cib.document import Document
 from cib.typed.status_view import node_states
 from lab.simulator.clients import Administrators
 from lab.simulator.faults import Injector
@@ -13,6 +14,7 @@ from lab.simulator.machine import SimulatedMachine
 from lab.simulator.messaging import MessagingProcess
 from lab.simulator.network import Network
 from lab.simulator.power import Power
+from lab.simulator.remote_machine import SimulatedRemote
 from lab.simulator.scenario import configuration
 from lab.simulator.tempo import Tempo
 from lab.simulator.third_party import ARBITER, ROUTER, ArbiterMachine, Router
@@ -52,6 +54,14 @@ class SimulatedCluster:
         content = content or configuration(scenario)
         for machine in self.machines.values():
             machine.disk.write_first_cib(content)
+        configured = remote_nodes(Document.from_bytes(content)) if scenario.remotes else {}
+        self.remotes = {
+            name: SimulatedRemote(name, self, configured[name].launcher if name in configured else "")
+            for name in scenario.remotes
+        }
+        self.all_machines: dict[str, SimulatedMachine] = {**self.machines, **self.remotes}
+        self.has_connections = bool(self.remotes) or b"<bundle" in content or b'type="remote"' in content
+        self._guests = {each.launcher: each for each in self.remotes.values() if each.launcher}
 
     @property
     def third_party(self) -> str:
@@ -61,7 +71,7 @@ class SimulatedCluster:
     def start(self) -> None:
         """Power on within a second of each other, and queue what the scenario says."""
         self.arbiter.start()
-        for machine in self.machines.values():
+        for machine in self.all_machines.values():
             self.world.after(self.world.rng.randint(0, 1000), machine.power_on)
         for fault in self.scenario.faults:
             self.world.after(fault.at_ms, lambda fault=fault: self.injector.inject(fault))  # type: ignore[misc]
@@ -86,7 +96,7 @@ class SimulatedCluster:
 
     def in_flight(self, node: str) -> list[tuple[str, Operation]]:
         """What runs on the nodes that are known to the DC that a node serves."""
-        served = self._served_by(self.machines[node])
+        served = self._served_by(self.all_machines[node])
         return [
             (machine.name, execution.operation)
             for machine in self.machines.values()
@@ -124,6 +134,11 @@ class SimulatedCluster:
 
     # ----------------------------------------------------------------------------------------------------------------
 
+    def resource_changed(self, machine: SimulatedMachine, resource: str) -> None:
+        """It has become active there, or is no more: a guest may run in it."""
+        if resource in self._guests:
+            self._guests[resource].follow_launcher(machine)
+
     def _check_rest(self) -> None:
         self.invariants.rest.check(self)
         for machine in self.machines.values():
@@ -153,7 +168,7 @@ class SimulatedCluster:
         self.power.restore()
         self.arbiter.start()
         self.router.answers = True
-        for machine in self.machines.values():
+        for machine in self.all_machines.values():
             machine.resources.faults.clear()
             machine.disk.full = machine.disk.slow = False
             machine.worker_deaths = 0
@@ -193,7 +208,7 @@ class SimulatedCluster:
 
     def _missing_resources(self) -> str:
         for name in self.clients.expected_resources():
-            holders = [machine.name for machine in self.machines.values() if name in machine.resources.active]
+            holders = [machine.name for machine in self.all_machines.values() if name in machine.resources.active]
             if len(holders) != 1:
                 return f"{name} is active on {holders or 'no node'}"
         return ""

@@ -14,6 +14,7 @@ from crmd.events import (
     CibPatched,
     CibReplaced,
     ClientAsked,
+    CloseLink,
     ControllerSettings,
     DoErrand,
     Effect,
@@ -25,6 +26,8 @@ from crmd.events import (
     FromHeartbeat,
     HeartbeatGone,
     KeepInput,
+    OpenLink,
+    OverLink,
     Paused,
     Scheduled,
     ScheduleFailed,
@@ -36,11 +39,13 @@ from crmd.events import (
     ToPolicyEngine,
     WallClock,
 )
+from crmd.recorded.connection_results import CONNECTION
 from crmd.states import State
 from heartbeat.messages import StillHere, StopReady, StopRequested
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer
 from lab.simulator.clients import MARK
+from lab.simulator.links import SimulatedLink
 from lab.simulator.policy import PolicyProcess
 from lab.simulator.process import SimulatedProcess, SimulatedSocket
 from lab.simulator.promises.private import AGENT
@@ -189,6 +194,9 @@ class ControllerProcess(SimulatedProcess):
             self._perform(effect)
             if not self.alive:
                 return
+        for result in self.core._member.node.recorder.unrecorded() if self.machine.cluster.has_connections else ():  # noqa: SLF001
+            if result.operation.agent == CONNECTION:
+                self.machine.cluster.invariants.executor.ended(result.operation)
         if was_dc and not self.core.is_dc:
             self.world.reached["DC losses"] += 1
 
@@ -214,6 +222,14 @@ class ControllerProcess(SimulatedProcess):
                         self.machine.cluster.invariants.beside.ordered(effect.message.operation, self.state.members)
                 if self._executor is not None:
                     self._executor.send(self, effect.message)
+            case OpenLink(link):
+                self.links[link] = SimulatedLink(self, link)
+            case OverLink(link, message):
+                if link in self.links:
+                    self.links[link].send(self, message)
+            case CloseLink(link):
+                if link in self.links:
+                    self.links.pop(link).close(self)
             case Persist() | Diverged():
                 self._store(effect)
             case Examine() | TryOut() | ReadDocument() | PatchCopy():

@@ -125,7 +125,8 @@ class ExecutorProcess(SimulatedProcess):
         answers = [effect.message for effect in effects if isinstance(effect, ReportResult)]
         refused = any(isinstance(answer, Refused) and answer.request == order.request for answer in answers)
         if not refused:
-            self.machine.cluster.invariants.orders.taken(self.machine.name, order, self._told_view)
+            if self.machine.is_member:
+                self.machine.cluster.invariants.orders.taken(self.machine.name, order, self._told_view)
             if isinstance(order, Execute):
                 self.machine.cluster.invariants.executor.taken(self.machine.name, order.operation)
 

@@ -51,6 +51,8 @@ INIT_RESTART_MS = (500, 4000)
 class SimulatedMachine:
     """A node; off until `power_on`."""
 
+    is_member = True
+
     def __init__(self, name: str, cluster: SimulatedCluster) -> None:
         self.name = name
         self.cluster = cluster

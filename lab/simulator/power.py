@@ -48,7 +48,7 @@ class Power:
         self.delay_ms = (100, 1500)
         self.report_ms = (0, 200)
         """How long after the fact the agent says so."""
-        self._off: dict[str, set[str]] = {name: set() for name in cluster.scenario.nodes}
+        self._off: dict[str, set[str]] = {name: set() for name in (*cluster.scenario.nodes, *cluster.scenario.remotes)}
         """Node -> the devices that keep it from power."""
 
     def has_power(self, node: str) -> bool:
@@ -73,7 +73,7 @@ class Power:
         elif action == "monitor":
             world.after(world.delay(5, 50), lambda: done(0, ""))
         elif action == "list":
-            names = "".join(f"{name},\n" for name in self._cluster.machines)
+            names = "".join(f"{name},\n" for name in self._cluster.all_machines)
             world.after(world.delay(5, 50), lambda: done(0, names))
         else:
             target = next(
@@ -81,9 +81,9 @@ class Power:
             )
             # Who is cut off by a fabric runs on, and is lost once more when it notices: that is another loss.
             cuts_power = action in ("off", "reboot") and self._cluster.scenario.devices != "fabric"
-            if cuts_power and target in self._cluster.machines:
+            if cuts_power and target in self._cluster.all_machines:
                 self._cluster.invariants.fencing.begins(
-                    asking, self._cluster.machines[target], goes_on=bool(self._off[target])
+                    asking, self._cluster.all_machines[target], goes_on=bool(self._off[target])
                 )
             world.after(
                 world.delay(*self.delay_ms),
@@ -96,7 +96,7 @@ class Power:
         world = self._cluster.world
         if not asking.powered:
             return
-        machine = self._cluster.machines.get(target)
+        machine = self._cluster.all_machines.get(target)
         if machine is None:
             done(1, f"no outlet {target!r}")
         elif action == "status":

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 from ipc.timers import TimerFired
 
 if TYPE_CHECKING:
+    from lab.simulator.links import SimulatedLink
     from lab.simulator.machine import SimulatedMachine
     from lab.simulator.world import World
 
@@ -24,6 +25,8 @@ class SimulatedProcess:
         self.pid = machine.next_pid()
         self.alive = True
         self.born_at = machine.world.now
+        self.links: dict[object, SimulatedLink] = {}
+        """Between a controller and remote machines, by what this process calls them."""
         self._timers: dict[str, object] = {}
         self._backlog: list[Callable[[], None]] = []
         self._ready: deque[Callable[[], None]] = deque()
@@ -130,6 +133,8 @@ class SimulatedProcess:
         self.alive = False
         self._timers.clear()
         self.world.trace(str(self), f"dies: {reason}")
+        for link in self.links.values():
+            link.close(self)
         self.machine.process_died(self, reason)
 
 

@@ -106,7 +106,7 @@ def _check_end(cluster: SimulatedCluster) -> None:
         )
         recorded = controller.recorded_active()
         for name in cluster.clients.expected_resources():
-            holders = {other.name for other in cluster.machines.values() if name in other.resources.active}
+            holders = {other.name for other in cluster.all_machines.values() if name in other.resources.active}
             said = recorded.get(name, set())
             # After a stop that failed nobody can know; that it may be active there is then the right thing to say. A
             # failed monitor stays the last word where what would have to be stopped before could not be stopped.

@@ -175,6 +175,8 @@ class Scenario:
     wait_for_all: bool = False
     event_us: int = 0
     """See `Tempo`."""
+    remotes: tuple[str, ...] = ()
+    """Remote and guest nodes."""
 
     @property
     def is_exclusive(self) -> bool:

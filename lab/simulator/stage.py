@@ -47,8 +47,15 @@ class Stage(SimulatedCluster):
     """All nodes and the clock. `trace` tells what happened, for tests and for people who look at a failure."""
 
     def __init__(
-        self, *names: str, cib: str, settings: ClusterSettings = SETTINGS, seed: int = 0, large: bool = False
+        self,
+        *names: str,
+        cib: str,
+        settings: ClusterSettings = SETTINGS,
+        seed: int = 0,
+        large: bool = False,
+        remotes: tuple[str, ...] = (),
     ) -> None:
+        """`remotes`: remote nodes, which are booted like members, and guests, which are up while their resource is."""
         self.names = tuple(sorted(names))
         self.voters = self.names
         self.settings = settings
@@ -77,7 +84,10 @@ class Stage(SimulatedCluster):
         self._generations = dict.fromkeys(self.names, 0)
         fencing = 'name="stonith-enabled" value="true"' in cib
         super().__init__(
-            _Told(self, seed), Scenario(seed, self.names, fencing, (), large=large), cib.encode(), steady()
+            _Told(self, seed),
+            Scenario(seed, self.names, fencing, (), large=large, remotes=remotes),
+            cib.encode(),
+            steady(),
         )
         self.power = _PlayedPower(self)
 
@@ -126,12 +136,12 @@ class Stage(SimulatedCluster):
     def boot(self, *names: str) -> None:
         """Power on: executor and controller start, without a view."""
         for name in names:
-            self.machines[name].power_on()
+            self.all_machines[name].power_on()
 
     def power_cut(self, name: str) -> None:
         """Everything on the node is gone in this instant."""
         self.log(f"{name} power cut")
-        self.machines[name].power_off("power cut")
+        self.all_machines[name].power_off("power cut")
 
     def crash_and_view(self, name: str, detect_ms: int = 1000) -> None:
         """Power cut; the others install a view without the node after deadtime."""
@@ -195,7 +205,7 @@ class Stage(SimulatedCluster):
 
     def process_dies(self, node: str, resource: str) -> None:
         """A resource stops by itself."""
-        self.machines[node].resources.crash(resource)
+        self.all_machines[node].resources.crash(resource)
 
     def set_clock(self, name: str, *, ahead_ms: int) -> None:
         """The wall clock of a node is set."""
@@ -210,6 +220,13 @@ class Stage(SimulatedCluster):
     def ask(self, name: str, request: ClientRequest, client: int = 1) -> None:
         """A tool asks the controller of a node."""
         self.give(name, ClientAsked(client, request))
+
+    def cut_links(self, remote: str, *members: str) -> None:
+        """Nothing passes between a remote machine and these members, or all, until `network.heal()`."""
+        self.log(f"{remote} is cut off from {','.join(members or self.names)}")
+        for member in members or self.names:
+            self.network.cut(member, remote)
+            self.network.cut(remote, member)
 
     # -- views -----------------------------------------------------------------------------------------------------
 
@@ -338,7 +355,7 @@ class Stage(SimulatedCluster):
         """Keep it, and trace what people would see."""
         name = process.machine.name if process.name == "crmd" else str(process)
         self.notes.append((self.world.now, name, note))
-        if note.level != "debug" and process.name == "crmd":
+        if note.level != "debug" and process.name in ("crmd", "remoted"):
             self.log(f"{name} {note.level} {note.event}: {note.text}")
 
     # -- looking ---------------------------------------------------------------------------------------------------
@@ -351,7 +368,7 @@ class Stage(SimulatedCluster):
 
     def executor(self, name: str) -> Executor:
         """The core of a node's lrmd."""
-        process = self.machines[name].executor
+        process = self.all_machines[name].executor
         assert process is not None
         return process.core
 
@@ -367,7 +384,7 @@ class Stage(SimulatedCluster):
 
     def where(self, resource: str) -> list[str]:
         """The nodes on which a resource is active in truth."""
-        return [machine.name for machine in self.live() if resource in machine.resources.active]
+        return [machine.name for machine in self.all_machines.values() if resource in machine.resources.active]
 
     def told(self, event: str) -> list[str]:
         """What cores said about an event, with their nodes."""
@@ -383,7 +400,7 @@ class Stage(SimulatedCluster):
 
     def _look_for_violations(self) -> None:
         """Promise 1 counts here without fencing, too. A fence device is no process; several nodes may know it."""
-        for resource in {name for machine in self.live() for name in machine.resources.active} - {DEVICE}:
+        for resource in {name for each in self.all_machines.values() for name in each.resources.active} - {DEVICE}:
             nodes = self.where(resource)
             text = f"{resource} is active on {', '.join(nodes)}"
             if len(nodes) > 1 and text not in self.violations[-1:]:
@@ -426,7 +443,7 @@ class _PlayedPower(Power):
         if action in ("off", "reboot"):
             self._stage.fence_log.append((self._stage.now, target))
             self.failures_left = 0 if self._stage.fence_ok else 1
-        if target not in self._stage.machines and self._stage.fence_ok:
+        if target not in self._stage.all_machines and self._stage.fence_ok:
             done(0, "")  # a node that is configured, and has no part in what is played, is off
         else:
             super()._perform(asking, device, action, target, done)
@@ -436,6 +453,8 @@ class _PlayedPower(Power):
             self._stage.log(f"{device} lets {machine.name} in")
             return False
         self._stage.invariants.fencing.performed(machine)
-        if machine.powered:
+        if not machine.is_member:
+            self._stage.power_cut(machine.name)
+        elif machine.powered:
             self._stage.crash_and_view(machine.name)
         return True

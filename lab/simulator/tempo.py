@@ -17,6 +17,8 @@ class Tempo:
     controller_start: Range = (50, 300)
     socket: Range = (0, 2)
     """Between two processes of a node."""
+    link: Range = (0, 3)
+    """Between a member and a remote machine."""
     fsync: Range = (1, 60)
     """Of the controller's store."""
     schedule: Range = (5, 80)
@@ -36,4 +38,4 @@ class Tempo:
 def steady() -> Tempo:
     """Everything takes the same short time whenever it is done."""
     none = (0, 0)
-    return Tempo(none, none, none, none, (2, 2), (3, 3), (4, 4), {}, (10, 10), none)
+    return Tempo(none, none, none, none, (1, 1), (2, 2), (3, 3), (4, 4), {}, (10, 10), none)

@@ -32,11 +32,15 @@ class ExecutorWatch(Watch):
         """Whether an executor has reported how an order of this controller ended."""
         return (uuid, transition, action) in self._ended
 
+    def ended(self, operation: Operation) -> None:
+        """An order has its result: from an executor, or that of a connection from a controller."""
+        if (key := TransitionKey.parse(operation.transition_key)) is not None:
+            self._ended.add((key.uuid, key.transition, key.action))
+
     def reported(self, node: str, result: Finished, saved: Mapping[str, SavedResource]) -> None:
         """What a controller hears, the next executor knows."""
         operation = result.operation
-        if (key := TransitionKey.parse(operation.transition_key)) is not None:
-            self._ended.add((key.uuid, key.transition, key.action))
+        self.ended(operation)
         if operation.interval_ms or result.status is not OperationStatus.DONE:
             return
         record = saved.get(operation.resource)

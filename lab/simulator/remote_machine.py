@@ -1,0 +1,180 @@
+"""A remote or guest node: the simulated shell of its daemon over the real core, above an executor like any other."""
+
+from __future__ import annotations
+
+from itertools import count
+from typing import TYPE_CHECKING
+
+from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor, ToExecutor
+from crmd.peer_messages import RemoteState
+from heartbeat.supervision.events import ChildAttached, ProcessExited
+from ipc.note import Note
+from ipc.supervision import StopEverything, ViewState
+from ipc.timers import CancelTimer, SetTimer
+from lab.simulator.machine import SimulatedMachine
+from lab.simulator.supervisor import SimulatedSupervisor
+from remoted.events import VIEW, Effect, EmptyExecutor, EndLink, Event, LifeBegan, OwnerChanged, StopAsked, ToMember
+from remoted.machine import RemoteMachine
+
+if TYPE_CHECKING:
+    from lab.simulator.cluster import SimulatedCluster
+    from lab.simulator.executor import ExecutorProcess
+    from lab.simulator.links import SimulatedLink
+    from lab.simulator.process import SimulatedSocket
+
+EXECUTOR_AGAIN_MS = 100
+
+
+class SimulatedRemote(SimulatedMachine):
+    """Its daemon stands where a member has the messaging layer; it has no controller."""
+
+    is_member = False
+
+    def __init__(self, name: str, cluster: SimulatedCluster, launcher: str = "") -> None:
+        """`launcher`: the resource in which a guest runs."""
+        super().__init__(name, cluster)
+        self.launcher = launcher
+        self.host: SimulatedMachine | None = None
+        """Where a guest runs."""
+        self.stranger = ""
+        """Where something else answers on its port: what a member says of that."""
+        self.life_numbers = count(1)
+
+    @property
+    def daemon(self) -> RemotedProcess | None:
+        """The one that runs."""
+        return self.messaging if isinstance(self.messaging, RemotedProcess) else None
+
+    @property
+    def owner(self) -> str:
+        """The member that owns it; empty for none."""
+        return self.daemon.core.owner if self.daemon is not None else ""
+
+    def start_messaging(self) -> None:
+        """`systemctl start`."""
+        self.wanted = True
+        if self.powered and self.messaging is None:
+            self.messaging = RemotedProcess(self)
+            self.messaging.boot()
+
+    def stop_messaging(self) -> None:
+        """`systemctl stop`."""
+        self.wanted = False
+        if self.messaging is not None:
+            self.messaging.post(StopAsked())
+
+    def follow_launcher(self, host: SimulatedMachine) -> None:
+        """A guest has power while its resource is active."""
+        state = host.resources.active.get(self.launcher)
+        if state == "started" and self.host is not host:
+            self.power_off(f"{self.launcher} is started on {host.name}")
+            self.host = host
+            self.power_on()
+        elif state is None and self.host is host:
+            self.host = None
+            self.power_off(f"{self.launcher} has ended on {host.name}")
+            self.cluster.invariants.resources.down(self.name)
+
+    def power_on(self) -> None:
+        """No guest boots without its resource."""
+        if self.host is not None or not self.launcher:
+            super().power_on()
+
+
+class RemotedProcess(SimulatedSupervisor):
+    """pacekeeper-remoted: parent and controller of its executor."""
+
+    name = "remoted"
+
+    def __init__(self, machine: SimulatedRemote) -> None:
+        super().__init__(machine)
+        self.core = RemoteMachine()
+        self._lives = machine.life_numbers
+        self._life = 0
+        self._link_numbers = count(1)
+        self._executor: SimulatedSocket | None = None
+        self._emptying: EmptyExecutor | None = None
+
+    def boot(self) -> None:
+        """Begin a life."""
+        self._life, self._emptying = next(self._lives), None
+        self.dispatch(LifeBegan(self._life))
+        self.start_child("lrmd")
+
+    def accept(self, link: SimulatedLink) -> int:
+        """A member has connected; returns the number of the link."""
+        number = next(self._link_numbers)
+        self.links[number] = link
+        return number
+
+    def dispatch(self, event: object) -> None:
+        """Look after the executor; give all else to the core, and perform what it asks for."""
+        if isinstance(event, ChildAttached):
+            self._attached()
+        elif isinstance(event, ProcessExited):
+            self.later(EXECUTOR_AGAIN_MS, self._executor_ended)
+        elif isinstance(event, Event):
+            for effect in self.core.handle(event, self.world.now):
+                self._perform(effect)
+
+    def _attached(self) -> None:
+        executor = self.machine.executor
+        if executor is None:
+            return
+        self.tell("lrmd", ViewState(VIEW, self._life))
+        if self._emptying is not None:
+            self.tell("lrmd", StopEverything(self._emptying.reason, self._emptying.leave))
+        self.later(self.machine.cluster.tempo.socket[1], lambda: self._connect(executor))
+
+    def _connect(self, executor: ExecutorProcess) -> None:
+        if executor.alive:
+            self._executor = self.machine.connect(self, executor)
+            self._executor.handlers[self] = _FromExecutor(self)
+            executor.attach_crmd(self._executor)
+            self.dispatch(ExecutorConnected())
+
+    def _executor_ended(self) -> None:
+        """One that is killed amid its last stops has another one finish them."""
+        emptying = self._emptying
+        if emptying is None or set(self.machine.disk.run.active_order) - set(emptying.leave):
+            self.start_child("lrmd")
+        elif emptying.ends:
+            self.die(emptying.reason)
+        else:
+            self.boot()
+
+    def _perform(self, effect: Effect) -> None:
+        match effect:
+            case ToMember(number, message):
+                if isinstance(message, RemoteState):
+                    self.machine.cluster.invariants.resources.told(self.machine.name, self.machine.resources.active)
+                if (link := self.links.get(number)) is not None:
+                    link.send(self, message)
+            case EndLink(number):
+                if (link := self.links.pop(number, None)) is not None:
+                    link.close(self)
+            case EmptyExecutor():
+                self._emptying = effect
+                self.tell("lrmd", StopEverything(effect.reason, effect.leave))
+            case ToExecutor():
+                if self._executor is not None:
+                    self._executor.send(self, effect.message)
+            case SetTimer():
+                self.set_timer(effect.name, effect.at)
+            case CancelTimer():
+                self.cancel_timer(effect.name)
+            case Note():
+                self.machine.note(self, effect)
+            case OwnerChanged():
+                pass
+
+
+class _FromExecutor:
+    def __init__(self, process: RemotedProcess) -> None:
+        self._process = process
+
+    def received(self, message: object) -> None:
+        self._process.dispatch(FromExecutor(message))  # type: ignore[arg-type]
+
+    def closed(self) -> None:
+        self._process.dispatch(ExecutorGone())
