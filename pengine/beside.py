@@ -31,14 +31,21 @@ def beside(graph: Graph, cluster: Cluster, components: Components, busy: Collect
         held.add(component.name)
     nodes = {one.node for one in busy}
     # With its connection a remote node is in flight itself.
-    connecting = {node.name for node in cluster.nodes if node.is_remote_kind} & {one.resource for one in busy}
+    remotes = {node.name for node in cluster.nodes if node.is_remote_kind}
+    connecting = remotes & {one.resource for one in busy}
+    in_use = remotes & nodes
     waiting = [
         action.id
         for synapse in graph.synapses
         for action in synapse.actions
-        if action.kind != PSEUDO_EVENT and (action.node_name in connecting or _waits(action, components, held, nodes))
+        if action.kind != PSEUDO_EVENT
+        and (action.node_name in connecting or _disconnects(action, in_use) or _waits(action, components, held, nodes))
     ]
     return msgspec.structs.replace(graph, synapses=_without(graph.synapses, waiting))
+
+
+def _disconnects(action: Action, nodes: Collection[str]) -> bool:
+    return action.resource is not None and action.resource.id in nodes and action.task in ("stop", "migrate_to")
 
 
 def _waits(action: Action, components: Components, held: Collection[str], nodes: Collection[str]) -> bool:

@@ -63,3 +63,27 @@ def test_what_concerns_all_resources_waits(text: str) -> None:
 
 def test_what_is_busy_and_not_configured_may_concern_anything() -> None:
     assert touched(TEXT, Busy("deleted", "n1")) == set()
+
+
+REMOTE = """option stonith-enabled=false
+node n1
+primitive far ocf:pacemaker:remote{meta}
+primitive a ocf:heartbeat:Dummy
+primitive b ocf:heartbeat:Dummy
+location a-far a -INFINITY n1
+location b-near b -INFINITY far resource-discovery=never
+history n1 far start 0
+history n1 a monitor 7
+state far in_ccm=1
+"""
+
+
+def test_nothing_begins_on_a_remote_node_beside_an_operation_of_its_connection() -> None:
+    assert touched(REMOTE.format(meta="")) == {"a", "b"}
+    assert touched(REMOTE.format(meta=""), Busy("far", "n1")) == {"b"}
+
+
+def test_a_connection_does_not_end_beside_an_operation_on_its_node() -> None:
+    text = REMOTE.format(meta=" meta target-role=Stopped") + "history far a monitor 7\n"
+    assert touched(text, Busy("a", "n1")) == {"far", "b"}
+    assert touched(text, Busy("a", "far")) == {"b"}

@@ -21,20 +21,10 @@ from pengine.unpack import LiveDocument, unpack
 from pengine.worker import Worker
 
 NOW = 1_000_000
-REMOTE = '<primitive id="rem" class="ocf" provider="pacemaker" type="remote"/>'
-GUEST = (
-    '<primitive id="vm" class="ocf" provider="pacemaker" type="Dummy"><meta_attributes id="vm-m">'
-    '<nvpair id="vm-m-r" name="remote-node" value="guest"/></meta_attributes></primitive>'
-)
-BUNDLE = (
-    '<bundle id="rem"><podman image="x" replicas="2"/><network control-port="9999"/>'
-    '<primitive id="inside" class="ocf" provider="heartbeat" type="apache"/></bundle>'
-)
-EMPTY_BUNDLE = '<bundle id="rem"><podman image="x" replicas="2"/></bundle>'
-CLONE = f'<clone id="clone">{REMOTE}</clone>'
 UPSTART = '<primitive id="rem" class="upstart" type="nginx"/>'
-FAILED_REMOTE = (
-    '<lrm_resource id="rem" class="ocf" provider="pacemaker" type="remote">'
+CLONE = f'<clone id="clone">{UPSTART}</clone>'
+FAILED_STOP = (
+    '<lrm_resource id="rem" class="upstart" type="nginx">'
     '<lrm_rsc_op id="rem_last_failure_0" operation="stop" interval="0" call-id="4" rc-code="5" op-status="0" '
     'transition-key="1:1:0:x" transition-magic="0:5;1:1:0:x"/>'
     '<lrm_rsc_op id="rem_last_0" operation="stop" interval="0" call-id="4" rc-code="5" op-status="0" '
@@ -45,7 +35,6 @@ RUNNING_DUMMY = (
     '<lrm_rsc_op id="rem_last_0" operation="start" interval="0" call-id="4" rc-code="0" op-status="0" '
     'transition-key="1:1:0:x" transition-magic="0:0;1:1:0:x"/></lrm_resource>'
 )
-REMOTE_NODE = '<node_state id="rem" uname="rem" remote_node="true" in_ccm="false" crmd="offline"/>'
 FENCE_DEVICE = '<primitive id="power" class="stonith" type="fence_dummy"/>'
 
 
@@ -61,7 +50,7 @@ def order(first: str, then: str, kind: str = "Mandatory") -> str:
     return f'<rsc_order id="{first}-{then}" kind="{kind}" first="{first}" then="{then}"/>'
 
 
-def document(resources: str, constraints: str = "", history: str = "", *, epoch: int = 1, more: str = "") -> Document:
+def document(resources: str, constraints: str = "", history: str = "", *, epoch: int = 1) -> Document:
     """Two nodes that are up, with fencing; `history` is that of n1."""
     nodes = "".join(f'<node id="{name}" uname="{name}"/>' for name in ("n1", "n2"))
     states = "".join(
@@ -72,12 +61,12 @@ def document(resources: str, constraints: str = "", history: str = "", *, epoch:
     return Document.from_bytes(
         f'<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="{epoch}" num_updates="0" have-quorum="1">'
         f"<configuration><crm_config/><nodes>{nodes}</nodes><resources>{FENCE_DEVICE}{resources}</resources>"
-        f"<constraints>{constraints}</constraints></configuration><status>{states}{more}</status></cib>".encode()
+        f"<constraints>{constraints}</constraints></configuration><status>{states}</status></cib>".encode()
     )
 
 
-def decided(*parts: str, more: str = "") -> Outcome:
-    return schedule(unpack(document(*parts, more=more), as_run=True), NOW)
+def decided(*parts: str) -> Outcome:
+    return schedule(unpack(document(*parts), as_run=True), NOW)
 
 
 def orders(outcome: Outcome) -> set[str]:
@@ -94,55 +83,47 @@ def test_the_list_of_classes_is_that_of_the_executor(tmp_path: Path) -> None:
     with pytest.raises(AgentNotFound) as refused:
         finder.prepare(Operation("x", AgentName("nagios", "", "x"), "start", 0, 1000, {}))
     assert str(refused.value).endswith(f"supported are {', '.join(RUN)}")
-    assert not any(why_not_run(standard, "heartbeat", "remote") for standard in RUN)
+    assert not any(why_not_run(standard) for standard in RUN)
 
 
-@pytest.mark.parametrize("resource", [REMOTE, BUNDLE, EMPTY_BUNDLE, UPSTART, CLONE])
-@pytest.mark.parametrize("leftovers", ["", FAILED_REMOTE])
+@pytest.mark.parametrize("resource", [UPSTART, CLONE])
+@pytest.mark.parametrize("leftovers", ["", FAILED_STOP])
 def test_it_is_neither_probed_nor_started_nor_fenced_for(resource: str, leftovers: str) -> None:
-    outcome = decided(resource, "", leftovers, more=REMOTE_NODE)
+    outcome = decided(resource, "", leftovers)
     assert orders(outcome) == set()
     assert [note for note in outcome.notes if note.startswith("rem is not run: Pacekeeper ")] == outcome.notes
 
 
-@pytest.mark.parametrize("resource", [REMOTE, BUNDLE, EMPTY_BUNDLE, UPSTART])
-def test_what_needs_it_does_not_start_and_is_told_why(resource: str) -> None:
+def test_what_needs_it_does_not_start_and_is_told_why() -> None:
     constraints = colocation("a", "rem") + colocation("b", "a") + order("rem", "c") + order("rem", "d", "Optional")
-    outcome = decided(resource + dummy("a", "b", "c", "d"), constraints)
+    outcome = decided(UPSTART + dummy("a", "b", "c", "d"), constraints)
     assert {text.split("_")[0] for text in orders(outcome) if "_start_" in text} == {"d"}
     assert "a can't run: it must be with rem, which is not run" in outcome.notes
     assert "b can't run: it must be with a, which is not run" in outcome.notes
     assert any(note.startswith("c can't start") and "rem" in note for note in outcome.notes)
 
 
-def test_a_guest_is_left_out_and_what_would_launch_it_runs() -> None:
-    outcome = decided(GUEST)
-    assert orders(outcome) == {"vm_monitor_0 n1", "vm_monitor_0 n2", "vm_start_0 n2"}
-    assert outcome.notes == ["guest is not run: Pacekeeper has no Pacemaker Remote"]
-    assert [node.name for node in outcome.cluster.nodes] == ["n1", "n2"]
-
-
-def test_what_an_earlier_version_left_of_a_deleted_connection_leads_to_nothing() -> None:
-    outcome = decided(dummy(), "", FAILED_REMOTE, more=REMOTE_NODE)
+def test_what_an_earlier_version_left_of_a_deleted_one_leads_to_nothing() -> None:
+    outcome = decided(dummy(), "", FAILED_STOP)
     assert (orders(outcome), outcome.notes) == (set(), [])
 
 
 def test_what_runs_under_the_name_of_something_that_is_not_run_is_stopped() -> None:
-    outcome = decided(REMOTE, "", RUNNING_DUMMY)
+    outcome = decided(UPSTART, "", RUNNING_DUMMY)
     assert "rem_stop_0 n1" in orders(outcome)
     assert not any("start" in text for text in orders(outcome))
 
 
 def test_files_are_decided_about_as_pacemaker_does() -> None:
-    outcome = schedule(unpack(document(REMOTE)), NOW)
+    outcome = schedule(unpack(document('<primitive id="rem" class="made-up" type="nginx"/>')), NOW)
     assert "rem_start_0 n1" in orders(outcome) or "rem_start_0 n2" in orders(outcome)
 
 
 def test_successive_decisions_know_it_too() -> None:
-    first = document(REMOTE + dummy("a", "b"), colocation("a", "rem"))
+    first = document(UPSTART + dummy("a", "b"), colocation("a", "rem"))
     live = LiveDocument(Document(first.copy().root), as_run=True)
     decisions = SuccessiveDecisions()
-    for epoch, resources in enumerate((dummy("a", "b"), BUNDLE + dummy("a", "b"), REMOTE + dummy("a", "c")), start=2):
+    for epoch, resources in enumerate((dummy("a", "b"), CLONE + dummy("a", "b"), UPSTART + dummy("a", "c")), start=2):
         outcome = decisions.decide(live.state(), NOW)
         whole = schedule(unpack(first.copy(), as_run=True), NOW)
         assert (orders(outcome), outcome.notes) == (orders(whole), whole.notes)
@@ -153,9 +134,9 @@ def test_successive_decisions_know_it_too() -> None:
 
 def test_the_worker_of_a_cluster_leaves_it_alone() -> None:
     worker = Worker(as_run=True)
-    worker.handle(wire.encode_request(wire.LoadDocument(document(REMOTE).to_compact_bytes())))
+    worker.handle(wire.encode_request(wire.LoadDocument(document(UPSTART).to_compact_bytes())))
     answer = worker.handle(wire.encode_request(wire.Schedule(1, NOW)))
     assert answer is not None
     reply = wire.decode_reply(answer)
     assert isinstance(reply, wire.Outcome)
-    assert reply.notes == ("rem is not run: Pacekeeper has no Pacemaker Remote",)
+    assert reply.notes == ("rem is not run: Pacekeeper does not run class upstart",)

@@ -1,0 +1,106 @@
+"""What a cluster decides about remote, guest and bundle nodes from what its controller has recorded of them."""
+
+from __future__ import annotations
+
+import pytest
+
+from pengine.graph import BUNDLE_HOST, BUNDLE_PART, PSEUDO_EVENT, Action
+from pengine.scheduler import schedule
+from pengine.unpack import unpack_element
+from tests.transcripts.pengine.clusters import NOW, build
+
+MEMBERS = """
+option stonith-enabled=true
+node n1
+node n2
+primitive power stonith:fence_dummy
+location power-n1 power INFINITY n1
+history n1 power start 0
+history n2 power monitor 7
+primitive a ocf:heartbeat:Dummy
+history n1 a monitor 7
+history n2 a monitor 7
+location a-far a 100 far
+"""
+REMOTE = f"""{MEMBERS}
+primitive far ocf:pacemaker:remote op monitor interval=10s
+history n2 far monitor 7
+"""
+GUEST = f"""{MEMBERS}
+primitive vm ocf:heartbeat:Dummy meta remote-node=far
+history n1 vm start 0
+history n2 vm monitor 7
+"""
+RUNS_THERE = "state far in_ccm=5\nhistory far a start 0\n"
+UNCONNECTED = "history n1 far monitor 7\n"
+FAILED = "history n1 far start 0\nhistory n1 far monitor=10000 1\n"
+WITHOUT_FENCING = ("stonith-enabled=true", "stonith-enabled=false")
+
+
+def actions(text: str, *, as_run: bool = True) -> list[Action]:
+    graph = schedule(unpack_element(build(text)[0], as_run=as_run), NOW).graph
+    return [action for synapse in graph.synapses for action in synapse.actions]
+
+
+def done(text: str, *, as_run: bool = True) -> set[str]:
+    """What is done but for monitors, as `RESOURCE TASK` or `stonith NODE`."""
+    return {
+        f"{action.resource.id} {action.task}" if action.resource else f"stonith {action.node_name}"
+        for action in actions(text, as_run=as_run)
+        if action.task == "stonith" or (action.kind != PSEUDO_EVENT and action.task in ("start", "stop"))
+    }
+
+
+def test_a_new_remote_node_is_connected_to_and_used() -> None:
+    starts = {(each.task_key, each.node_name) for each in actions(REMOTE + UNCONNECTED) if each.task == "start"}
+    assert starts == {("far_start_0", "n1"), ("a_start_0", "far")}
+
+
+@pytest.mark.parametrize("text", [REMOTE, REMOTE.replace(*WITHOUT_FENCING), GUEST, GUEST.replace(*WITHOUT_FENCING)])
+def test_what_runs_on_a_node_that_has_only_lost_its_member_stays(text: str) -> None:
+    assert done(text + UNCONNECTED + RUNS_THERE) == {"far start"}
+
+
+def test_in_a_file_a_guest_without_a_connection_is_recovered() -> None:
+    assert "vm stop" in done(GUEST + UNCONNECTED + RUNS_THERE, as_run=False)
+
+
+def test_a_guest_whose_connection_has_failed_is_recovered() -> None:
+    assert {"vm stop", "vm start", "stonith far", "a start"} <= done(GUEST + FAILED + RUNS_THERE)
+
+
+def test_a_guest_whose_host_is_lost_is_recovered() -> None:
+    text = GUEST.replace("node n1", "node n1 lost") + UNCONNECTED + RUNS_THERE
+    assert {"stonith n1", "stonith far", "vm start", "a start"} <= done(text)
+
+
+@pytest.mark.parametrize("there", [RUNS_THERE, "state far in_ccm=5\n", ""])
+def test_a_remote_node_that_no_member_reaches_is_fenced_whatever_is_known_to_run_there(there: str) -> None:
+    assert "stonith far" in done(REMOTE + "history n1 far start 1\n" + there)
+
+
+@pytest.mark.parametrize("failure", [FAILED, "history n1 far start 1\n"])
+@pytest.mark.parametrize("banned", ["", "location nowhere far -INFINITY rule #uname ne none\n"])
+def test_one_that_is_known_to_be_down_is_not_fenced_again(failure: str, banned: str) -> None:
+    found = done(REMOTE + failure + banned + f"state far in_ccm=0 node_fenced={NOW}\n")
+    assert "far stop" in found
+    assert "stonith far" not in found
+
+
+@pytest.mark.parametrize("text", [REMOTE, REMOTE.replace(*WITHOUT_FENCING)])
+def test_an_absent_one_is_neither_connected_to_nor_fenced(text: str) -> None:
+    assert done(text + UNCONNECTED + "state far in_ccm=0 absent=stopped\n") == {"a start"}
+
+
+def test_the_parts_of_a_bundle_name_it_and_its_connection_names_the_host() -> None:
+    text = "option stonith-enabled=false\nnode n1\nprimitive a ocf:heartbeat:Dummy\nbundle b image 1 192.0.2.1 a\n"
+    starts = {
+        each.resource.id: each.attributes or {} for each in actions(text) if each.resource and each.task == "start"
+    }
+    assert {name: (each.get(BUNDLE_PART), each.get(BUNDLE_HOST)) for name, each in starts.items()} == {
+        "b-ip-192.0.2.1": ("b", None),
+        "b-podman-0": ("b", None),
+        "b-0": ("b", "n1"),
+        "a": (None, None),
+    }
+    assert not any(BUNDLE_PART in (each.attributes or {}) for each in actions(text, as_run=False))
