@@ -16,6 +16,7 @@ from heartbeat.messages import Member
 from ipc.note import Note
 from ipc.units import Milliseconds
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus, ResourceTable
+from tests.unit.crmd.without_remotes import no_connections
 
 T0 = Milliseconds(0)
 TERM = Term(4, 1, "n1")
@@ -303,7 +304,7 @@ def test_an_acknowledgement_counts_only_when_the_last_offer_was_answered() -> No
     """A new controller is offered twice; the first answer's acknowledgement must not end the join, because the second
     answer begins it anew at the DC, which then waits for a confirmation that nobody would send."""
     outbox = Outbox()
-    member = Follower(outbox, "n2", 1, LocalExecutor(outbox, "n2", 2000), CibView(Nothing()), 1000)
+    member = Follower(outbox, "n2", 1, LocalExecutor(outbox, "n2", 2000), no_connections(), CibView(Nothing()), 1000)
     offer = Offer(TERM, 1, NO_TERM)
     for _ in range(2):
         member.judge_offer("n1", offer)

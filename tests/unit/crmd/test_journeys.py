@@ -21,6 +21,7 @@ from manage.actions.waiting import plans_of
 from manage.status.reader import read_status
 from pengine import worker
 from tests.unit.crmd.stack import cib, dummy, running_cluster
+from tests.unit.crmd.without_remotes import no_routes
 
 LIVE = '<meta_attributes id="vm-meta"><nvpair id="vm-live" name="allow-migrate" value="true"/></meta_attributes>'
 SOURCE, TARGET, THIRD = "n1", "n2", "n3"
@@ -195,7 +196,9 @@ def test_a_late_departure_that_gets_no_place_in_the_history_has_the_target_probe
     operation = Operation("vm", AgentName("ocf", "heartbeat", "Dummy"), action, 0, 1, {}, names)
     late = Finished(1, 999, operation, None, 0, OperationStatus.DONE, "", "", 0, 0, 0, 0)
     table = ResourceTable((ResourceState("vm", operation.agent, (), (), (), True),), (), None)
-    intake = ResultIntake(outbox, cib_view, Mock(judge=lambda _result: Judgement(None, "unexpected", "")))
+    intake = ResultIntake(
+        outbox, cib_view, no_routes(), Mock(judge=lambda _node, _result: Judgement(None, "unexpected", ""))
+    )
 
     intake.missed(SOURCE, (late,), table)
 

@@ -11,12 +11,13 @@ from crmd.outbox import take
 from crmd.peer_messages import Results
 from lrmd.messages import Finished, ResourceState, ResourceTable
 from tests.unit.crmd.test_cib_view import AGENT, held, result
+from tests.unit.crmd.without_remotes import no_routes
 
 
 class Counting:
     """Whoever ordered them: each is a failure of something that was thought to run."""
 
-    def judge(self, result: Finished) -> Judgement:
+    def judge(self, node: str, result: Finished) -> Judgement:
         return Judgement(None, "unexpected", "value++")
 
     def landed(self, node: str, result: Finished) -> None:
@@ -30,7 +31,7 @@ def test_a_failure_is_in_the_history_of_a_node_that_the_dc_knew_nothing_of() -> 
     table = ResourceTable((state,), ("a",), None)
     failure = result(4, "monitor", 7, 1000, changed=9)
 
-    ResultIntake(outbox, world.view, Counting()).missed("n1", (failure,), table)  # type: ignore[arg-type]
+    ResultIntake(outbox, world.view, no_routes(), Counting()).missed("n1", (failure,), table)  # type: ignore[arg-type]
 
     world.write(world.view.member_joined("n1") + world.view.replace_history("n1", table))
     for effect in take(outbox):
@@ -51,7 +52,7 @@ def test_a_result_that_was_left_out_at_the_join_gets_no_place_when_it_comes_agai
     """It would stand for the probe that has to find what was started by hand."""
     world, outbox, stop = held("n1"), DcOutbox(), result(4, "stop")
     table = ResourceTable((ResourceState("a", AGENT, (), (), (), unknown=True),), (), None)
-    intake = ResultIntake(outbox, world.view, Counting())
+    intake = ResultIntake(outbox, world.view, no_routes(), Counting())
     world.write(world.view.member_joined("n1"))
 
     intake.missed("n1", (stop,), table)
@@ -64,7 +65,7 @@ def test_a_result_that_was_left_out_at_the_join_gets_no_place_when_it_comes_agai
 
 def test_a_result_of_an_earlier_life_that_comes_after_the_join_is_only_counted() -> None:
     world, outbox = held("n1"), DcOutbox()
-    intake = ResultIntake(outbox, world.view, Counting())
+    intake = ResultIntake(outbox, world.view, no_routes(), Counting())
     world.write(world.view.member_joined("n1"))
 
     intake.came("n1", Results((replace(result(4, "stop"), outdated=True),)), 0)

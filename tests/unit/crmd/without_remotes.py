@@ -1,0 +1,15 @@
+"""Stand-ins for tests of a part that has to be given those for remote machines, where there are none."""
+
+from unittest.mock import Mock
+
+from crmd.dc.routes import Routes
+from crmd.member.connections import Connections
+
+
+def no_connections():
+    histories = Mock(states=lambda: ())
+    return Mock(Connections, histories=histories, names=lambda: (), in_flight=lambda: (), takes=lambda _order: False)
+
+
+def no_routes():
+    return Mock(Routes, after_result=lambda _node, _result: [])

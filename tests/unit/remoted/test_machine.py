@@ -1,0 +1,170 @@
+"""A remote machine has one owner, is joined before it takes orders, and stops by itself where nothing fences."""
+
+import pytest
+
+from crmd.events import ExecutorConnected, FromExecutor, ToExecutor
+from crmd.peer_messages import Order, RemoteState, Rival, Stopping, WasFenced
+from crmd.remote_messages import Beat, Claim, Here, Knock, Ordered, Owned, Rank, Release, Standing, TellState
+from ipc.timers import SetTimer, TimerFired
+from lrmd.messages import AgentName, Execute, Hello, Operation, OrderStamp, ResourceState, ResourceTable
+from remoted.events import EmptyExecutor, FromMember, LifeBegan, MemberGone, StopAsked, ToMember
+from remoted.machine import LEASE_TIMER, STOP_TIMER, RemoteMachine
+
+NONE, SHARED, MAJORITY = Rank
+SILENCE = 2000
+START = Order(OrderStamp(5, 1, "n1", 3), Operation("db", AgentName("ocf", "x", "Db"), "start", 0, 1000, {}, {}, 0, "k"))
+
+
+def claim(member, view, rank, members=(), *, resumes=False, node="db7"):
+    return Claim(node, Standing(member, view, rank), members or (member,), SILENCE, resumes)
+
+
+def beat(lease_ms=0, *, renews=True, in_maintenance=False):
+    return Beat(Standing("n1", 5, MAJORITY), SILENCE, lease_ms, renews, in_maintenance)
+
+
+class Played:
+    """A machine whose executor knows nothing, and answers at once."""
+
+    def __init__(self, first=None):
+        self.core, self.now = RemoteMachine(), 0
+        self.give(LifeBegan(7))
+        self.give(ExecutorConnected())
+        (self.state,) = self.say(1, first or claim("n1", 5, MAJORITY))
+
+    def give(self, event):
+        self.effects = self.core.handle(event, self.now)
+        for effect in list(self.effects):
+            if isinstance(effect, ToExecutor) and isinstance(effect.message, Hello):
+                self.effects += self.core.handle(FromExecutor(ResourceTable((), (), None)), self.now)
+
+    def say(self, link, message):
+        self.give(FromMember(link, message))
+        return self.told(link)
+
+    def told(self, link):
+        return [each.message for each in self.of(ToMember) if each.link == link]
+
+    def of(self, kind):
+        return [each for each in self.effects if isinstance(each, kind)]
+
+    def takes(self, link, state):
+        self.say(link, Ordered((state.life, state.number), START))
+        return any(isinstance(each.message, Execute) for each in self.of(ToExecutor))
+
+
+@pytest.mark.parametrize(
+    ("owner", "other", "wins"),
+    [
+        (claim("n1", 5, MAJORITY), claim("n2", 6, MAJORITY), True),
+        (claim("n1", 6, MAJORITY), claim("n2", 5, MAJORITY), False),
+        (claim("n1", 9, NONE), claim("n2", 6, MAJORITY), True),
+        (claim("n1", 6, MAJORITY), claim("n2", 9, NONE), False),
+        (claim("n1", 5, MAJORITY), claim("n2", 6, SHARED), False),
+        (claim("n1", 6, SHARED), claim("n2", 6, SHARED), False),
+        (claim("n1", 6, NONE), claim("n2", 7, NONE), False),
+        (claim("n1", 6, NONE), claim("n2", 6, NONE, ("n1", "n2")), True),
+        (claim("n1", 7, NONE), claim("n2", 6, NONE, ("n1", "n2")), False),
+        (claim("n1", 5, MAJORITY), claim("n2", 6, MAJORITY, ("n1", "n2"), resumes=True), False),
+        (claim("n1", 5, MAJORITY), claim("n1", 5, MAJORITY, resumes=True), True),
+    ],
+)
+def test_who_takes_it_from_an_owner_that_is_heard(owner, other, wins):
+    machine = Played(owner)
+
+    (answer,) = machine.say(2, other)
+
+    if wins:
+        assert isinstance(answer, RemoteState)
+        assert machine.told(1) == [Owned(f"it belongs to {other.standing.member} now")]
+    else:
+        assert answer == Owned("it belongs to n1, which lives and is heard there")
+        assert machine.told(1) == [Rival("n2")]
+
+
+def test_an_equal_gets_it_when_the_owner_is_silent_or_gone():
+    silent, gone = Played(claim("n1", 6, SHARED)), Played(claim("n1", 6, SHARED))
+    silent.now = SILENCE
+    gone.give(MemberGone(1))
+
+    for machine in (silent, gone):
+        machine.say(2, claim("n2", 6, SHARED))
+        assert machine.core.owner == "n2"
+
+
+def test_two_names_for_one_machine_do_not_take_it_from_each_other():
+    assert Played().say(2, claim("n1", 5, MAJORITY, node="db8")) == [Owned("it is connected to as db7, by n1")]
+
+
+def test_orders_are_taken_from_the_owner_and_by_the_newest_state_alone():
+    machine = Played()
+    (newer,) = machine.say(1, TellState())
+
+    assert not machine.takes(1, machine.state)
+    assert not machine.takes(2, newer)
+    assert machine.takes(1, newer)
+
+
+def test_the_next_owner_is_told_what_is_in_flight():
+    machine = Played()
+    machine.core.handle(FromMember(1, Ordered((7, machine.state.number), START)), 0)
+    machine.core.handle(FromMember(2, claim("n2", 6, MAJORITY)), 0)
+    table = ResourceTable((ResourceState("db", START.operation.agent, (), (), (START.operation,), False),), (), None)
+    machine.give(FromExecutor(table))
+
+    assert machine.told(2)[0].in_flight == (START.operation,)
+
+
+def test_a_knock_changes_nothing():
+    machine = Played()
+    assert machine.say(2, Knock()) == [Here()]
+    assert machine.takes(1, machine.state)
+
+
+def test_the_lease_is_renewed_only_by_who_may_run_resources():
+    machine = Played()
+    machine.say(1, beat(10_000))
+    assert machine.of(SetTimer) == [SetTimer(LEASE_TIMER, 10_000)]
+    machine.now = 500
+    machine.say(1, beat(10_000, renews=False))
+    assert machine.of(SetTimer) == []
+
+    machine.give(TimerFired(LEASE_TIMER))
+
+    assert [(each.leave, each.ends) for each in machine.of(EmptyExecutor)] == [((), False)]
+    assert "it is stopping what it runs" in machine.say(2, claim("n2", 6, MAJORITY))[0].reason
+    machine.give(LifeBegan(8))
+    machine.give(ExecutorConnected())
+    assert machine.say(3, claim("n2", 6, MAJORITY))[0].life == 8
+
+
+def test_one_that_hears_of_its_own_fencing_stops_everything():
+    machine = Played()
+    machine.say(1, Ordered((0, 0), WasFenced()))
+    assert machine.of(EmptyExecutor)
+
+
+def test_a_stop_waits_until_the_cluster_lets_go():
+    machine = Played()
+    machine.give(StopAsked())
+    assert (machine.told(1), machine.of(EmptyExecutor)) == ([Stopping()], [])
+    assert machine.say(2, Knock()) == []
+
+    machine.say(1, Release())
+
+    assert [each.ends for each in machine.of(EmptyExecutor)] == [True]
+
+
+def test_a_stop_in_maintenance_leaves_the_services_and_one_without_a_cluster_does_not():
+    kept, alone = Played(), Played()
+    for machine in (kept, alone):
+        assert machine.takes(1, machine.state)
+    kept.say(1, beat(in_maintenance=True))
+    alone.give(MemberGone(1))
+
+    kept.give(StopAsked())
+    alone.give(StopAsked())
+    assert alone.of(EmptyExecutor) == []
+    alone.give(TimerFired(STOP_TIMER))
+
+    assert [each.leave for each in (*kept.of(EmptyExecutor), *alone.of(EmptyExecutor))] == [("db",), ()]
