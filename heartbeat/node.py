@@ -95,7 +95,7 @@ from heartbeat.views.detector import Detector
 from heartbeat.views.durable_promises import DurablePromises
 from heartbeat.views.emptying import TIMER_PREFIX as EMPTYING_TIMERS
 from heartbeat.views.emptying import Emptying
-from heartbeat.views.membership import Dropped, Membership, MembershipEffect
+from heartbeat.views.membership import BOUND_TIMER, Dropped, Membership, MembershipEffect
 from heartbeat.views.versions import Strangers, is_understood, why_to_leave
 from heartbeat.views.view_change import Installed
 from ipc.limits import MESSAGE_BYTES_MAX
@@ -293,6 +293,9 @@ class HeartbeatNode:
             return [*self._emptying.expire(name.removeprefix(EMPTYING_TIMERS))]
         if self._life is Life.BEGINNING:
             return []
+        if name in (HEARTBEAT_TIMER, EARLY_TIMER) and self._membership.is_overdue(now):
+            # Timers that are late come in any order: no heartbeat may speak for a view that is over.
+            return [*self._timer(BOUND_TIMER, now), *self._timer(name, now)]
         if name == HEARTBEAT_TIMER:
             return [self._heartbeat(now), SetTimer(HEARTBEAT_TIMER, Milliseconds(now + self._timing.keepalive_ms))]
         if name == EARLY_TIMER:

@@ -118,6 +118,10 @@ class Membership:
         """Whether its view has to be replaced, and no other is being voted on."""
         return self._bound_at is not None and self._agreement.ballot is None
 
+    def is_overdue(self, now: Milliseconds) -> bool:
+        """Whether its view had to be left by now, and the timer for that still waits for the processor."""
+        return self._bound_at is not None and now > self._bound_at and not self._is_intact(now)
+
     def vouches_for(self, member: Member, now: Milliseconds) -> bool:
         """Whether this life is in our view, and no view without it can come of a vote of ours.
 

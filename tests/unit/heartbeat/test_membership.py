@@ -2,10 +2,12 @@
 
 from heartbeat.events import DurableState
 from heartbeat.messages import QuorumChanged, View, ViewInstalled, ViewLost
+from heartbeat.node import HEARTBEAT_TIMER
 from heartbeat.packets import Accept, Heartbeat, Install, Packet, Propose
 from heartbeat.supervision.events import ExecutorReported
 from heartbeat.views.detector import TIMER_PREFIX
 from ipc.supervision import ExecutorState
+from ipc.timers import TimerFired
 from tests.unit.heartbeat.cluster import SETTINGS, Cluster
 
 
@@ -197,6 +199,22 @@ def test_a_node_without_agreement_for_deadtime_leaves_its_view_and_returns_when_
     assert "no view was agreed on within 1000 ms" in lost.reason
     cluster.run(90_000)
     assert cluster.in_one_view()
+
+
+def test_a_heartbeat_that_is_late_does_not_speak_for_a_view_that_had_to_be_left() -> None:
+    """Behind a busy processor its timer may come before that of the bound."""
+    cluster = running("a", "b", "c")
+    cluster.network.swallows = lambda sender, receiver, packet: not isinstance(packet, Heartbeat)
+    cluster.crash("c")
+    cluster.run(1100)
+    node = cluster.hosts["a"].node
+    assert node.view is not None
+
+    effects = node.handle(TimerFired(HEARTBEAT_TIMER), cluster.now + SETTINGS.deadtime_ms)
+
+    sent = [each.packet for each in effects if isinstance(getattr(each, "packet", None), Heartbeat)]
+    assert sent
+    assert all(each.view_size < 3 for each in sent)
 
 
 # links that work in one direction, and partitions
