@@ -77,6 +77,7 @@ from crmd.messages import (
 )
 from crmd.outbox import Common, Outbox, Say, TellDc, take
 from crmd.peer_messages import (
+    ABILITIES,
     NO_TERM,
     CibHere,
     FilesAnswer,
@@ -221,6 +222,7 @@ class Controller:
             cib_version=(version.admin_epoch, version.epoch, version.num_updates),
             advice=self._advice() if dc is not None or status is None else status.advice,
             idle=dc.coordinator.idle(self.state) if dc is not None else status is not None and status.idle,
+            all_know=tuple(filter(self._all_know, ABILITIES)),
         )
 
     def _advice(self) -> tuple[str, ...]:

@@ -344,6 +344,8 @@ class ClusterState(msgspec.Struct, frozen=True, tag=True):
     """Sentences about risks of the configuration, and what is waited for."""
     idle: bool = False
     """The DC has nothing to do (on a node that is not DC: as the DC last said)."""
+    all_know: tuple[str, ...] = ()
+    """The abilities that every member has."""
 
 
 class Done(msgspec.Struct, frozen=True, tag=True):

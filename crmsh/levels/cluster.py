@@ -28,6 +28,7 @@ if TYPE_CHECKING:
         cluster_init,
         cluster_join,
         cluster_leave,
+        cluster_remote_nodes,
         cluster_timing,
         fencing_wizard,
         key_rotation,
@@ -42,6 +43,7 @@ else:
     cluster_init = on_demand("crmsh.levels.cluster_init")
     cluster_join = on_demand("crmsh.levels.cluster_join")
     cluster_leave = on_demand("crmsh.levels.cluster_leave")
+    cluster_remote_nodes = on_demand("crmsh.levels.cluster_remote_nodes")
     cluster_timing = on_demand("crmsh.levels.cluster_timing")
     cluster_fence_test = on_demand("crmsh.levels.cluster_fence_test")
     fencing_wizard = on_demand("crmsh.levels.fencing_wizard")
@@ -71,7 +73,9 @@ def _heartbeat(session: ShellSession, *arguments: str) -> None:
 def _service(action: str) -> Run:
     def run(session: ShellSession, arguments: list[str]) -> None:
         if arguments:
-            _everywhere(session, _nodes(session, arguments), ["heartbeat", action], by_ssh=True)
+            _by_kind(session, _nodes(session, arguments), ["heartbeat", action], action, by_ssh=True)
+        elif cluster_remote_nodes.is_this_machine():
+            cluster_remote_nodes.serve(session, action)
         else:
             _heartbeat(session, action)
 
@@ -82,13 +86,26 @@ def _boot(action: str) -> Run:
     """Let the service start with the machine, or not."""
 
     def run(session: ShellSession, arguments: list[str]) -> None:
-        _everywhere(session, _nodes(session, arguments or [os.uname().nodename]), ["systemctl", action, "heartbeat"])
+        if not arguments and cluster_remote_nodes.is_this_machine():
+            cluster_remote_nodes.serve(session, action)
+        else:
+            nodes = _nodes(session, arguments or [os.uname().nodename])
+            _by_kind(session, nodes, ["systemctl", action, "heartbeat"], action)
 
     return run
 
 
+def _by_kind(session: ShellSession, nodes: list[str], command: list[str], action: str, *, by_ssh: bool = False) -> None:
+    """`command` is for members; a remote machine knows by itself what `action` means there."""
+    remotes = cluster_remote_nodes.among(session, nodes)
+    if remotes:
+        _everywhere(session, remotes, ["crm", "cluster", action], by_ssh=True)
+    if members := [node for node in nodes if node not in remotes]:
+        _everywhere(session, members, command, by_ssh=by_ssh)
+
+
 def _nodes(session: ShellSession, arguments: list[str]) -> list[str]:
-    """The nodes that are named, or all of the cluster's for `--all`."""
+    """The nodes that are named, or all members for `--all`: remote nodes are to have none of their files."""
     if arguments != ["--all"]:
         return arguments
     return known_nodes(session.backend)
@@ -223,7 +240,10 @@ the moment, or of an earlier version, is stopped over ssh.
 
 --force (-F) moves away what runs there, and removes also a node that can't be
 reached. Make sure first that such a node is off, and remove ha.cf from its disk
-before it is switched on again."""
+before it is switched on again.
+
+Of a remote or guest node the services move away; then its connection and its
+entry go, and its certificate is worthless. The resource of a guest stays."""
 
 
 def _about_rotation() -> str:
@@ -290,14 +310,25 @@ def _about_add() -> str:
     return """\
 The line holds for one machine, once, for 15 minutes (--valid MINUTES). Until
 then this node waits at TCP port 9899, in the background. With NODE only a
-machine of that name can join. --withdraw ends what was not used yet."""
+machine of that name can join. --withdraw ends what was not used yet.
+
+--remote NODE: the machine only runs services, under this name. It gets a
+certificate, no vote and no copy of the configuration; members connect to its TCP
+port 3121. Where no resource leads to NODE yet, a connection is configured. For a
+node that is known, it replaces the certificate.
+
+--guest NODE: the same without a connection, for a virtual machine or container
+whose resource gets 'meta remote-node=NODE' later."""
 
 
 def _about_leave() -> str:
     return """\
 What runs here moves to the other nodes first; where it can't, the node stays
 (-F stops it for good). Then the node loses its vote, the others forget it, and
-its ha.cf is renamed, so that it does not come back when the machine boots."""
+its ha.cf is renamed, so that it does not come back when the machine boots.
+
+A remote node stops and loses its certificate. It can't change the configuration:
+'crm cluster remove NODE' on a member takes it out of that."""
 
 
 def _about_address() -> str:
@@ -379,9 +410,9 @@ LEVEL = Level(
         Command("init", cluster_init.init, "init [-y] [-n NAME] [-i NETWORK]…",
                 "begin a cluster on this machine, and invite the next one", complete=value_completion.new_cluster,
                 example="init -y -n shop -i eth0", more=_about_init),
-        Command("add", cluster_join.add, "add [NODE] [--valid MINUTES] [--withdraw]",
-                "invite a machine to join: prints what to type there", arguments=("--valid|--withdraw",), repeat=True,
-                example="add n3", more=_about_add),
+        Command("add", cluster_join.add, "add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]",
+                "invite a machine to join: prints what to type there", arguments=("--remote|--guest|--valid|--withdraw",),
+                repeat=True, example="add n3", more=_about_add),
         Command("join", cluster_join.join, "join [-y] ADDRESS TOKEN",
                 "make this machine a node of the cluster that printed the token",
                 example="join 10.0.0.1 n4ysjrxg-…", more=_about_join),

@@ -8,14 +8,17 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 
 from crmd.client import ClientError
+from crmd.remote_access.machines import is_remote_machine
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.addresses import is_link_local, on_device
 from heartbeat.file_changes import NodeNow
 from host.health.members_alike import Aspect, compare, refused_nodes
+from host.joining import shared_authority
 from host.joining.join_checks import about_resolving
 from host.joining.machine import addresses_of, interfaces, other_software
 from host.joining.messages import Finding
 from host.joining.whole_packets import AddressPair, about_packets
+from ipc.directories import NodeDirectories
 from manage.backend import BackendError
 from manage.ground.remedy import Remedy
 from manage.status.finding import RISK, WELL, WRONG
@@ -24,6 +27,9 @@ from manage.status.finding import Finding as Line
 
 def check(session: ShellSession, arguments: list[str]) -> None:
     """One line for each thing that is not as it should be, with what puts it right."""
+    config = NodeDirectories.from_environment().config
+    if is_remote_machine(config):
+        raise CommandError("check is about the members, and this machine is a remote node: enter it on a member")
     begun = time.monotonic()
     try:
         told = session.backend.client().change_files(None, trial=True)
@@ -44,6 +50,9 @@ def check(session: ShellSession, arguments: list[str]) -> None:
         Aspect("the nodes' names lead to them from here", tuple(_names(here, others))),
         Aspect("no other cluster software is on this machine", tuple(other_software())),
     ]
+    if shared_authority.is_in_use(session.backend.parsed()):
+        lacking = tuple(shared_authority.compare(config, [member.node for member in told.members]))
+        subjects.append(Aspect("all members have the certificate for remote nodes", lacking))
     lines = [line for subject in subjects for line in _lines(subject)]
     session.out("\n".join(finding.line(0) for finding in lines))
     count = sum(finding.level != WELL for finding in lines)

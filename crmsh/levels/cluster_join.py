@@ -8,19 +8,24 @@ import signal
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
+from crmd.remote_access.machines import DIRECTORY, MEMBER, is_remote_machine
+from crmsh.levels.cluster_remote_nodes import tell_joined
 from crmsh.levels.confirmations import has_person, refuse_file, with_answers
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.addresses import on_device
 from heartbeat.config.ha_cf_values import BadValue, host_anywhere, node_name, whole_number
-from host.joining import service
+from host.joining import remote_service, service, shared_authority
 from host.joining.cluster_side import ClusterSide
 from host.joining.connection import PORT_DEFAULT, Host, NotTrusted, RefusedThere, connect
+from host.joining.invitation import Kind
 from host.joining.inviting import VALID_MIN, VALID_MIN_MAX, invite, withdraw
 from host.joining.join_checks import about_name
 from host.joining.joining_node import JoinFindings, examine, has_joined, join_as_member, leave_no_trace
-from host.joining.machine import other_software
-from host.joining.messages import Finding
+from host.joining.joining_remote import join_as_remote
+from host.joining.machine import in_the_way_of_remote, other_software
+from host.joining.messages import Finding, RemoteOffer
 from host.joining.node_files import HA_CF, JoinFiles
+from host.joining.remote_side import refuse_earlier_versions, refuse_name, remote_names
 from host.joining.token import JoinToken, NoToken
 from host.placing.errors import PlacingError
 from host.placing.machine import claim
@@ -29,11 +34,14 @@ from manage.backend import BackendError
 
 VALID = "--valid"
 _WITHDRAW = "--withdraw"
+_KINDS: dict[str, Kind] = {"--remote": "remote", "--guest": "guest"}
+_USAGE = "usage: add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]"
 
 
 def add(session: ShellSession, arguments: list[str]) -> None:
     """Invite a machine to become a node, or take back what was not used yet."""
     names: list[str] = []
+    kind: Kind = "member"
     minutes, words = VALID_MIN, iter(arguments)
     for word in words:
         option, equals, value = word.partition("=")
@@ -43,15 +51,37 @@ def add(session: ShellSession, arguments: list[str]) -> None:
             return
         if option == VALID:
             minutes = minutes_of(value if equals else next(words, ""))
+        elif word in _KINDS:
+            kind = "guest" if kind == "guest" else _KINDS[word]
         elif word.startswith("-") or names:
-            raise CommandError(f"add: '{word}' is not understood: usage: add [NODE] [--valid MINUTES] [--withdraw]")
+            raise CommandError(f"add: '{word}' is not understood: {_USAGE}")
         else:
             names.append(_name(word))
+    if kind != "member" and not names:
+        raise CommandError(f"add: --{kind} needs the name that the node is to have, as in 'add --{kind} db7'")
+    if is_remote_machine(NodeDirectories.from_environment().config):
+        raise CommandError("this machine is a remote node, and can't invite: enter it on a member")
     session.backend.client()  # an invitation to a cluster that does not run would be of no use
     links = ClusterSide(NodeDirectories.from_environment()).links()
     if not links:
         raise CommandError("no link of this node is up: 'heartbeat status' shows them")
-    print_invitation(session, on_device(links[0].address, links[0].device), minutes, *names)
+    if kind != "member":
+        _prepare_for_remote(session, names[0], kind)
+    print_invitation(session, on_device(links[0].address, links[0].device), minutes, "".join(names), kind)
+
+
+def _prepare_for_remote(session: ShellSession, name: str, kind: Kind) -> None:
+    """Any member may have to take the connection up: so all get what it takes before there is one."""
+    refuse_earlier_versions(session.backend)
+    document, members = session.backend.parsed(), session.backend.client().state().members
+    refuse_name(document, name, guest=kind == "guest")
+    config = NodeDirectories.from_environment().config
+    found = shared_authority.share(config, members, in_use=shared_authority.is_in_use(document))
+    refuse_findings(session, found, f"{name} is not invited, as not every member could connect to it")
+    if found:  # it is forced, and the authority may be lost
+        shared_authority.share(config, members, in_use=(config / DIRECTORY / MEMBER).exists())
+    if name in remote_names(document):
+        session.info(f"the cluster knows {name} already: a certificate that it has counts until the machine joins")
 
 
 def _name(word: str) -> str:
@@ -69,9 +99,9 @@ def minutes_of(word: str) -> int:
         raise CommandError(f"{VALID}: '{word}': expected {error.expected} minutes") from None
 
 
-def print_invitation(session: ShellSession, address: str, minutes: int, name: str = "") -> None:
+def print_invitation(session: ShellSession, address: str, minutes: int, name: str = "", kind: Kind = "member") -> None:
     """Print the line for the other machine: the only answer, so that a script can take it."""
-    line = invite(address, minutes, name)
+    line = invite(address, minutes, name, kind)
     where = name or "the next machine"
     session.info(f"to be typed on {where} as root, within {minutes} minutes, once ('pacekeeper crm …' where crmsh is):")
     session.out(line)
@@ -99,6 +129,8 @@ def clear_up(session: ShellSession, entrance: JoinFiles) -> None:
 
 def refuse_running(session: ShellSession) -> None:
     """Raise CommandError where a cluster runs on this machine."""
+    if is_remote_machine(NodeDirectories.from_environment().config):
+        raise CommandError("this machine is a remote node of a cluster: 'crm cluster leave' ends that")
     try:
         state = session.backend.client().state()
     except BackendError:
@@ -114,8 +146,9 @@ def has_cluster() -> bool:
 
 def finish(session: ShellSession, entrance: JoinFiles) -> None:
     """What remains to be done once a machine is a node."""
+    is_remote = is_remote_machine(NodeDirectories.from_environment().config)
     for kept in entrance.keep():
-        session.info(f"what another cluster had left here is in {kept} now")
+        session.info(f"what {'was' if is_remote else 'another cluster had left'} here is in {kept} now")
     try:
         if aside := claim():
             names = f"{len(aside)} names, as {aside[0].name}, stand for Pacekeeper's tools now"
@@ -124,8 +157,9 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
         session.warning(
             f"{error}: until 'pacekeeper place' works, other programs may call the tools of another cluster"
         )
-    if not service.enable():
-        session.warning("nothing here starts the node with the machine: type 'heartbeat start' after a boot")
+    if not (remote_service.enable(wanted=True) if is_remote else service.enable()):
+        command = "crm cluster start" if is_remote else "heartbeat start"
+        session.warning(f"nothing here starts the node with the machine: type '{command}' after a boot")
 
 
 @with_answers
@@ -144,17 +178,22 @@ def join(session: ShellSession, arguments: list[str]) -> None:
         finish(session, entrance)
         return
     clear_up(session, entrance)
-    refuse_running(session)
+    if not is_remote_machine(NodeDirectories.from_environment().config):
+        refuse_running(session)
     nothing = f"{here} has not joined, and nothing was changed"
     refuse_findings(session, [*about_name(here), *other_software()], nothing)
     try:
         with ending_in_order(), connect(*where, token) as inviting:
             session.info("comparing this machine with the cluster's nodes, and trying the network between them")
             examined = examine(inviting, token)
-            refuse_findings(session, examined.findings, nothing)
+            offer = examined.welcome.remote
+            refuse_findings(session, [*examined.findings, *_about_role(offer, nothing)], nothing)
             if session.dry_run:
                 return
-            _join(session, inviting, examined, entrance)
+            if offer is None:
+                _join(session, inviting, examined, entrance)
+            else:
+                _join_as_remote(session, inviting, offer, entrance)
     except RefusedThere as error:
         raise CommandError(f"{nothing}: {error}") from None
     except NotTrusted as error:
@@ -166,6 +205,31 @@ def join(session: ShellSession, arguments: list[str]) -> None:
         more = f"  is that a node's address, and does its firewall let TCP port {where[1]} pass?"
         raise CommandError(f"{nothing}: {where[0]} does not answer ({error})", (more,)) from None
     finish(session, entrance)
+    if offer is not None:
+        tell_joined(session, offer, examined.welcome.cluster or "the cluster")
+
+
+def _about_role(offer: RemoteOffer | None, nothing: str) -> list[Finding]:
+    """A machine is a member or a remote node. Raises CommandError where it is the other one."""
+    directories = NodeDirectories.from_environment()
+    if offer is None:
+        if is_remote_machine(directories.config):
+            raise CommandError(
+                f"{nothing}: it is a remote node, and the token is for a member: 'crm cluster leave' first"
+            )
+        return []
+    if has_cluster():
+        way_out = f"'crm cluster leave' first, or remove {directories.config / HA_CF} if that cluster is gone"
+        raise CommandError(f"{nothing}: it is a member of a cluster, and the token is for a remote node: {way_out}")
+    return [] if remote_service.process(directories) else list(in_the_way_of_remote(offer.port))
+
+
+def _join_as_remote(session: ShellSession, inviting: Host, offer: RemoteOffer, entrance: JoinFiles) -> None:
+    has_person(session)
+    text = "this machine runs as a remote node already, and is stopped for the new certificate: its services move away"
+    if remote_service.process(NodeDirectories.from_environment()) and not session.confirm(f"T{text[1:]}. Go on?"):
+        raise CommandError(f"{text}. Nothing was changed: say yes, or use -y")
+    join_as_remote(inviting, offer, entrance, session.info)
 
 
 def _join(session: ShellSession, inviting: Host, examined: JoinFindings, entrance: JoinFiles) -> None:

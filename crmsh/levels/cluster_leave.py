@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from functools import partial
 
+from cib.configuration import voters
 from crmd.client import ClientError
+from crmd.remote_access.machines import is_remote_machine
+from crmsh.levels import cluster_remote_nodes
 from crmsh.levels.confirmations import has_person, with_answers
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import wait_until_idle
@@ -13,7 +16,7 @@ from heartbeat.file_changes import FileChange, MoveAddress, RemoveNode
 from host.joining import service
 from host.joining.node_removal import put_away
 from ipc.directories import NodeDirectories
-from manage.actions.editing import edit, read_copy
+from manage.actions.editing import edit
 from manage.actions.nodes import change_attribute, remove_node
 from manage.backend import BackendError, own_name
 from manage.status.activity import running_on
@@ -32,8 +35,11 @@ def leave(session: ShellSession, arguments: list[str]) -> None:
     """Move away what runs here, and take this machine out of the cluster for good."""
     if arguments:
         raise CommandError(f"leave: '{arguments[0]}' is not understood: expected -y or -F; it is about this node alone")
+    if is_remote_machine(NodeDirectories.from_environment().config):
+        cluster_remote_nodes.leave(session)
+        return
     name = own_name(session.backend)
-    known = read_copy(session.backend).node_names()
+    known = list(voters(session.backend.parsed()))
     if known == [name]:
         raise CommandError(f"{name} is the only node: 'crm cluster stop' ends the cluster")
     has_person(session)

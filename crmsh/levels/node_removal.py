@@ -12,7 +12,9 @@ import time
 from contextlib import suppress
 from functools import partial
 
+from cib.configuration import voters
 from crmd.client import ClientError
+from crmsh.levels import cluster_remote_nodes
 from crmsh.levels.cluster_leave import change_files, empty
 from crmsh.levels.confirmations import has_person
 from crmsh.levels.framework import YES, CommandError, ShellSession
@@ -22,6 +24,7 @@ from heartbeat.file_changes import RemoveNode
 from host.health.members_alike import unclaimed
 from host.joining.machine import addresses_of
 from host.joining.node_removal import REMOVED
+from host.joining.remote_side import remote_names
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from manage.actions.editing import ActionError, edit, read_copy
@@ -50,13 +53,29 @@ def remove(session: ShellSession, arguments: list[str]) -> None:
     names = list(dict.fromkeys(word for word in arguments if word not in options))
     if not names:
         raise CommandError("remove: which node? usage: remove [-F] [-y] NODE…")
-    _check(session, names, force)
+    remotes = [name for name in names if name in remote_names(session.backend.parsed())]
+    members = [name for name in names if name not in remotes]
+    _check(session, members, force)
     question = f"Stop {', '.join(names)}, and take {'it' if len(names) == 1 else 'them'} out of the cluster for good?"
     has_person(session)
     if not (session.dry_run or force or any(option in YES for option in options) or session.confirm(question)):
         raise CommandError("nothing was removed: say yes, or use -y")
-    for name in names:
+    for name in remotes:
+        _empty_remote(session, name, force)
+        cluster_remote_nodes.forget(session, name, force)
+    for name in members:
         _remove(session, name, force)
+
+
+def _empty_remote(session: ShellSession, name: str, force: bool) -> None:
+    """Raises CommandError where something may run on there, and nobody would know."""
+    if not running_on(session.read_cib(), name):
+        return
+    if session.backend.live and not session.dry_run:
+        session.info(f"moving away what runs on {name}")
+        empty(session, name, force)
+    elif not (force or session.dry_run):
+        raise CommandError(f"resources run on {name}: --force removes it all the same")
 
 
 def _check(session: ShellSession, names: list[str], force: bool) -> None:
@@ -69,7 +88,7 @@ def _check(session: ShellSession, names: list[str], force: bool) -> None:
             raise CommandError(error.text, rc=error.rc) from None
         if is_here(name):
             raise CommandError(f"'{name}' is this node: 'crm cluster leave' takes it out of the cluster")
-    if set(names) >= set(copy.node_names()):
+    if set(names) >= set(voters(session.backend.parsed())):
         raise CommandError("no node would be left: 'crm cluster stop --all' ends the cluster")
     if force:
         return
@@ -132,7 +151,7 @@ def _forget(session: ShellSession, name: str, ha_cf: str) -> dict[str, str]:
             pass  # a member of an earlier version can't do that
         else:
             return dict.fromkeys(told.off, "is off")
-    nodes = read_copy(session.backend).node_names()
+    nodes = list(voters(session.backend.parsed()))
     return change_file(nodes, ha_cf, partial(without_node, node=name, addresses=addresses))
 
 

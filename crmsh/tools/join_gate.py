@@ -1,4 +1,4 @@
-"""`python -m crmsh.tools.join_gate SECONDS [NODE]`: the process in which a member waits for a new node.
+"""`python -m crmsh.tools.join_gate SECONDS [NODE KIND]`: the process in which a member waits for a new node.
 
 It outlives the command that started it: whoever has typed `crm cluster add` may go to the other machine, and may close
 the terminal. Its one line of output is the port and the token.
@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import os
 import sys
+from typing import cast
 
+from host.joining.invitation import Kind
 from host.joining.listener import hold_open
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
@@ -17,8 +19,9 @@ from manage.ground.failure import Failure, in_words
 
 def main(arguments: list[str]) -> int:
     """Wait until the time is over, or a node has joined."""
+    name, kind = "".join(arguments[1:2]), cast(Kind, "".join(arguments[2:3]) or "member")
     try:
-        hold_open(NodeDirectories.from_environment(), float(arguments[0]), "".join(arguments[1:2]), _let_go)
+        hold_open(NodeDirectories.from_environment(), float(arguments[0]), name, _let_go, kind)
     except Failure as error:
         sys.stderr.write(f"{error.text}\n")
         return error.rc

@@ -5,13 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
+from crmd.remote_access.machines import is_remote_machine
 from crmsh.caller.frame import Tool, ToolCall, run
 from heartbeat.by_systemd import SYSTEMD
-from host.joining import service
+from host.joining import remote_service, service
 from host.placing import machine
 from host.placing.installation import package_home
-from host.placing.system_files import CONSOLE
+from host.placing.system_files import CONSOLE, REMOTE
 from ipc import exit_codes
+from ipc.directories import NodeDirectories
 
 INSTALL = Tool(
     "pacekeeper install",
@@ -72,6 +74,9 @@ def _install(call: ToolCall) -> int:
 
 
 def _uninstall(_call: ToolCall) -> int:
+    directories = NodeDirectories.from_environment()
+    if is_remote_machine(directories.config):
+        remote_service.stop(directories)
     if package_home() is None:  # a package's own scripts have done it
         _stop_all()
     machine.uninstall()
@@ -81,7 +86,8 @@ def _uninstall(_call: ToolCall) -> int:
 def _stop_all() -> None:
     """Without its unit a node would not leave in order at a shutdown. Raises Failure."""
     service.run_program([*service.own_command("heartbeat.command"), "stop"], seconds=service.STOP_S_MAX)
-    beside = [name for name in (CONSOLE, "heartbeat-arbiter.service") if Path("/etc/systemd/system", name).is_file()]
+    names = (CONSOLE, REMOTE, "heartbeat-arbiter.service")
+    beside = [name for name in names if Path("/etc/systemd/system", name).is_file()]
     if beside and SYSTEMD.is_dir():
         service.run_program(["systemctl", "disable", "--now", *beside])
 

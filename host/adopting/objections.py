@@ -36,9 +36,16 @@ def objections(corosync: Corosync, configuration: Element, machine: str, service
         elif why := why_not_run(primitive.get("class")):
             yield Finding(f"resource {primitive.get('id')}: {why}", _STAY)
         elif (primitive.get("provider"), kind) == ("pacemaker", "remote"):
-            yield Finding(f"resource {primitive.get('id')} is a machine with Pacemaker's own executor", _STAY)
+            name = primitive.get("id", "")
+            yield Finding(
+                f"remote node {name} has Pacemaker's own executor", _comes_later(name, "remote", "delete its resource")
+            )
+        elif name := values_of([primitive], "meta_attributes").get("remote-node", ""):
+            text = f"guest node {name}, in {primitive.get('id')}, has Pacemaker's own executor"
+            yield Finding(text, _comes_later(name, "guest", "delete 'remote-node' from its resource"))
     for bundle in configuration.iter("bundle"):
-        yield Finding(f"bundle {bundle.get('id')}: Pacemaker's own executor runs in its containers", _STAY)
+        if bundle.find("primitive") is not None:
+            yield Finding(f"bundle {bundle.get('id')}: Pacemaker's own executor runs in its containers", _BUNDLE)
     if corosync.quorum_device:
         text = f"the cluster has a quorum device ({corosync.quorum_device}), which belongs to Corosync"
         yield Finding(text, "remove it first; an arbiter does its work here (ha.cf)")
@@ -52,4 +59,12 @@ def objections(corosync: Corosync, configuration: Element, machine: str, service
         )
 
 
+def _comes_later(name: str, kind: str, how: str) -> str:
+    return (
+        f"move its services away and {how}; after the adoption put Pacekeeper in the place of pacemaker_remote there, "
+        f"and 'crm cluster add --{kind} {name}' brings it back"
+    )
+
+
+_BUNDLE = "stop and delete it, and configure it again after the adoption: its image can stay as it is"
 _STAY = "take it out of the configuration first, or stay with Pacemaker"

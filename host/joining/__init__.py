@@ -9,4 +9,6 @@
 - `new_cluster`: ha.cf and authkeys of a cluster that begins
 - `machine`, `probes`, `connection`, `node_files`, `service`: what touches this machine and the network for them
 - `listener`: the process that waits for a new node; `joining_node`: the new node's side
+- `remote_visit`, `remote_side`, `joining_remote`, `remote_service`: the same for a machine that only runs services
+- `shared_authority`: what members and such machines know each other by, alike on all members
 """

@@ -21,6 +21,7 @@ from host.joining.links import offers
 from host.joining.machine import addresses_of, this_machine
 from host.joining.messages import File, Finding, LinkOffer, Machine, Member, Welcome
 from host.joining.node_files import HA_CF, shared_files
+from host.joining.remote_side import remote_names
 from ipc import exit_codes
 from ipc.blocking import BlockingConnection
 from ipc.directories import NodeDirectories
@@ -48,6 +49,11 @@ class ClusterSide:
         if new.name in members:
             text = (
                 f"a node called {new.name} is in the cluster: give this machine another name (hostnamectl set-hostname)"
+            )
+            raise Failure(exit_codes.EXISTS, text)
+        if new.name in remote_names(self._backend.parsed()):
+            text = (
+                f"{new.name} is a remote node of the cluster: 'crm cluster remove {new.name}' on a member comes first"
             )
             raise Failure(exit_codes.EXISTS, text)
         links = tuple(self.links())

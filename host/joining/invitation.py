@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import hmac
 import math
+from typing import Literal
 
+Kind = Literal["member", "remote", "guest"]
+"""What a machine is invited to become."""
 TRIES = 5
 """So many wrong secrets end an invitation. None is guessed in a million years; whoever tries is to be seen."""
 
@@ -16,11 +19,16 @@ class Invitation:
     again. But from the first moment at which the members learned of a node, no other name may come with it.
     """
 
-    def __init__(self, secret: bytes, until: float, name: str = "") -> None:
-        """`name`: the only node that may come; empty: any. `until`: the last moment, in seconds of any clock."""
+    def __init__(self, secret: bytes, until: float, name: str = "", kind: Kind = "member") -> None:
+        """`name`: the only node that may come; empty: any. `until`: the last moment, in seconds of any clock.
+
+        A machine that only runs services is given the name, whatever it calls itself.
+        """
+        self.kind = kind
         self._secret = secret
         self._until = until
-        self._name = name
+        self._name = name if kind == "member" else ""
+        self.remote_name = "" if kind == "member" else name
         self._tries = TRIES
         self._inside = ""
         """Who is being let in at the moment."""

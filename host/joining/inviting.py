@@ -10,6 +10,7 @@ import subprocess
 
 from heartbeat.addresses import with_port
 from host.joining.connection import PORT_DEFAULT
+from host.joining.invitation import Kind
 from host.joining.listener import open_gates
 from host.joining.service import own_command
 from ipc import exit_codes
@@ -20,10 +21,10 @@ VALID_MIN = 15
 VALID_MIN_MAX = 24 * 60
 
 
-def invite(address: str, minutes: int, name: str = "") -> str:
+def invite(address: str, minutes: int, name: str = "", kind: Kind = "member") -> str:
     """Let one node in for so long, or the one that is named; returns what is to be typed there. Raises Failure."""
     gate = subprocess.Popen(
-        [*own_command("crmsh.tools.join_gate"), str(minutes * 60), *([name] if name else [])],
+        [*own_command("crmsh.tools.join_gate"), str(minutes * 60), *([name, kind] if name else [])],
         cwd="/",
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,

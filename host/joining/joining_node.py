@@ -7,9 +7,10 @@ from collections.abc import Callable, Iterator
 
 from msgspec import Struct
 
+from crmd.remote_access.machines import is_remote_machine
 from heartbeat.addresses import is_link_local, without_zone, zone_of
 from heartbeat.network.interfaces import own_address_to
-from host.joining import service
+from host.joining import remote_service, service
 from host.joining.connection import Host
 from host.joining.join_checks import about_clocks, about_paths, about_resolving, about_versions
 from host.joining.links import interface_for, translated
@@ -36,6 +37,7 @@ from host.joining.token import JoinToken
 from host.joining.visit import MEMBER_S, ends_of
 from host.placing.machine import release_unit
 from ipc import exit_codes
+from ipc.directories import NodeDirectories
 from manage.actions.editing import read_copy
 from manage.backend import Backend, BackendError
 from manage.ground.failure import Failure
@@ -57,6 +59,9 @@ def examine(host: Host, token: JoinToken) -> JoinFindings:
     here, begun = this_machine(), time.monotonic()
     welcome = host.ask(Knock(PROTOCOL, token.secret, here), Welcome)
     travelled_ms = round((time.monotonic() - begun) * 1000)
+    if welcome.remote is not None:
+        differences = (*about_versions(here, welcome.machine), *about_clocks(here, welcome.machine, travelled_ms))
+        return JoinFindings(welcome, (*welcome.findings, *differences), ())
     interfaces = _interfaces(here, welcome, host.address)
     findings = (*welcome.findings, *_about(here, welcome, travelled_ms), *_try_paths(host, here, welcome, interfaces))
     return JoinFindings(welcome, findings, interfaces)
@@ -125,7 +130,11 @@ def has_joined(backend: Backend, name: str) -> bool:
 
 def leave_no_trace(entrance: JoinFiles) -> None:
     """Take back a join that failed, or that was killed earlier. Raises Failure."""
-    service.stop()
+    directories = NodeDirectories.from_environment()
+    if is_remote_machine(directories.config):
+        remote_service.stop(directories)
+    else:
+        service.stop()
     entrance.take_back()
     release_unit()
 

@@ -15,13 +15,16 @@ from collections.abc import Callable, Iterator
 
 from host.joining.cluster_side import ClusterSide
 from host.joining.connection import PORT_DEFAULT, JoinConnection, server_side
-from host.joining.invitation import Invitation
-from host.joining.messages import PROTOCOL, Knock, Refused
+from host.joining.invitation import Invitation, Kind
+from host.joining.messages import PROTOCOL, Knock, Machine, Refused
+from host.joining.remote_side import RemoteSide
+from host.joining.remote_visit import RemoteVisit
 from host.joining.token import SECRET_BYTES, JoinToken
 from host.joining.visit import Visit
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
+from manage.backend import LiveBackend
 from manage.ground.failure import Failure
 
 PORTS = 16
@@ -80,7 +83,7 @@ class JoinListener:
             _log(f"{name!r} ({visitor.address}) was refused: {refusal}")
             visitor.answer(Refused(refusal))
             return
-        visit = Visit(ClusterSide(self._directories), visitor, knock.machine, self._admit)
+        visit = self._visit(visitor, knock.machine)
         try:
             if knock.protocol != PROTOCOL:
                 visitor.answer(Refused("it can't join with its version: install that of the cluster's nodes"))
@@ -93,9 +96,16 @@ class JoinListener:
             self._end(visit)
             _log(f"{name} ({visitor.address}) {'has joined' if visit.is_member else 'has not joined'}")
 
-    def _end(self, visit: Visit) -> None:
+    def _visit(self, visitor: JoinConnection, machine: Machine) -> Visit | RemoteVisit:
+        kind, name = self._invitation.kind, self._invitation.remote_name
+        if kind == "member":
+            return Visit(ClusterSide(self._directories), visitor, machine, self._admit)
+        cluster = RemoteSide(self._directories, LiveBackend(), name, visitor.address, guest=kind == "guest")
+        return RemoteVisit(cluster, visitor, machine)
+
+    def _end(self, visit: Visit | RemoteVisit) -> None:
         try:
-            if not visit.is_member:
+            if isinstance(visit, Visit) and not visit.is_member:
                 visit.take_back()
         except Failure as error:
             _log(error.text)
@@ -108,7 +118,9 @@ class JoinListener:
             self._invitation.admit()
 
 
-def hold_open(directories: NodeDirectories, seconds: float, name: str, tell: Callable[[int, str], None]) -> None:
+def hold_open(
+    directories: NodeDirectories, seconds: float, name: str, tell: Callable[[int, str], None], kind: Kind = "member"
+) -> None:
     """Wait so long for a node, or for the one that is named. `tell` hears port and token. Raises Failure."""
     syslog.openlog("pacekeeper-join", syslog.LOG_PID, syslog.LOG_DAEMON)
     context, fingerprint = server_side(os.uname().nodename)
@@ -116,7 +128,7 @@ def hold_open(directories: NodeDirectories, seconds: float, name: str, tell: Cal
     with _listen() as listener:
         port = listener.getsockname()[1]
         with _noted(directories, port):
-            invitation = Invitation(secret, time.monotonic() + seconds, name)
+            invitation = Invitation(secret, time.monotonic() + seconds, name, kind)
             signal.signal(signal.SIGTERM, lambda *_: invitation.withdraw())
             tell(port, JoinToken(fingerprint, secret).text)
             _log(f"the invitation has ended: {JoinListener(directories, invitation, context).run(listener)}")

@@ -26,7 +26,8 @@ _OTHERS = {"corosync": "corosync", "pacemakerd": "pacemaker", "heartbeat": "hear
 
 def this_machine() -> Machine:
     """What is told to the other side."""
-    return Machine(os.uname().nodename, VERSION, time.time_ns() // 1_000_000, tuple(interfaces()), knows_ipv6=True)
+    now_ms = time.time_ns() // 1_000_000
+    return Machine(os.uname().nodename, VERSION, now_ms, tuple(interfaces()), knows_ipv6=True, knows_remote=True)
 
 
 def interfaces() -> Iterator[Interface]:
@@ -80,6 +81,17 @@ def other_software(root: Path = Path("/")) -> Iterator[Finding]:
     for service in ("corosync", "pacemaker"):
         if service not in running and _is_enabled(service, root):
             yield Finding(f"{service} will start with this machine", _stop(service))
+
+
+def in_the_way_of_remote(port: int, root: Path = Path("/")) -> Iterator[Finding]:
+    """What would keep the daemon of a remote node, which does not run, from listening there."""
+    if _is_enabled("pacemaker_remote", root):
+        yield Finding("pacemaker_remote will start with this machine", _stop("pacemaker_remote"))
+    try:
+        socket.create_server(("", port)).close()
+    except OSError as error:
+        way_out = f"'ss -ltnp' names who has it; if that is Pacemaker's executor: {_stop('pacemaker_remote')}"
+        yield Finding(f"TCP port {port} can't be opened on this machine ({os.strerror(error.errno or 0)})", way_out)
 
 
 def _stop(service: str) -> str:

@@ -43,6 +43,8 @@ class Machine(Struct, frozen=True):
     interfaces: tuple[Interface, ...]
     knows_ipv6: bool = False
     """Whether its version does."""
+    knows_remote: bool = False
+    """Whether its version can be a remote node."""
 
 
 class LinkOffer(Struct, frozen=True):
@@ -66,6 +68,17 @@ class Member(Struct, frozen=True):
     name: str
     addresses: tuple[str, ...]
     """Where it was heard; none where that is not known."""
+
+
+class RemoteOffer(Struct, frozen=True):
+    """The invitation is for a machine that only runs services."""
+
+    node: str
+    """What the cluster calls it, whatever it calls itself."""
+    port: int
+    """Where members will connect to it."""
+    is_connected: bool
+    """False: a guest whose resource is configured later."""
 
 
 class Finding(Struct, frozen=True):
@@ -131,6 +144,8 @@ class Welcome(Struct, frozen=True, tag=True):
     """What the inviting node finds wrong with the new one."""
     replaceable: bool = False
     """A node of this name is known, and is not there. It can be replaced."""
+    remote: RemoteOffer | None = None
+    """Then no paths are tried, and the files are its certificates."""
 
 
 class Heard(Struct, frozen=True):

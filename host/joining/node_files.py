@@ -15,6 +15,7 @@ from typing import Literal
 
 import msgspec
 
+from crmd.remote_access.machines import DIRECTORY
 from heartbeat.daemon.state_file import StateUnreadable, read_state, write_state
 from heartbeat.events import DurableState
 from host.joining.messages import FILES_BYTES_MAX, File
@@ -31,7 +32,7 @@ _NOTES = "joining.json"
 PUT_AWAY = "before-"
 """How the directories begin, each beside what it holds, that keep what another cluster left on this machine."""
 Place = Literal["config", "state"]
-_SHARED: tuple[tuple[Place, str], ...] = (("config", "remote"), ("state", "secrets"))
+_SHARED: tuple[tuple[Place, str], ...] = (("config", "remote"), ("config", DIRECTORY), ("state", "secrets"))
 """Directories that are alike on all nodes."""
 _OWN: tuple[tuple[Place, str], ...] = (
     ("config", HA_CF), ("config", AUTHKEYS), ("config", "haresources"),
@@ -55,7 +56,7 @@ def belongs_to_one_cluster(place: Place, name: str) -> bool:
 
 
 def shared_files(directories: NodeDirectories) -> Iterator[File]:
-    """What a new node needs besides ha.cf: the key, users of other machines, values that are not in the configuration.
+    """What a new node needs besides ha.cf: keys, users of other machines, values that are not in the configuration.
 
     Raises Failure.
     """

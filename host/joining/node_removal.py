@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from host.joining import service
+import shutil
+
+from crmd.remote_access.machines import DIRECTORY
+from host.joining import remote_service, service
 from host.joining.node_files import HA_CF
 from host.placing.machine import release
 from ipc.directories import NodeDirectories
@@ -17,4 +20,12 @@ def put_away(directories: NodeDirectories) -> None:
     if ha_cf.exists():
         ha_cf.rename(ha_cf.with_name(HA_CF + REMOVED))
     service.enable(wanted=False)
+    release()
+
+
+def put_away_remote(directories: NodeDirectories) -> None:
+    """Stop a remote node, and take from it what lets members in. Raises Failure, OSError."""
+    remote_service.stop(directories)
+    remote_service.enable(wanted=False)
+    shutil.rmtree(directories.config / DIRECTORY)
     release()

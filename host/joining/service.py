@@ -30,17 +30,17 @@ def start() -> None:
     """Start this node. Raises Failure, with what it said."""
     claim_unit()
     run_program(_heartbeat("check"))  # systemd would only say that it failed
-    run_program(["systemctl", "start", UNIT] if _has_unit() else _heartbeat("start"))
+    run_program(["systemctl", "start", UNIT] if has_unit() else _heartbeat("start"))
 
 
 def stop() -> None:
     """Stop this node. Raises Failure."""
-    run_program(["systemctl", "stop", UNIT] if _has_unit() else _heartbeat("stop"), seconds=STOP_S_MAX)
+    run_program(["systemctl", "stop", UNIT] if has_unit() else _heartbeat("stop"), seconds=STOP_S_MAX)
 
 
 def enable(wanted: bool = True) -> bool:
     """Let the node start with the machine, or not; False where nothing here can do that. Raises Failure."""
-    if _has_unit():
+    if has_unit():
         others = stand_ins.NAMES if stand_ins.are_placed() and not wanted else ()
         run_program(["systemctl", "enable" if wanted else "disable", UNIT, *others])
     elif _SCRIPT.exists() and shutil.which("update-rc.d"):
@@ -54,9 +54,9 @@ def _heartbeat(action: str) -> list[str]:
     return [*own_command("heartbeat.command"), action]
 
 
-def _has_unit() -> bool:
+def has_unit(unit: str = UNIT) -> bool:
     """Whether systemd runs this machine, and knows how to start the node."""
-    return SYSTEMD.is_dir() and _done(["systemctl", "cat", UNIT]).returncode == 0
+    return SYSTEMD.is_dir() and _done(["systemctl", "cat", unit]).returncode == 0
 
 
 def run_program(command: list[str], given: str = "", seconds: float = TIMEOUT_S) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import heartbeat
+import remoted
 from host.placing.names import MARK
 from host.placing.stand_ins import NAMES, UNITS
 from ipc.modes import make_directory
@@ -34,6 +35,7 @@ _ROTATION = """\
     endscript
 }}
 """
+REMOTE = "pacekeeper-remoted.service"
 CONSOLE = "pacekeeper-console.service"
 CONSOLE_OPTIONS = Path("/etc/default/pacekeeper-console")
 _CONSOLE = """\
@@ -92,6 +94,7 @@ printf '[Unit]\\nDescription=What resource agents need\\n' >"$3/resource-agents-
 _RESTARTS = """\
 # Restarting the cluster moves all services of this node away: that is for people to decide.
 $nrconf{override_rc}{qr(^heartbeat)} = 0;
+$nrconf{override_rc}{qr(^pacekeeper-remoted)} = 0;
 # So does a restart of these. Services that were taken over from Pacemaker still run in its unit.
 $nrconf{override_rc}{qr(^(pacemaker|corosync|sbd)\\.service)} = 0;
 """
@@ -107,13 +110,14 @@ def settings(programs: Path) -> dict[Path, str]:
 
 
 def units(directory: Path, programs: Path) -> dict[Path, str]:
-    """Those of an arbiter, of the web console and for what agents need, and what keeps Pacemaker from starting.
+    """Those of an arbiter, a remote node, the web console and for what agents need; what keeps Pacemaker from starting.
 
     `node_unit` has a node's own.
     """
     return {
         directory / "pacemaker.service.d/pacekeeper.conf": _PACEMAKER,
         directory / "heartbeat-arbiter.service": unit("heartbeat-arbiter.service", programs),
+        directory / REMOTE: _of_remote_node(programs),
         directory / CONSOLE: _CONSOLE.format(programs=programs, options=CONSOLE_OPTIONS),
         directory.with_name("system-generators") / "pacekeeper": _DEPENDENCIES,
     }
@@ -123,6 +127,11 @@ def unit(name: str, programs: Path) -> str:
     """A unit that runs our `heartbeat`."""
     text = (Path(heartbeat.__file__).parent / name).read_text(encoding="utf-8")
     return text.replace(_ANY, f"{programs}/heartbeat")
+
+
+def _of_remote_node(programs: Path) -> str:
+    text = (Path(remoted.__file__).parent / REMOTE).read_text(encoding="utf-8")
+    return text.replace("/usr/bin/env ", f"{programs}/")
 
 
 def write(path: Path, text: str) -> bool:

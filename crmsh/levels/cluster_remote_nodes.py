@@ -1,0 +1,130 @@
+"""What `crm cluster` does about remote nodes: their daemon, the end of a join, leaving, and removing one."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+from functools import partial
+
+from cib.configuration import remote_nodes
+from cib.tree.xml import descendants
+from cib.typed.status_view import remote_state
+from crmd.client import ClientError
+from crmd.remote_access.machines import is_remote_machine
+from crmsh.levels.confirmations import has_person
+from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.waiting import wait_until_idle
+from host.joining import remote_service
+from host.joining.messages import RemoteOffer
+from host.joining.node_removal import put_away_remote
+from host.joining.remote_side import remote_names
+from ipc.directories import NodeDirectories
+from manage.actions.editing import edit
+from manage.actions.nodes import forget_node_status, remove_node
+from manage.actions.parameters import find_resource, set_parameter
+from manage.backend import BackendError
+from manage.configuration.removing import remove_object
+from manage.configuration.working_copy import WorkingCopy
+from manage.status.activity import active_nodes
+
+CONNECTED_S = 20.0
+_OF_GUESTS = ("remote-node", "remote-addr", "remote-port", "remote-connect-timeout", "remote-allow-migrate")
+
+
+def is_this_machine() -> bool:
+    """Whether this machine is a remote node."""
+    return is_remote_machine(NodeDirectories.from_environment().config)
+
+
+def among(session: ShellSession, names: list[str]) -> list[str]:
+    """Those that are remote nodes; none where the cluster can't be asked."""
+    try:
+        remotes = remote_names(session.backend.parsed())
+    except BackendError:
+        return []
+    return [name for name in names if name in remotes]
+
+
+def serve(session: ShellSession, action: str) -> None:
+    """On the machine: start, stop, restart, enable or disable."""
+    directories = NodeDirectories.from_environment()
+    if action in ("stop", "restart"):
+        remote_service.stop(directories)
+        session.out("this remote node is stopped")
+    if action in ("start", "restart"):
+        remote_service.start(directories)
+        session.out("this remote node runs, and waits for its cluster to connect")
+    if action in ("enable", "disable") and not remote_service.enable(action == "enable"):
+        raise CommandError(
+            "nothing here starts the node with the machine: systemd does not run it, or has no unit for it"
+        )
+
+
+def tell_joined(session: ShellSession, offer: RemoteOffer, cluster: str) -> None:
+    """On the machine: wait a little for the cluster to connect, and say how it stands."""
+    if not offer.is_connected:
+        setting = f"meta remote-node={offer.node} remote-addr=ADDRESS"
+        session.info(
+            f"this machine is the guest {offer.node} of {cluster} once the resource it runs in has '{setting}'"
+        )
+        return
+    until = time.monotonic() + CONNECTED_S
+    while time.monotonic() < until:
+        with suppress(BackendError, ClientError):
+            state = remote_state(session.backend.parsed(), offer.node)
+            if state is not None and state.in_ccm:
+                session.info(f"this machine is the remote node {offer.node} of {cluster}")
+                return
+        time.sleep(0.2)
+    session.warning(
+        f"{cluster} knows this machine as {offer.node}, and has not connected yet: 'crm status' there says why"
+    )
+
+
+def leave(session: ShellSession) -> None:
+    """On the machine, which can't change the configuration."""
+    has_person(session)
+    if not session.confirm("Move away what runs on this remote node, and take its certificate away for good?"):
+        raise CommandError("nothing was done: say yes, or use -y")
+    put_away_remote(NodeDirectories.from_environment())
+    session.info("this machine belongs to no cluster any more; if that still lists it: 'crm cluster remove NODE' there")
+
+
+def forget(session: ShellSession, name: str, force: bool) -> None:
+    """Take a node on which nothing runs out of configuration and status. Its certificate is worthless then."""
+    known = remote_nodes(session.backend.parsed()).get(name)
+    if known is not None and not known.launcher and session.backend.live and not session.dry_run:
+        # While it is configured: the cluster takes leave of the machine, and has no reason to fence it.
+        edit(session.backend, partial(_stop_connection, name=name), force)
+        wait_until_idle(session)
+        if not force and (holders := active_nodes(session.read_cib(), name)):
+            text = f"the connection to {name} does not stop on {holders[0]}: 'crm status' says why"
+            raise CommandError(f"{text}; -F removes it all the same")
+    if known is not None:
+        edit(session.backend, partial(_disconnect, name=name, launcher=known.launcher), force)
+        if session.backend.live and not session.dry_run:
+            wait_until_idle(session)
+    edit(session.backend, partial(_remove_entry, name=name), force)
+    forget_node_status(session.backend, name, name)
+    if not session.dry_run:
+        session.info(f"{name} is no node any more, and its certificate is worthless; there: 'crm cluster leave'")
+
+
+def _stop_connection(copy: WorkingCopy, name: str) -> None:
+    set_parameter(copy, find_resource(copy, name), "meta_attributes", "target-role", "Stopped")
+
+
+def _disconnect(copy: WorkingCopy, name: str, launcher: str) -> None:
+    """The resource that a guest runs in stays, and runs on."""
+    if not launcher:
+        remove_object(copy, find_resource(copy, name), force=True)
+        return
+    for pair in list(descendants(find_resource(copy, launcher))):
+        parent = pair.getparent()
+        if pair.get("name") in _OF_GUESTS and parent is not None and parent.tag == "meta_attributes":
+            copy.document.remove(pair)
+
+
+def _remove_entry(copy: WorkingCopy, name: str) -> None:
+    if copy.find_node(name) is not None:
+        remove_node(copy, name)

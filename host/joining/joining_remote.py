@@ -1,0 +1,32 @@
+"""The new machine's side where it is to be a remote node."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from host.joining import remote_service
+from host.joining.connection import Host
+from host.joining.messages import Admitted, Joined, LetIn, RemoteOffer, Running
+from host.joining.node_files import JoinFiles
+from ipc.directories import NodeDirectories
+
+
+def join_as_remote(host: Host, offer: RemoteOffer, entrance: JoinFiles, tell: Callable[[str], None]) -> None:
+    """Take the certificate and answer with it. Where that fails, this machine is as before. Raises as `examine`."""
+    directories = NodeDirectories.from_environment()
+    ran_before = bool(remote_service.process(directories))
+    if ran_before:
+        tell("stopping this remote node, whose services move away")
+        remote_service.stop(directories)
+    try:
+        admitted = host.ask(LetIn(()), Admitted)
+        entrance.put([*admitted.files, *remote_service.settings_for(offer.port)])
+        tell(f"starting this remote node, and trying the way from the cluster to its TCP port {offer.port}")
+        remote_service.start(directories)
+        host.ask(Running(), Joined)
+    except BaseException:
+        remote_service.stop(directories)
+        entrance.take_back()
+        if ran_before:
+            remote_service.start(directories)
+        raise

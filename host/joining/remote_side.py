@@ -1,0 +1,164 @@
+"""The cluster that a machine is to join as a remote node, as the inviting member sees and changes it."""
+
+from __future__ import annotations
+
+import socket
+import ssl
+import time
+from collections.abc import Iterator
+from functools import partial
+
+from cib.configuration import REMOTE_PORT, ConfiguredRemote, MachineAddress, nodes, remote_nodes, voters
+from cib.document import Document
+from cib.tree.xml import descendants
+from crmd.peer_messages import REMOTE_NODES
+from crmd.remote_access.files import UnusableFile
+from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE, DIRECTORY, MACHINE, fingerprint, member_context
+from host.joining.join_checks import same_but_for_case
+from host.joining.machine import this_machine
+from host.joining.messages import File, Finding, Machine, Member, RemoteOffer, Welcome
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
+from manage.actions.editing import edit
+from manage.actions.nodes import set_attribute
+from manage.actions.remote_machines import issue_for
+from manage.backend import Backend
+from manage.configuration.load_objects import load_objects
+from manage.configuration.sections import section_for
+from manage.configuration.working_copy import WorkingCopy
+from manage.ground.failure import Failure
+from manage.language.parse import parse_line
+
+ANSWERS_S = 20.0
+"""A daemon that was started answers long before."""
+_TRY_S = 3.0
+
+
+def remote_names(document: Document) -> set[str]:
+    """The remote and guest nodes: those with a connection, and those that have only a certificate so far."""
+    return {*remote_nodes(document), *(node.uname for node in nodes(document) if node.kind == "remote")}
+
+
+def refuse_name(document: Document, name: str, *, guest: bool) -> None:
+    """Raise Failure where no remote node can be called so."""
+    if name in voters(document):
+        text = f"{name} is a member of the cluster: 'crm cluster remove {name}' takes it out first"
+        raise Failure(exit_codes.EXISTS, text)
+    remotes = remote_nodes(document)
+    if other := same_but_for_case([*(node.uname for node in nodes(document)), *remotes], name):
+        raise Failure(exit_codes.EXISTS, f"{name} differs from the node {other} in upper and lower case alone")
+    if name in remotes:
+        if guest and not remotes[name].launcher:
+            raise Failure(exit_codes.EXISTS, f"{name} is a remote node and no guest: leave out --guest")
+        return
+    configuration = document.root.find("configuration")
+    for element in descendants(configuration) if configuration is not None else ():
+        if element.get("id") == name and (element.tag != "node" or element.get("uname") != name):
+            text = f"'{name}' is the id of a {element.tag}, and a remote node's connection needs it: take another name"
+            raise Failure(exit_codes.EXISTS, text)
+
+
+def refuse_earlier_versions(backend: Backend) -> None:
+    """Raise Failure unless all members can hold a connection to a machine."""
+    state = backend.client().state()
+    if not state.dc:
+        raise Failure(exit_codes.TRY_AGAIN, "the cluster has no DC at the moment: try again in some seconds")
+    if REMOTE_NODES not in state.all_know:
+        text = "not all members have joined, or are of a version that runs remote nodes"
+        raise Failure(exit_codes.UNAVAILABLE, f"{text}: 'crm cluster check' names their versions")
+
+
+def enter(copy: WorkingCopy, name: str, certificate: str, connection_to: str) -> None:
+    """Let this certificate be the node's. `connection_to`: the address for a new connection; empty: it needs none."""
+    node = copy.find_node(name)
+    if node is None:
+        values = {"id": name, "uname": name, "type": "remote"}
+        node = copy.document.add(section_for(copy.document, "node"), "node", values)
+    set_attribute(copy, node, CERTIFICATE_ATTRIBUTE, certificate)
+    if connection_to:
+        line = f'primitive {name} ocf:pacemaker:remote params server="{connection_to}" op monitor interval=30s'
+        load_objects(copy, [parse_line(line)], "update")
+
+
+class RemoteSide:
+    """For one machine, which is to be the node of this name and has come from this address. Methods raise Failure."""
+
+    def __init__(self, directories: NodeDirectories, backend: Backend, name: str, address: str, *, guest: bool) -> None:
+        """`guest`: it gets no connection, as the resource that it will run in makes one."""
+        self._config = directories.config
+        self._backend = backend
+        self.name = name
+        self._address = address
+        self._guest = guest
+        self._certificate = ""
+
+    def welcome(self, new: Machine) -> Welcome:
+        """What the machine is told first."""
+        if not new.knows_remote:
+            text = f"the version on {new.name} can't be a remote node: install that of the cluster's nodes"
+            raise Failure(exit_codes.CONFIG, text)
+        document, known = self._checked()
+        names = [e.get("value", "") for e in descendants(document.root) if e.get("name") == "cluster-name"]
+        offer = RemoteOffer(self.name, self._place(known).port, is_connected=known is not None or not self._guest)
+        members = tuple(Member(name, ()) for name in self._backend.client().state().members)
+        findings = tuple(_about(new, document))
+        return Welcome(this_machine(), names[0] if names else "", members, (), b"", findings, remote=offer)
+
+    def files(self) -> tuple[File, ...]:
+        """All that the machine gets. It is worth nothing before `enter`."""
+        files, self._certificate = issue_for(self._config, self.name)
+        return tuple(
+            File("config", f"{DIRECTORY}/{name}", content, 0o600 if name == MACHINE else 0o644)
+            for name, content in files.items()
+        )
+
+    def enter(self) -> None:
+        """Put the machine into the configuration, once it has answered: one that does not would be fenced."""
+        _, known = self._checked()
+        self._reach(known)
+        connection_to = "" if known is not None or self._guest else self._address
+        edit(self._backend, partial(enter, name=self.name, certificate=self._certificate, connection_to=connection_to))
+
+    def _checked(self) -> tuple[Document, ConfiguredRemote | None]:
+        """An invitation holds for long: the cluster may be another one than at its making."""
+        refuse_earlier_versions(self._backend)
+        document = self._backend.parsed()
+        refuse_name(document, self.name, guest=self._guest)
+        return document, remote_nodes(document).get(self.name)
+
+    def _place(self, known: ConfiguredRemote | None) -> MachineAddress:
+        return known.address if known is not None else MachineAddress(self._address, REMOTE_PORT)
+
+    def _reach(self, known: ConfiguredRemote | None) -> None:
+        place, until = self._place(known), time.monotonic() + ANSWERS_S
+        while trouble := self._trouble(place):
+            if time.monotonic() > until:
+                text = f"{this_machine().name} can't connect to {self.name} at {place.host} ({trouble}):"
+                ways = [f"open TCP port {place.port} for all members in the firewall of {self.name}"]
+                if known is not None and place.host != self._address:
+                    setting = (
+                        f"meta {known.launcher} set remote-addr" if known.launcher else f"param {self.name} set server"
+                    )
+                    ways.append(f"or, if its address is another one now: crm resource {setting} {self._address}")
+                raise Failure(exit_codes.UNAVAILABLE, text, ("; ".join(ways),))
+            time.sleep(0.2)
+
+    def _trouble(self, place: MachineAddress) -> str:
+        """Why the machine with the new certificate is not found there; empty where it is."""
+        try:
+            context = member_context(self._config)
+            with socket.create_connection((place.host, place.port), _TRY_S) as bare, context.wrap_socket(bare) as tls:
+                shown = fingerprint(tls.getpeercert(binary_form=True) or b"")
+        except UnusableFile as error:
+            raise Failure(exit_codes.CONFIG, str(error)) from None
+        except ssl.SSLError:
+            return "something else answers there"
+        except (OSError, UnicodeError, OverflowError) as error:
+            return getattr(error, "strerror", "") or str(error)
+        return "" if shown == self._certificate else "another machine answers there"
+
+
+def _about(new: Machine, document: Document) -> Iterator[Finding]:
+    if new.name in voters(document):
+        text = f"this machine is called {new.name}, like a member of the cluster: agents would take it for that one"
+        yield Finding(text, "hostnamectl set-hostname NAME")

@@ -1,0 +1,101 @@
+"""All members have one authority for remote machines: it is made at first need, and taken from whoever has it."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from cib.configuration import nodes
+from cib.document import Document
+from crmd.remote_access.files import CA, CA_KEY
+from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE, DIRECTORY, MEMBER
+from host.joining.messages import Finding
+from ipc import exit_codes
+from ipc.modes import make_directory
+from manage.actions.other_nodes import put_file, run_on, why
+from manage.actions.remote_machines import provide_authority
+from manage.ground.failure import Failure
+from manage.ground.whole_files import write_whole
+
+_FILES = {CA_KEY: 0o600, CA: 0o644, MEMBER: 0o600}
+"""In the order in which they are written: who has the last one has all."""
+_TIMEOUT_S = 30.0
+_ABSENT = 66
+_SHOW = f'[ -e "$1/{MEMBER}" ] || exit {_ABSENT}; exec cat "$1/$2"'
+
+
+def is_in_use(document: Document) -> bool:
+    """Whether a machine has a certificate that counts."""
+    return any(node.kind == "remote" and CERTIFICATE_ATTRIBUTE in node.attributes for node in nodes(document))
+
+
+def share(config: Path, members: Sequence[str], *, in_use: bool) -> list[Finding]:
+    """Let this node and all members have the same. Returns what stood in the way. Raises Failure."""
+    directory, others = config / DIRECTORY, _others(members)
+    if not (directory / MEMBER).exists() and not fetch(config, members):
+        if in_use:
+            text = f"no member that could be asked has {directory}, by which the remote nodes know their cluster"
+            return [Finding(text, "start a node that has it, or take it from a backup; with a new one all join again")]
+        provide_authority(config)
+    if in_use:  # nobody can tell here which of two is the one that the machines know
+        others = [ran.node for ran in run_on(others, _show(directory, CA), _TIMEOUT_S) if ran.code == _ABSENT]
+    for name, mode in _FILES.items():
+        given = put_file(others, str(directory / name), _read(directory / name), mode, _TIMEOUT_S)
+        others = [ran.node for ran in given if not ran.code]
+    return list(compare(config, members))
+
+
+def fetch(config: Path, members: Sequence[str]) -> bool:
+    """Take it from the first member that has it; returns whether one has. Raises Failure."""
+    directory = config / DIRECTORY
+    for member in _others(members):
+        files = {}
+        for name in _FILES:
+            (ran,) = run_on([member], _show(directory, name), _TIMEOUT_S)
+            if ran.code:
+                break
+            files[name] = ran.out.encode()
+        else:
+            make_directory(directory, 0o755)
+            for name, content in files.items():
+                write_whole(directory / name, content, _FILES[name])
+            return True
+    return False
+
+
+def compare(config: Path, members: Sequence[str]) -> Iterator[Finding]:
+    """The members that could not connect to a machine which knows this node. Raises Failure."""
+    directory, here = config / DIRECTORY, os.uname().nodename
+    if not (directory / MEMBER).exists():
+        yield Finding(f"{here} has no certificate for remote nodes", _by_hand(directory, here))
+        return
+    own = _read(directory / CA).decode(errors="replace")
+    for ran in run_on(_others(members), _show(directory, CA), _TIMEOUT_S):
+        if ran.code == _ABSENT:
+            yield Finding(f"{ran.node} has no certificate for remote nodes", _by_hand(directory, ran.node))
+        elif ran.code:
+            text = f"whether {ran.node} has the certificate for remote nodes can't be seen ({why(ran)})"
+            yield Finding(text, _by_hand(directory, ran.node))
+        elif ran.out != own:
+            text = f"{ran.node} and {here} have different certificates for remote nodes"
+            yield Finding(text, f"remove {directory} on the one that can't connect to them; it takes the other's")
+
+
+def _by_hand(directory: Path, node: str) -> str:
+    return f"on a node that has it: scp -rp {directory} root@{node}:{directory.parent}/"
+
+
+def _others(members: Sequence[str]) -> list[str]:
+    return [member for member in members if member != os.uname().nodename]
+
+
+def _show(directory: Path, name: str) -> list[str]:
+    return ["sh", "-c", _SHOW, "sh", str(directory), name]
+
+
+def _read(path: Path) -> bytes:
+    try:
+        return path.read_bytes()
+    except OSError as error:
+        raise Failure(exit_codes.IO_ERROR, f"cannot read {path}: {error.strerror}") from None
