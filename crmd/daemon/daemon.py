@@ -73,6 +73,7 @@ from crmd.incidents.files import IncidentFiles
 from crmd.incidents.tracker import IncidentTracker
 from crmd.log import NoteLog
 from crmd.messages import ClientRequest, Failed
+from crmd.remote_access.authority_fetch import AuthorityFetch
 from crmd.remote_access.port import RemotePort
 from crmd.serving.api import ClientApi
 from crmd.serving.open_files import connections_that_fit, is_shortage
@@ -176,6 +177,7 @@ class ControllerDaemon:
             log.note,
         )
         self._remote = RemotePort(welcome.node, log.note)
+        self._authority = AuthorityFetch(directories.config, log.note)
         # Nodes whose directories are elsewhere are for trying things out, and have this machine's /etc.
         is_usual = directories == NodeDirectories.from_environment({})
         self._for_others = CorosyncConf(Path("/"), log.note) if is_usual else None
@@ -205,6 +207,7 @@ class ControllerDaemon:
             self._task(self._tools.keep()),
             self._task(self._alerts.run()),
             self._task(self._daily_check.run()),
+            self._task(self._authority.run()),
             self._task(self._incidents.run()),
             self._task(self._say_that_it_turns()),
             *([self._task(self._for_others.run())] if self._for_others is not None else ()),
@@ -330,6 +333,7 @@ class ControllerDaemon:
     def _follow(self) -> None:
         """The CIB has changed."""
         self._remote.follow(self._core.document.root.get)
+        self._authority.follow(self._core.document)
         if self._for_others is not None:
             self._for_others.follow(self._core.document)
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 
 from crmd.client import ClientError
+from crmd.remote_access.authority_fetch import is_in_use
 from crmd.remote_access.machines import is_remote_machine
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.addresses import is_link_local, on_device
@@ -50,7 +51,7 @@ def check(session: ShellSession, arguments: list[str]) -> None:
         Aspect("the nodes' names lead to them from here", tuple(_names(here, others))),
         Aspect("no other cluster software is on this machine", tuple(other_software())),
     ]
-    if shared_authority.is_in_use(session.backend.parsed()):
+    if is_in_use(session.backend.parsed()):
         lacking = tuple(shared_authority.compare(config, [member.node for member in told.members]))
         subjects.append(Aspect("all members have the certificate for remote nodes", lacking))
     lines = [line for subject in subjects for line in _lines(subject)]

@@ -8,6 +8,7 @@ import signal
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
+from crmd.remote_access.authority_fetch import is_in_use
 from crmd.remote_access.machines import DIRECTORY, MEMBER, is_remote_machine
 from crmsh.levels.cluster_remote_nodes import tell_joined
 from crmsh.levels.confirmations import has_person, refuse_file, with_answers
@@ -76,7 +77,7 @@ def _prepare_for_remote(session: ShellSession, name: str, kind: Kind) -> None:
     document, members = session.backend.parsed(), session.backend.client().state().members
     refuse_name(document, name, guest=kind == "guest")
     config = NodeDirectories.from_environment().config
-    found = shared_authority.share(config, members, in_use=shared_authority.is_in_use(document))
+    found = shared_authority.share(config, members, in_use=is_in_use(document))
     refuse_findings(session, found, f"{name} is not invited, as not every member could connect to it")
     if found:  # it is forced, and the authority may be lost
         shared_authority.share(config, members, in_use=(config / DIRECTORY / MEMBER).exists())

@@ -51,15 +51,15 @@ class ClusterSide:
                 f"a node called {new.name} is in the cluster: give this machine another name (hostnamectl set-hostname)"
             )
             raise Failure(exit_codes.EXISTS, text)
+        links = tuple(self.links())
+        if not new.knows_ipv6 and any(is_ipv6(link.address) for link in links):
+            text = f"the cluster has a link of IPv6, and the version on {new.name} knows only IPv4"
+            raise Failure(exit_codes.CONFIG, f"{text}: install that of the cluster's nodes")
         if new.name in remote_names(self._backend.parsed()):
             text = (
                 f"{new.name} is a remote node of the cluster: 'crm cluster remove {new.name}' on a member comes first"
             )
             raise Failure(exit_codes.EXISTS, text)
-        links = tuple(self.links())
-        if not new.knows_ipv6 and any(is_ipv6(link.address) for link in links):
-            text = f"the cluster has a link of IPv6, and the version on {new.name} knows only IPv4"
-            raise Failure(exit_codes.CONFIG, f"{text}: install that of the cluster's nodes")
         names = [e.get("value", "") for e in descendants(copy.cib) if e.get("name") == "cluster-name"]
         here, known = this_machine(), copy.node_names()
         return Welcome(

@@ -10,7 +10,7 @@ from functools import partial
 
 from cib.configuration import REMOTE_PORT, ConfiguredRemote, MachineAddress, nodes, remote_nodes, voters
 from cib.document import Document
-from cib.tree.xml import descendants
+from cib.tree.xml import descendants, tag_of
 from crmd.peer_messages import REMOTE_NODES
 from crmd.remote_access.files import UnusableFile
 from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE, DIRECTORY, MACHINE, fingerprint, member_context
@@ -54,7 +54,9 @@ def refuse_name(document: Document, name: str, *, guest: bool) -> None:
     configuration = document.root.find("configuration")
     for element in descendants(configuration) if configuration is not None else ():
         if element.get("id") == name and (element.tag != "node" or element.get("uname") != name):
-            text = f"'{name}' is the id of a {element.tag}, and a remote node's connection needs it: take another name"
+            text = (
+                f"'{name}' is the id of a {tag_of(element)}, and a remote node's connection needs it: take another name"
+            )
             raise Failure(exit_codes.EXISTS, text)
 
 

@@ -6,10 +6,8 @@ import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from cib.configuration import nodes
-from cib.document import Document
 from crmd.remote_access.files import CA, CA_KEY
-from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE, DIRECTORY, MEMBER
+from crmd.remote_access.machines import DIRECTORY, MEMBER
 from host.joining.messages import Finding
 from ipc import exit_codes
 from ipc.modes import make_directory
@@ -23,11 +21,6 @@ _FILES = {CA_KEY: 0o600, CA: 0o644, MEMBER: 0o600}
 _TIMEOUT_S = 30.0
 _ABSENT = 66
 _SHOW = f'[ -e "$1/{MEMBER}" ] || exit {_ABSENT}; exec cat "$1/$2"'
-
-
-def is_in_use(document: Document) -> bool:
-    """Whether a machine has a certificate that counts."""
-    return any(node.kind == "remote" and CERTIFICATE_ATTRIBUTE in node.attributes for node in nodes(document))
 
 
 def share(config: Path, members: Sequence[str], *, in_use: bool) -> list[Finding]:

@@ -16,13 +16,14 @@ from typing import BinaryIO
 from msgspec import Struct
 from msgspec.structs import replace
 
+from cib.configuration import voters
+from cib.document import Document
 from crmd.client import Client, ClientError, names_server
 from crmd.client_errors import NotConnected
 from heartbeat.messages import why_no_commands
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from manage.backend import Backend, BackendError, FileBackend
-from manage.configuration.working_copy import WorkingCopy
 
 _CONNECT_S_MAX = 10
 _REFUSED = 255
@@ -65,9 +66,9 @@ def over_ssh(node: str, command: Sequence[str], user: str = "", options: Sequenc
 
 
 def known_nodes(backend: Backend) -> list[str]:
-    """The names of the cluster's nodes; where it does not run here, those of the last configuration that was kept.
+    """The names of the cluster's members; where it does not run here, those of the last configuration that was kept.
 
-    Raises BackendError where there is neither.
+    Remote nodes are not among them: they are to have neither keys nor secrets on their disks. Raises BackendError.
     """
     try:
         data = backend.read()
@@ -75,7 +76,7 @@ def known_nodes(backend: Backend) -> list[str]:
         if not backend.live:
             raise
         data = FileBackend(str(NodeDirectories.from_environment().cib / "cib.xml")).read()
-    return WorkingCopy.from_bytes(data).node_names()
+    return list(voters(Document.from_bytes(data, "the CIB")))
 
 
 def run_on(

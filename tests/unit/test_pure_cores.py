@@ -22,7 +22,7 @@ SHELLS = {
         "__main__", "alerts.running", "alerts.dispatcher", "alerts.worker", "async_client", "classic.files",
         "classic.first_import", "classic.haresources", "client", "corosync_conf", "daemon",
         "helper_process", "incidents.files", "incidents.tracker", "log",
-        "remote_access.client",
+        "remote_access.authority_fetch", "remote_access.client", "remote_access.machines",
         "remote_access.files", "remote_access.gate", "remote_access.port", "remote_access.session", "serving.api",
         "serving.disks", "serving.fair_turns", "serving.open_files", "serving.query_process",
         "serving.query_worker", "serving.listener", "serving.subscription",

@@ -131,7 +131,14 @@ def test_the_configuration_begins_in_maintenance_with_what_agents_have_noted():
             ),
             "GFS2",
         ),
-        ('<primitive id="db" class="ocf" provider="pacemaker" type="remote"/>', "Remote"),
+        ('<primitive id="db" class="ocf" provider="pacemaker" type="remote"/>', "remote node db"),
+        (
+            DB.format(
+                "VirtualDomain",
+                '<meta_attributes id="m"><nvpair id="n" name="remote-node" value="g"/></meta_attributes>',
+            ),
+            "guest node g",
+        ),
     ],
 )
 def test_what_lives_on_corosync_is_refused_with_the_reason(resource, told):

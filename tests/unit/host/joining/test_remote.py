@@ -1,0 +1,223 @@
+"""A machine that joins as a remote node: what it is given, what the configuration gets, and when nothing happens."""
+
+from __future__ import annotations
+
+import socket
+import ssl
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from cib.configuration import nodes, remote_nodes, voters
+from crmd.peer_messages import ABILITIES
+from crmd.remote_access.files import UnusableFile
+from crmd.remote_access.machines import machine_context, member_context
+from host.joining import remote_side
+from host.joining.invitation import Invitation
+from host.joining.machine import in_the_way_of_remote
+from host.joining.messages import Admitted, Joined, LetIn, Machine, Running, Welcome
+from host.joining.node_files import JoinFiles, shared_files
+from host.joining.remote_side import RemoteSide
+from host.joining.remote_visit import RemoteVisit
+from host.placing.system_files import REMOTE, units
+from ipc.directories import NodeDirectories
+from manage.actions.remote_machines import issue_for, provide_authority
+from manage.backend import FileBackend
+from manage.certificates import fingerprint
+from manage.ground.failure import Failure
+from tests.unit.crmsh.samples import TWO_NODES
+from tests.unit.crmsh.shell import run
+from tests.unit.host.joining.test_visit import Stranger
+
+NEW = Machine("db7.example.org", "1", 0, (), knows_remote=True)
+
+
+def directories(root: Path) -> NodeDirectories:
+    root.mkdir(exist_ok=True)
+    return NodeDirectories(root / "ha.d", root / "state", root / "run", root / "log")
+
+
+class Site:
+    """A member whose cluster is a file, and a machine whose daemon only shakes hands."""
+
+    def __init__(self, root: Path, listener: socket.socket) -> None:
+        self.member, self.machine = directories(root / "member"), directories(root / "machine")
+        self.member.config.mkdir()
+        provide_authority(self.member.config)
+        self.cib, self._listener = root / "cib.xml", listener
+        self.port = listener.getsockname()[1]
+        self.cib.write_text(TWO_NODES)
+        self.state = SimpleNamespace(dc="alpha", members=("alpha", "beta"), all_know=ABILITIES)
+
+    def backend(self) -> FileBackend:
+        backend = FileBackend(str(self.cib))
+        backend.client = lambda: SimpleNamespace(state=lambda: self.state)
+        return backend
+
+    def side(self, name: str = "db7", *, guest: bool = False) -> RemoteSide:
+        return RemoteSide(self.member, self.backend(), name, "127.0.0.1", guest=guest)
+
+    def join(self, name: str = "db7", *, guest: bool = False) -> Welcome:
+        side = self.side(name, guest=guest)
+        welcome = side.welcome(NEW)
+        JoinFiles(self.machine).put(side.files())
+        with self.answering(machine_context(self.machine.config)):
+            side.enter()
+        return welcome
+
+    @contextmanager
+    def answering(self, context: ssl.SSLContext) -> Iterator[list[bool]]:
+        """Yields a list that gets an entry if the client is accepted."""
+        accepted = []
+
+        def answer() -> None:
+            with suppress(OSError), self._listener.accept()[0] as bare, context.wrap_socket(bare, server_side=True):
+                accepted.append(True)
+
+        thread = threading.Thread(target=answer)
+        thread.start()
+        try:
+            yield accepted
+        finally:
+            thread.join()
+
+    def certificates(self) -> dict[str, str]:
+        remotes = (node for node in nodes(self.backend().parsed()) if node.kind == "remote")
+        return {node.uname: node.attributes["certificate"] for node in remotes}
+
+    def shown(self) -> str:
+        return fingerprint((self.machine.config / "machines/machine.pem").read_bytes())
+
+
+@pytest.fixture
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(10)
+        monkeypatch.setattr(remote_side, "REMOTE_PORT", listener.getsockname()[1])
+        monkeypatch.setattr(remote_side, "ANSWERS_S", 0)
+        yield Site(tmp_path, listener)
+
+
+def test_the_machine_gets_its_certificate_alone_and_the_cluster_a_connection(site: Site) -> None:
+    (site.member.config / "authkeys").write_text("secret")
+    assert site.join().remote.node == "db7"
+    files = {path.name: path.stat().st_mode & 0o777 for path in site.machine.config.rglob("*") if path.is_file()}
+    assert files == {"ca.pem": 0o644, "machine.pem": 0o600}
+    assert site.certificates() == {"db7": site.shown()}
+    assert remote_nodes(site.backend().parsed())["db7"].address.host == "127.0.0.1"
+    assert voters(site.backend().parsed()) == ("alpha", "beta")
+
+
+def test_joining_again_replaces_the_certificate_and_leaves_the_connection(site: Site) -> None:
+    site.join()
+    first = site.shown()
+    assert not run(site.cib, f"resource param db7 set port {site.port}").failed
+    before = remote_nodes(site.backend().parsed())
+    assert site.join().remote.port == site.port
+    assert site.certificates() == {"db7": site.shown()} != {"db7": first}
+    assert remote_nodes(site.backend().parsed()) == before
+
+
+def test_a_guest_gets_no_connection(site: Site) -> None:
+    assert not site.join("early", guest=True).remote.is_connected
+    meta = f"meta remote-node=inside remote-addr=127.0.0.1 remote-port={site.port}"
+    assert not run(site.cib, f"configure primitive vm ocf:pacekeeper:Dummy {meta}").failed
+    assert site.join("inside").remote.is_connected
+    assert site.certificates().keys() == {"early", "inside"}
+    assert list(remote_nodes(site.backend().parsed())) == ["inside"]
+    assert 'type="remote"' not in site.cib.read_text().partition("<resources>")[2]
+
+
+def test_where_another_machine_answers_nothing_is_configured(site: Site) -> None:
+    site.join("db6")
+    before, side = site.cib.read_text(), site.side()
+    side.files()
+    with site.answering(machine_context(site.machine.config)), pytest.raises(Failure, match="another machine") as told:
+        side.enter()
+    assert f"open TCP port {site.port}" in told.value.details[0]
+    assert site.cib.read_text() == before
+
+
+def test_a_machine_can_not_pass_for_a_member(site: Site) -> None:
+    site.join()
+    stolen = site.machine.config / "machines"
+    (stolen / "member.pem").write_bytes(issue_for(site.member.config, "db8")[0]["machine.pem"])
+    (stolen / "member.pem").chmod(0o600)
+    for config, expected in ((site.member.config, [True]), (site.machine.config, [])):
+        with (
+            site.answering(machine_context(site.machine.config)) as accepted,
+            socket.create_connection(("127.0.0.1", site.port)) as bare,
+            member_context(config).wrap_socket(bare) as tls,
+            suppress(OSError),
+        ):
+            tls.recv(1)
+        assert accepted == expected
+
+
+@pytest.mark.parametrize(
+    ("name", "told"), [("beta", "is a member"), ("Beta", "lower case"), ("vip", "id of a primitive")]
+)
+def test_names_that_are_taken_are_refused(site: Site, name: str, told: str) -> None:
+    with pytest.raises(Failure, match=told):
+        site.side(name).welcome(NEW)
+
+
+def test_earlier_versions_on_either_side_are_refused(site: Site) -> None:
+    with pytest.raises(Failure, match="can't be a remote node"):
+        site.side().welcome(Machine("db7", "0", 0, ()))
+    site.state.all_know = ABILITIES[:1]
+    with pytest.raises(Failure, match="not all members"):
+        site.side().welcome(NEW)
+
+
+def test_nothing_is_given_out_of_turn_and_who_leaves_early_leaves_no_trace(site: Site) -> None:
+    with pytest.raises(Failure, match="expected LetIn"):
+        RemoteVisit(site.side(), Stranger(Running()), NEW).run()
+    stranger = Stranger(LetIn(()))
+    with pytest.raises(ConnectionError):
+        RemoteVisit(site.side(), stranger, NEW).run()
+    assert [type(message) for message in stranger.heard] == [Welcome, Admitted]
+    assert Joined() not in stranger.heard
+    assert site.cib.read_text() == TWO_NODES
+
+
+def test_the_invitation_gives_the_name_whatever_the_machine_calls_itself() -> None:
+    assert Invitation(b"s", 10, "db7", "remote").knock(b"s", "db7.example.org", 0) == ""
+
+
+def test_a_member_that_joins_later_is_given_the_authority(site: Site) -> None:
+    (site.member.config / "authkeys").write_text("secret")
+    JoinFiles(site.machine).put(list(shared_files(site.member)))
+    member_context(site.machine.config)
+    with pytest.raises(UnusableFile, match="crm cluster add --remote"):
+        machine_context(site.machine.config)
+
+
+def test_a_port_that_is_taken_is_named(site: Site, tmp_path: Path) -> None:
+    (found,) = in_the_way_of_remote(site.port, tmp_path)
+    assert "pacemaker_remote" in found.remedy
+
+
+def test_the_unit_runs_the_installed_command() -> None:
+    assert "ExecStart=/opt/bin/pacekeeper-remoted\n" in units(Path("/u"), Path("/opt/bin"))[Path("/u") / REMOTE]
+
+
+def test_removing_takes_entry_connection_and_status_away(site: Site) -> None:
+    site.join()
+    site.cib.write_text(
+        site.cib.read_text().replace("</status>", '<node_state id="db7" uname="db7" remote_node="true"/></status>')
+    )
+    ran = run(site.cib, "cluster remove -y db7")
+    assert not ran.failed, ran.err
+    assert "db7" not in ran.cib
+
+
+def test_the_resource_of_a_removed_guest_stays(site: Site) -> None:
+    run(site.cib, "configure primitive vm ocf:pacekeeper:Dummy meta remote-node=inside remote-port=3122 priority=3")
+    ran = run(site.cib, "cluster remove -y inside")
+    assert 'name="priority"' in ran.cib
+    assert "remote-" not in ran.cib

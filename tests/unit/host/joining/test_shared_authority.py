@@ -1,0 +1,89 @@
+"""All members come to have one authority for remote machines."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from pathlib import Path
+
+import pytest
+
+from cib.document import Document
+from crmd.remote_access.authority_fetch import AuthorityFetch
+from host.joining.shared_authority import compare, share
+from manage.actions.remote_machines import provide_authority
+from tests.unit.crmsh.machines import other_machines
+from tests.unit.crmsh.samples import TWO_NODES
+
+OTHERS = ("beta", "gamma")
+
+
+@pytest.fixture
+def config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.setenv("PACEKEEPER_RUN_DIR", str(tmp_path / "run"))
+    other_machines(tmp_path, tmp_path / "ha.d", monkeypatch, refusing="delta")
+    for place in ("", *OTHERS):
+        (tmp_path / place / "ha.d").mkdir(parents=True)
+    return tmp_path / "ha.d"
+
+
+def files(config: Path, node: str = "") -> dict[str, tuple[bytes, int]]:
+    found = (config.parent / node / "ha.d").glob("machines/*")
+    return {path.name: (path.read_bytes(), path.stat().st_mode & 0o777) for path in found}
+
+
+def test_it_is_made_at_first_need_and_given_to_all(config: Path) -> None:
+    assert share(config, OTHERS, in_use=False) == []
+    assert files(config).keys() == {"ca.key", "ca.pem", "member.pem"}
+    assert files(config) == files(config, "beta") == files(config, "gamma")
+
+
+def test_a_member_that_was_off_makes_no_second_one(config: Path) -> None:
+    provide_authority(config.parent / "gamma/ha.d")
+    theirs = files(config, "gamma")
+    assert share(config, OTHERS, in_use=True) == []
+    assert files(config) == files(config, "beta") == files(config, "gamma") == theirs
+
+
+def test_none_is_made_while_machines_know_one_that_is_away(config: Path) -> None:
+    (found,) = share(config, OTHERS, in_use=True)
+    assert "start a node that has it" in found.remedy
+    assert files(config) == {}
+
+
+def test_one_that_machines_may_know_is_not_overwritten(config: Path) -> None:
+    provide_authority(config)
+    provide_authority(config.parent / "beta/ha.d")
+    theirs = files(config, "beta")
+    (found,) = share(config, OTHERS, in_use=True)
+    assert "different certificates" in found.text
+    assert files(config, "beta") == theirs
+
+
+def test_members_that_lack_it_or_can_not_be_asked_are_named(config: Path) -> None:
+    share(config, OTHERS, in_use=False)
+    shutil.rmtree(config.parent / "beta/ha.d/machines")
+    lacking, unseen = compare(config, (*OTHERS, "delta"))
+    assert lacking.text == "beta has no certificate for remote nodes"
+    assert "Permission denied" in unseen.text
+
+
+def test_the_controller_fetches_it_once_a_machine_has_a_certificate(tmp_path: Path) -> None:
+    entry = '<node id="db7" uname="db7" type="remote"><instance_attributes id="a">{}</instance_attributes></node>'
+    entry = entry.format('<nvpair id="c" name="certificate" value="00"/>')
+    later = TWO_NODES.replace("</nodes>", f"{entry}</nodes>").replace(' epoch="5"', ' epoch="6"')
+
+    async def follow() -> str:
+        notes = asyncio.Queue()
+        command = ["sh", "-c", f"mkdir {tmp_path}/machines && touch {tmp_path}/machines/member.pem"]
+        fetch = AuthorityFetch(tmp_path, notes.put_nowait, command)
+        task = asyncio.create_task(fetch.run())
+        fetch.follow(Document.from_bytes(TWO_NODES.encode()))
+        await asyncio.sleep(0.1)
+        assert not (tmp_path / "machines").exists()
+        fetch.follow(Document.from_bytes(later.encode()))
+        note = await notes.get()
+        task.cancel()
+        return note.event
+
+    assert asyncio.run(follow()) == "remote.authority"
