@@ -42,6 +42,7 @@ from crmd.daemon.errands import Errands
 from crmd.daemon.event_loop import Pump, boottime_ms
 from crmd.daemon.input_writer import InputWriter
 from crmd.daemon.link import Link
+from crmd.daemon.machine_links import MachineLinks
 from crmd.daemon.pe_inputs import InputFiles
 from crmd.daemon.pengine_worker import PolicyWorker
 from crmd.daemon.persistence import Persistence
@@ -50,6 +51,7 @@ from crmd.events import (
     CibPatched,
     CibReplaced,
     ClientAsked,
+    CloseLink,
     ControllerSettings,
     DoErrand,
     Effect,
@@ -61,6 +63,8 @@ from crmd.events import (
     FromHeartbeat,
     HeartbeatGone,
     KeepInput,
+    OpenLink,
+    OverLink,
     StateChanged,
     StopWorker,
     ToClient,
@@ -76,6 +80,7 @@ from crmd.messages import ClientRequest, Failed
 from crmd.remote_access.authority_fetch import AuthorityFetch
 from crmd.remote_access.port import RemotePort
 from crmd.serving.api import ClientApi
+from crmd.serving.masked_cib import MaskedCib
 from crmd.serving.open_files import connections_that_fit, is_shortage
 from crmd.serving.outline import outline
 from heartbeat.client import HeartbeatClient, ask_status
@@ -157,6 +162,14 @@ class ControllerDaemon:
             lambda: ask_status(directories),
             lambda request: outline(request, self._core.document, self._incidents.seen),
         )
+        self._masked = MaskedCib(lambda: self._core.document)
+        self._machines = MachineLinks(
+            directories,
+            lambda: self._core.document,
+            self._pump.post,
+            lambda channel: self._api.serve_machine(channel, self._masked),
+            self._broken,
+        )
         files = IncidentFiles(directories.state / INCIDENTS)
         self._incidents = IncidentTracker(
             welcome.node, welcome.settings.deadtime_ms, files, self._worker.look, self._alerts.tell, log.note
@@ -219,6 +232,7 @@ class ControllerDaemon:
             server.close()
             self._apart.close()
             self._errands.close()
+            self._machines.close()
             for task in (*tasks, *([self._importing] if self._importing is not None else ())):
                 task.cancel()
             try:
@@ -288,13 +302,18 @@ class ControllerDaemon:
                 self._apart.put(effect)
             case DoErrand():
                 self._errands.begin(effect)
+            case OpenLink() | OverLink() | CloseLink():
+                self._machines.perform(effect)
             case CibPatched(patch, version):
+                self._masked.changed()
                 self._whole_xml = None
                 self._parts.clear()
                 self._worker.patched(patch)
                 self._api.patched(patch.to_xml, version)
                 self._follow()
             case CibReplaced():
+                self._masked.changed()
+                self._machines.replaced()
                 self._whole_xml = None
                 self._parts.clear()
                 self._worker.replaced()
@@ -363,7 +382,7 @@ class ControllerDaemon:
 
     def limits(self, user: str) -> bool:
         """Whether access lists hold for the user, for the client API."""
-        return are_in_force(self._core.document, Subject.of(user))
+        return bool(user) and are_in_force(self._core.document, Subject.of(user))
 
     def part(self, user: str) -> Part | None:
         """What goes with the document where access lists may hide something from the user, for the client API."""

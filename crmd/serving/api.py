@@ -61,6 +61,9 @@ from crmd.serving import audit
 from crmd.serving.disks import DiskReader
 from crmd.serving.fair_turns import FairTurns
 from crmd.serving.listener import LARGE_BYTES, Reception, ToolClient, subject_of, unread_text
+from crmd.serving.machine_channels import MachineChannel
+from crmd.serving.machine_rights import of_machine
+from crmd.serving.masked_cib import MaskedCib
 from crmd.serving.query_process import AT_ONCE, QueryProcesses
 from crmd.serving.quotas import CONNECTIONS_MAX, NoRoom
 from crmd.serving.subscription import LocalCib, ReadableCib, Subscription
@@ -161,7 +164,7 @@ class ClientApi:
         """Send the controller's answer; dropped when the client is gone."""
         opened = self._open.pop((client, reply.id), None)
         if opened is not None:
-            self._reception.shares.answered(opened.counted)
+            opened.client.shares.answered(opened.counted)
             self._tell(opened, reply)
         it = self._clients.get(client)
         if it is not None:
@@ -207,8 +210,16 @@ class ClientApi:
         except Exception as error:
             self._defect(error)
             return
-        if client is None:
-            return
+        if client is not None:
+            await self._serve(client)
+
+    async def serve_machine(self, channel: MachineChannel, masked: MaskedCib) -> None:
+        """Answer a tool on a remote machine, until it is gone."""
+        client = await self._reception.admit_machine(channel, masked)
+        if client is not None:
+            await self._serve(client)
+
+    async def _serve(self, client: ToolClient) -> None:
         self._clients[client.number] = client
         try:
             while (length := await client.connection.announced()) is not None:
@@ -221,7 +232,7 @@ class ClientApi:
             self._defect(error)
         finally:
             del self._clients[client.number]
-            self._reception.shares.leave(client.seat)
+            client.shares.leave(client.seat)
             for subscription in client.subscriptions:
                 subscription.end()
             client.connection.close()
@@ -259,7 +270,12 @@ class ClientApi:
             client.send(Failed(error.id, exit_codes.PROTOCOL, f"the request is not understood: {error}"))
             return
         try:
-            await self._take(client, request)
+            allowed = of_machine(request, client.machine, client.masked.original) if client.masked else request
+            if isinstance(allowed, Failed):
+                self._refused(client, request, allowed)
+                client.send(allowed)
+            else:
+                await self._take(client, allowed)
         except CibError as error:
             failed = Failed(request.id, error.rc, error.text, error.details)
             self._refused(client, request, failed)
@@ -326,9 +342,9 @@ class ClientApi:
 
     async def _subscribe(self, client: ToolClient, request: Subscribe) -> None:
         client.user = await _acting(client, request.user)
-        self._reception.shares.watch(client.seat)
+        client.shares.watch(client.seat)
         await _until_read(client)
-        view = ReadableCib(self._replica, client.user)
+        view = ReadableCib(client.masked or self._replica, client.user)
         subscription = Subscription(
             request.id, client.connection, client.send, self._state_for, view, lambda: client.is_crowded
         )
@@ -336,7 +352,7 @@ class ClientApi:
         client.subscriptions.append(subscription)
 
     def _hides_from(self, client: ToolClient) -> bool:
-        return bool(client.user) and self._replica.part(client.user) is not None
+        return bool(client.machine) or (bool(client.user) and self._replica.part(client.user) is not None)
 
     async def _act_for(self, client: ToolClient, request: ActFor) -> None:
         if client.user:
@@ -367,16 +383,16 @@ class ClientApi:
                 await _next_answer(client)
 
     async def _answer_query(self, client: ToolClient, request: QueryCib, user: str) -> None:
-        query = _query_of(request)
+        query, cib = _query_of(request), client.masked or self._replica
         try:
             whole = not request.no_children and not request.node_path
             if is_costly(request.xpath, self._elements, answered=whole):
                 raise CostlyExpression(request.xpath)
-            await self._send_content(client, request.id, lambda: self._replica.read(query, user))
+            await self._send_content(client, request.id, lambda: cib.read(query, user))
         except CostlyExpression:
             # That of the query, or of a permission.
             async with self._apart_turns.turn(client.seat.who, trusted=client.seat.trusted):
-                xml = await self._apart.answer(query, user, self._replica.read(Request("query"), ""))
+                xml = await self._apart.answer(query, user, cib.read(Request("query"), ""))
             await self._send_content(client, request.id, lambda: xml)
 
     async def _send_content(self, client: ToolClient, number: int, content: Callable[[], bytes]) -> None:
@@ -419,7 +435,7 @@ class ClientApi:
         if len(client.outstanding) >= MAX_OUTSTANDING or request.id in client.outstanding:
             text = f"this connection has {len(client.outstanding)} requests without an answer; wait for them first"
             raise NoRoom(text)
-        counted = self._reception.shares.ask(client.seat)
+        counted = client.shares.ask(client.seat)
         what = audit.deed(request)
         client.outstanding.add(request.id)
         self._open[client.number, request.id] = _Open(counted, what, audit.is_lasting(request), asker, client)

@@ -10,9 +10,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+import msgspec
+
 from cib.access.lists import EXEMPT, Subject
 from crmd.asker import NAME_MAX, UNKNOWN_PROGRAM, Asker, one_line, program_name
-from crmd.messages import ActFor, CibApplied, ClientReply, Failed
+from crmd.messages import ActFor, CibApplied, ClientReply, ClusterState, Failed
+from crmd.serving.machine_channels import MachineChannel
+from crmd.serving.masked_cib import MaskedCib
 from crmd.serving.quotas import CONNECTIONS_MAX, SILENT_S, NoRoom, Seat, UserQuotas
 from crmd.serving.subscription import Subscription
 from crmd.wire import encode, number_of
@@ -25,6 +29,8 @@ from ipc.note import Note
 
 LARGE_BYTES = 256 * 1024
 """An answer of this length takes about 2 ms."""
+MACHINE_CONNECTIONS_MAX = 8192
+"""Those of tools on remote machines, which need no files and take nothing from users here."""
 PATIENCE_MAX = 8
 """Refused connections of one user whose request is waited for, so that the refusal is its answer."""
 
@@ -90,7 +96,7 @@ class ToolClient:
     """One connection, and what was asked over it."""
 
     number: int
-    connection: ToolConnection
+    connection: ToolConnection | MachineChannel
     seat: Seat
     asker: Asker
     shares: UserQuotas
@@ -102,6 +108,10 @@ class ToolClient:
     """Set with every answer of the controller."""
     remote: bool = False
     """Whether it is on another machine, which is no node of the cluster."""
+    machine: str = ""
+    """The remote node on which it is."""
+    masked: MaskedCib | None = None
+    """What it reads there."""
 
     @property
     def recorded_user(self) -> str:
@@ -115,6 +125,8 @@ class ToolClient:
 
     def send(self, reply: ClientReply) -> None:
         """Queue an answer. One that is long is not, where too much waits already."""
+        if self.machine and isinstance(reply, ClusterState):
+            reply = msgspec.structs.replace(reply, node=self.machine)
         try:
             payload = encode(reply)
             if len(payload) < LARGE_BYTES or not self.is_crowded:
@@ -138,6 +150,7 @@ class Reception:
 
     def __init__(self, note: Callable[[Note], None], connections_max: int = CONNECTIONS_MAX) -> None:
         self.shares = UserQuotas(connections_max)
+        self._of_machines = UserQuotas(MACHINE_CONNECTIONS_MAX)
         self._notes = CountedNotes(note)
         self._trusted = trusted_accounts()
         self._last = 0
@@ -170,6 +183,19 @@ class Reception:
             raise
         self._last += 1
         return ToolClient(self._last, connection, seat, asker, self.shares, user)
+
+    async def admit_machine(self, channel: MachineChannel, masked: MaskedCib) -> ToolClient | None:
+        """As `admit`, for a tool on a remote machine. It is the node's, whoever runs it there."""
+        node, shares, now = channel.machine, self._of_machines, asyncio.get_running_loop().time()
+        seat = Seat(f"machine {node}", False, now, unread=lambda: channel.queued_bytes, end=channel.abort)
+        try:
+            _end(shares.enter(seat, now))
+        except NoRoom as error:
+            await channel.refuse(exit_codes.TRY_AGAIN, str(error), patient=True)
+            return None
+        self._last += 1
+        asker = Asker("root", -1, address=node)
+        return ToolClient(self._last, channel, seat, asker, shares, remote=True, machine=node, masked=masked)
 
     async def hand_over(self, client: ToolClient, request: ActFor) -> None:
         """Make the connection that of a user who has logged in from another machine. Raises NoRoom."""

@@ -10,7 +10,6 @@ from cib.access.own_rights import Part
 from cib.errors import CibError
 from cib.requests import Request
 from crmd.messages import CibChanged, CibContent, ClientReply, ClusterState, Failed
-from ipc.unix import Connection
 
 PART_PAUSE_S = 0.5
 """How long changes are collected for a watcher who may read only a part, which is made anew each time."""
@@ -34,6 +33,17 @@ class LocalCib(Protocol):
         """Version of the document."""
 
 
+class Outlet(Protocol):
+    """The connection of a watcher."""
+
+    @property
+    def queued_bytes(self) -> int:
+        """How much waits for him to read it."""
+
+    async def drain(self) -> None:
+        """Wait until that is little."""
+
+
 class ReadableCib:
     """The CIB as far as one user may read it."""
 
@@ -44,7 +54,7 @@ class ReadableCib:
 
     def is_part(self) -> bool:
         """Say whether access lists hold for the user now."""
-        return bool(self._user) and self._replica.limits(self._user)
+        return self._replica.limits(self._user)
 
     def part(self) -> Part | None:
         """Return what goes with the document where they may hide something from him."""
@@ -61,7 +71,7 @@ class Subscription:
     def __init__(
         self,
         number: int,
-        connection: Connection,
+        connection: Outlet,
         send: Callable[[ClientReply], None],
         state: Callable[[int], ClusterState | Failed],
         view: ReadableCib,

@@ -25,7 +25,7 @@ SHELLS = {
         "remote_access.authority_fetch", "remote_access.client", "remote_access.machines",
         "remote_access.files", "remote_access.gate", "remote_access.port", "remote_access.session", "serving.api",
         "serving.disks", "serving.fair_turns", "serving.open_files", "serving.query_process",
-        "serving.query_worker", "serving.listener", "serving.subscription",
+        "serving.query_worker", "serving.listener", "serving.machine_channels", "serving.subscription",
     },
     "heartbeat": {
         "__main__", "arbiter_command", "by_systemd", "checks", "client", "command", "config.authkeys", "config.ha_cf",

@@ -1,0 +1,166 @@
+"""One end of a link between a member and a remote machine: messages as frames over TLS, within bounds."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+from collections import deque
+from collections.abc import Callable
+from typing import Generic, TypeVar, cast
+
+import msgspec
+
+from ipc.frames import FrameReader, FrameTooLarge, encode_frame
+from ipc.limits import MIB
+
+Incoming = TypeVar("Incoming")
+
+UNSENT_BYTES_MAX = 256 * MIB
+"""Who leaves more unread loses the link."""
+LINGER_S = 0.2
+"""Closed while the other end still sends, a connection is reset, and the last words may be lost with it."""
+SHUTDOWN_S = 2.0
+BURST = 2000
+EACH_SECOND = 500
+"""Messages that are taken from an end that is not trusted; it waits with the rest."""
+BYTES_OF_ONE = 16 * 1024
+"""A longer message counts as several."""
+AT_ONCE = 64
+PAUSE_S = 0.005
+
+
+class LinkStream(asyncio.Protocol, Generic[Incoming]):
+    """Gives nothing before `begin` and nothing after `close`; `ended` is called once, and not after `close`."""
+
+    def __init__(self, decode: Callable[[bytes], Incoming], frame_bytes_max: int, *, paced: bool) -> None:
+        """`decode` raises ValueError or msgspec.DecodeError for what ends the link."""
+        self._decode = decode
+        self._frames = FrameReader(frame_bytes_max)
+        self._paced = paced
+        self._loop = asyncio.get_running_loop()
+        self._transport: asyncio.Transport
+        self._received: Callable[[Incoming], None] | None = None
+        self._ended: Callable[[str], None] = lambda _: None
+        self._waiting: deque[bytes] = deque()
+        self._unsent: list[bytes] = []
+        self._credit, self._credit_at = float(BURST), self._loop.time()
+        self._resuming = False
+        self._lost = ""
+        self._closed = False
+
+    def begin(self, received: Callable[[Incoming], None], ended: Callable[[str], None]) -> None:
+        """The other end is who it should be."""
+        self._received, self._ended = received, ended
+        self._give()
+
+    @property
+    def certificate(self) -> bytes:
+        """What the other end has shown, as DER."""
+        tls = self._transport.get_extra_info("ssl_object")
+        return bytes(tls.getpeercert(binary_form=True) or b"") if tls is not None else b""
+
+    @property
+    def queued_bytes(self) -> int:
+        """How much waits for the other end to read it."""
+        return 0 if self._closed or self._lost else sum(map(len, self._unsent)) + self._in_transport()
+
+    def send(self, message: msgspec.Struct) -> None:
+        """Queue a message; those of one turn of the event loop leave together. Raises FrameTooLarge."""
+        if self._closed or self._lost:
+            return
+        if not self._unsent:
+            self._loop.call_soon(self._flush)
+        self._unsent.append(encode_frame(msgspec.msgpack.encode(message)))
+
+    def close(self) -> None:
+        """End it after what was sent."""
+        if not self._closed:
+            self._flush()
+            self._closed = True
+            self._waiting.clear()
+            self._loop.call_later(LINGER_S, self._transport.close)
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """The handshake is over."""
+        self._transport = cast("asyncio.Transport", transport)
+
+    def data_received(self, data: bytes) -> None:
+        """More of the stream."""
+        if self._closed:
+            return
+        try:
+            self._waiting += self._frames.feed(data)
+        except FrameTooLarge as error:
+            self._break(str(error))
+        self._give()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        """What came before is still given."""
+        self._lost = self._lost or (trouble_of(exc) if exc is not None else "the other end has closed the link")
+        self._give()
+
+    def _in_transport(self) -> int:
+        return self._transport.get_write_buffer_size()
+
+    def _flush(self) -> None:
+        frames, self._unsent = self._unsent, []
+        if frames and not self._lost and not self._transport.is_closing():
+            self._transport.write(b"".join(frames))
+            if self._in_transport() > UNSENT_BYTES_MAX:
+                self._break("the other end does not read what it is sent")
+
+    def _give(self) -> None:
+        if self._received is None or self._resuming:
+            return
+        now = self._loop.time()
+        self._credit, self._credit_at = min(BURST, self._credit + (now - self._credit_at) * EACH_SECOND), now
+        for _ in range(AT_ONCE):
+            if not self._waiting or self._credit <= 0:
+                break
+            payload = self._waiting.popleft()
+            if self._paced:
+                self._credit -= 1 + len(payload) / BYTES_OF_ONE
+            try:
+                message = self._decode(payload)
+            except (msgspec.DecodeError, ValueError, RecursionError) as error:
+                self._break(f"it says what is not understood: {str(error)[:200]!a}")
+            else:
+                self._received(message)
+        if self._waiting:
+            self._resuming = True
+            self._loop.call_later(PAUSE_S, self._resume)
+            if not self._lost:
+                self._transport.pause_reading()
+        elif self._lost:
+            self._break(self._lost)
+
+    def _resume(self) -> None:
+        self._resuming = False
+        self._give()
+        if not self._resuming and not self._lost:
+            self._transport.resume_reading()
+
+    def _break(self, reason: str) -> None:
+        self._waiting.clear()
+        if not self._lost:
+            self._lost = reason
+            self._transport.abort()
+        if not self._closed and self._received is not None:
+            self._closed = True
+            self._ended(reason)
+
+
+def without_delay(connection: socket.socket) -> None:
+    """Prepare a socket for a link: an order must not wait for the acknowledgement of a beat."""
+    connection.setblocking(False)
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+
+def trouble_of(error: BaseException) -> str:
+    """For people: why a connection has failed."""
+    if reason := getattr(error, "reason", None):
+        return f"TLS: {str(reason).lower().replace('_', ' ')}"
+    if isinstance(error, OSError) and error.errno and error.errno > 0:
+        return os.strerror(error.errno)
+    return getattr(error, "strerror", None) or str(error) or "the other end has closed the link"

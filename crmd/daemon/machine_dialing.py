@@ -1,0 +1,73 @@
+"""Makes a link to a remote machine, and finds out whether it is the one that the configuration names."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+from pathlib import Path
+
+from cib.configuration import MachineAddress
+from crmd.daemon.link_stream import SHUTDOWN_S, LinkStream
+from crmd.daemon.machine_addresses import MachineAddresses
+from crmd.remote_access.files import CA, UnusableFile
+from crmd.remote_access.machines import DIRECTORY, MEMBER, fingerprint, member_context
+from crmd.serving.machine_words import FRAME_BYTES_MAX, Said, decode_from_machine
+
+_PACEMAKER = "has 'pacekeeper' installed in the place of Pacemaker's 'pacemaker-remote'"
+
+
+class Stranger(Exception):
+    """Trying again is of no use; the text says what to do."""
+
+
+class MachineDialing:
+    """Owns the TLS context, which is made anew when its files have changed."""
+
+    def __init__(self, config: Path) -> None:
+        self._config = config
+        self._addresses = MachineAddresses()
+        self._context: tuple[list[int], ssl.SSLContext] | None = None
+
+    async def dial(self, node: str, address: MachineAddress, certificate: str) -> LinkStream[Said]:
+        """A link that has not begun; `certificate` is the node's fingerprint. Raises Stranger, OSError."""
+        remedy = f"enter 'crm cluster add --remote {node}' on a node, and the line that it prints on that machine"
+        if not certificate:
+            raise Stranger(f"the cluster knows no certificate of {node}: {remedy}, once it {_PACEMAKER}")
+        context, where = self._current_context(), f"{address.host} port {address.port}"
+        connection = await self._addresses.connect(address)
+        stream = LinkStream(decode_from_machine, FRAME_BYTES_MAX, paced=True)
+        try:
+            await asyncio.get_running_loop().create_connection(
+                lambda: stream, sock=connection, ssl=context, server_hostname="", ssl_shutdown_timeout=SHUTDOWN_S
+            )
+        except ssl.SSLCertVerificationError as error:
+            text = f"{where} shows a certificate that is not valid in this cluster ({error.verify_message})"
+            raise Stranger(f"{text}: compare the clocks, or {remedy}") from None
+        except ssl.SSLError as error:
+            if not _is_other_program(error):
+                raise
+            text = f"another program answers at {where}, probably Pacemaker's pacemaker_remoted"
+            raise Stranger(f"{text}: {remedy}, once it {_PACEMAKER}") from None
+        if (shown := stream.certificate) and fingerprint(shown) == certificate:
+            return stream
+        stream.close()
+        if not shown:
+            raise ConnectionResetError
+        raise Stranger(f"{where} shows another certificate than that of {node}: check the address, or {remedy}")
+
+    def _current_context(self) -> ssl.SSLContext:
+        try:
+            stamp = [(self._config / DIRECTORY / name).stat().st_ctime_ns for name in (CA, MEMBER)]
+        except OSError:
+            stamp = []
+        if self._context is None or self._context[0] != stamp:
+            try:
+                self._context = stamp, member_context(self._config)
+            except UnusableFile as error:
+                raise Stranger(str(error)) from None
+        return self._context[1]
+
+
+def _is_other_program(error: ssl.SSLError) -> bool:
+    """Ours never refuses a handshake before it has shown its certificate, and speaks nothing but TLS 1.3."""
+    return any(word in (error.reason or "") for word in ("ALERT", "VERSION", "PROTOCOL"))

@@ -1,0 +1,94 @@
+"""What a member takes from a remote machine (pure). A member's own executor is believed; a machine may be captured.
+
+What passes here goes to the DC and into the CIB, so it has to be something that an executor can have said.
+"""
+
+from __future__ import annotations
+
+import re
+
+import msgspec
+
+from crmd.peer_messages import OrderDone, RemoteState, Results, Rival
+from crmd.remote_messages import MachineToMember, Owned, ToolBytes
+from ipc.limits import MIB
+from lrmd.messages import Finished, Operation
+
+Said = MachineToMember | ToolBytes
+
+FRAME_BYTES_MAX = 16 * MIB
+"""The state of a machine with some thousand resources."""
+TEXT_MAX = 8192
+_NUMBER_MAX = 1 << 53
+_NAME = re.compile(r"[\w][\w.:-]{0,1023}")
+_PARAMETER = re.compile(r"[^\x00-\x1f\ufffe\uffff]{0,1024}")
+_NOT_IN_XML = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
+
+_decoder: msgspec.msgpack.Decoder[Said] = msgspec.msgpack.Decoder(Said)
+
+
+def decode_from_machine(payload: bytes) -> Said:
+    """Raises ValueError or msgspec.DecodeError."""
+    message = _decoder.decode(payload)
+    match message:
+        case RemoteState(table=table):
+            _check_numbers(message.life, message.number)
+            _check_names(*table.active_order, *(each.resource for each in table.resources))
+            for result in (*message.unrecorded, *(done for each in table.resources for done in each.history)):
+                _check_result(result)
+            for operation in (*message.in_flight, *(one for each in table.resources for one in each.in_flight)):
+                _check_operation(operation)
+        case Results():
+            if message.fencing is not None:
+                raise ValueError("a machine has no fencing devices")
+            for result in message.results:
+                _check_result(result)
+        case OrderDone():
+            _check_texts(message.key)
+            return msgspec.structs.replace(message, reason=_tidy(message.reason))
+        case Owned(reason):
+            return Owned(_tidy(reason))
+        case Rival(member):
+            _check_names(member)
+    return message
+
+
+def _check_result(result: Finished) -> None:
+    _check_operation(result.operation)
+    _check_numbers(result.call_id, result.exit_code, result.started_at, result.changed_at)
+    _check_numbers(result.exec_ms, result.queue_ms)
+    if max(len(result.exit_reason), len(result.output)) > 8 * TEXT_MAX:
+        raise ValueError("a result is too long")
+    if (traits := result.traits) is not None:
+        _check_texts(*(traits.restart_parameters or ()), *traits.private_parameters)
+
+
+def _check_operation(operation: Operation) -> None:
+    agent = operation.agent
+    if (agent.provider, agent.type) == ("pacemaker", "remote") or operation.container:
+        raise ValueError("a machine holds no connection to another")
+    _check_names(operation.resource, operation.action)
+    _check_numbers(operation.interval_ms, operation.timeout_ms, operation.start_delay_ms)
+    _check_texts(agent.standard, agent.provider, agent.type, operation.transition_key, *operation.meta)
+    for values in (operation.parameters, operation.meta):
+        if not all(map(_PARAMETER.fullmatch, values)) or any(map(_NOT_IN_XML.search, values.values())):
+            raise ValueError("a parameter is none of a configuration")
+
+
+def _check_names(*names: str) -> None:
+    if not all(map(_NAME.fullmatch, names)):
+        raise ValueError("a name is none of a configuration")
+
+
+def _check_texts(*texts: str) -> None:
+    if any(len(text) > TEXT_MAX or _NOT_IN_XML.search(text) for text in texts):
+        raise ValueError("a text is too long, or has control characters")
+
+
+def _check_numbers(*numbers: int) -> None:
+    if any(abs(number) > _NUMBER_MAX for number in numbers):
+        raise ValueError("a number is too large")
+
+
+def _tidy(text: str) -> str:
+    return " ".join(_NOT_IN_XML.sub("?", text[:TEXT_MAX]).split())
