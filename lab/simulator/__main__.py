@@ -16,8 +16,8 @@ from pathlib import Path
 
 import msgspec
 
-from lab.simulator.runner import MUST_BE_REACHED, SeedResult, run_seed
-from lab.simulator.scenario import OF_MANY, OF_ROUGH_JOURNEYS, SEEDS
+from lab.simulator.runner import MUST_BE_REACHED, REACHED_WITH_REMOTES, SeedResult, run_seed
+from lab.simulator.scenario import OF_MANY, OF_ROUGH_JOURNEYS, SEEDS, WITH_REMOTES
 
 PROGRESS_S = 300
 """Time between two words about how far a long run is."""
@@ -32,6 +32,7 @@ def main() -> int:
     for option, among, what in (
         ("--many", OF_MANY, "3 to 30 nodes that stand still now and then"),
         ("--journeys", OF_ROUGH_JOURNEYS, "live migrations with several mishaps each"),
+        ("--remotes", WITH_REMOTES, "remote and guest nodes"),
     ):
         kinds.add_argument(option, dest="among", action="store_const", const=among, help=f"seeds of {what}")
     parser.add_argument("--seconds", type=float, help="stop after this time, whatever --seeds says")
@@ -116,6 +117,8 @@ def failures(results: list[SeedResult]) -> list[SeedResult]:
 def unreached(results: list[SeedResult]) -> list[str]:
     """What no seed reached although a good run does."""
     total: Counter[str] = sum((result.reached for result in results), Counter())
+    if results and all(result.seed in WITH_REMOTES for result in results):
+        return [name for name in REACHED_WITH_REMOTES if not total[name]]
     only_journeys = bool(results) and all(result.seed in OF_ROUGH_JOURNEYS for result in results)
     return [name for name in (("journeys with mishaps",) if only_journeys else MUST_BE_REACHED) if not total[name]]
 

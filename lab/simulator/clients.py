@@ -148,7 +148,7 @@ class Administrators:
         """All nodes online again, and everything managed."""
         if self._cluster.scenario.maintenance:
             self.set_maintenance(on=False)
-        for name in self._cluster.machines:
+        for name in self._cluster.all_machines:
             self.set_standby(name, on=False)
 
     def cleanup(self) -> None:

@@ -76,6 +76,8 @@ class SimulatedCluster:
         for fault in self.scenario.faults:
             self.world.after(fault.at_ms, lambda fault=fault: self.injector.inject(fault))  # type: ignore[misc]
         self.world.after(CHECK_REST_MS, self._check_rest)
+        if self.remotes:
+            self.invariants.remotes.look(self)
         for number, at_ms in enumerate(self.scenario.marks_at_ms):
             self.world.after(at_ms, lambda number=number: self.clients.write_mark(number))  # type: ignore[misc]
 
@@ -204,6 +206,8 @@ class SimulatedCluster:
             return f"{', '.join(held)} is given nothing yet"
         if deleted := set(self.clients.expected_resources()) - {entry.id for entry in resources(document)}:
             return f"{', '.join(deleted)} is to be configured again"
+        if unowned := [name for name, remote in self.remotes.items() if not remote.owner]:
+            return f"{', '.join(unowned)} is not connected to"
         return self._missing_resources()
 
     def _missing_resources(self) -> str:

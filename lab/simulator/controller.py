@@ -61,6 +61,7 @@ if TYPE_CHECKING:
     from crmd.messages import ClientRequest, ClusterState
     from crmd.peer_messages import Term
     from lab.simulator.machine import SimulatedMachine
+    from lrmd.messages import Operation
 
 SLOW_FSYNC_MS = (200, 3000)
 STILL_HERE_MS = 1000
@@ -132,6 +133,10 @@ class ControllerProcess(SimulatedProcess):
     def private(self, node: str) -> dict[str, str]:
         """The private attributes of a node, as it has them."""
         return self.core._member.follower.private.of(node)  # noqa: SLF001
+
+    def connection_monitor(self, node: str) -> Operation | None:
+        """The recurring operation by which it watches a connection."""
+        return self.core._member.connections.histories.monitor(node)  # noqa: SLF001
 
     def is_dc(self) -> bool:
         """Whether it acts as DC."""

@@ -144,6 +144,7 @@ class ExecutorProcess(SimulatedProcess):
             case ReportResult():
                 if isinstance(effect.message, Finished):
                     self.machine.cluster.invariants.executor.reported(self.machine.name, effect.message, run.resources)
+                    self.machine.cluster.invariants.remotes.reported(self.machine.name, effect.message)
                 if self._crmd is not None:
                     self._crmd.send(self, effect.message)
             case SaveResource():
@@ -175,6 +176,7 @@ class ExecutorProcess(SimulatedProcess):
         operation = effect.operation
         self.world.trace(str(self), f"{operation.action} {operation.resource} [{operation.interval_ms}]")
         self.machine.cluster.invariants.executor.began(self.machine.name, operation)
+        self.machine.cluster.invariants.remotes.began(self.machine.name, operation)
         self.machine.resources.spawn(effect.run_id, operation, lambda exited: self.post(exited, 1))
 
 

@@ -12,6 +12,7 @@ from lab.simulator.journeys import journey
 from lab.simulator.maintenance import start_by_hand, update_software
 from lab.simulator.network import Weather
 from lab.simulator.private_notes import private_notes
+from lab.simulator.remote_faults import RemoteFaults
 from lab.simulator.scenario import MOVABLE, PRIMITIVES, Fault
 from lab.simulator.slow_device import slow_device
 from lab.simulator.third_party import ARBITER, ROUTER
@@ -41,7 +42,9 @@ class Injector:
     def inject(self, fault: Fault) -> None:
         """Make one fault happen now."""
         rng = random.Random(fault.seed)
-        action: Callable[[random.Random], str] = getattr(self, fault.kind)
+        action: Callable[[random.Random], str] = getattr(self, fault.kind, None) or getattr(
+            RemoteFaults(self._cluster), fault.kind
+        )
         what = action(rng)
         self._world.trace("fault", f"{fault.kind} {what}")
         self._world.reached["faults"] += 1
@@ -141,7 +144,7 @@ class Injector:
         return what
 
     def _strike_when_busy(self, strike: Callable[[SimulatedMachine], None], until: int, delay_ms: int) -> None:
-        machines = self._cluster.machines.values()
+        machines = self._cluster.all_machines.values()
         busy = next((machine for machine in machines if machine.powered and machine.resources.is_changing()), None)
         if busy is not None:
             self._world.after(delay_ms, lambda: strike(busy))
@@ -282,7 +285,7 @@ class Injector:
     def resource_crash(self, rng: random.Random) -> str:
         """A resource dies where it runs."""
         name = rng.choice(PRIMITIVES)
-        for machine in self._cluster.machines.values():
+        for machine in self._cluster.all_machines.values():
             if machine.powered and machine.resources.crash(name):
                 return f"{name} on {machine.name}"
         return f"{name} (runs nowhere)"
@@ -318,7 +321,7 @@ class Injector:
 
     def _agent_fault(self, rng: random.Random, action: str, kind: str, times: int, code: int = OcfExit.GENERIC) -> str:
         name = rng.choice(PRIMITIVES)
-        where = [machine for machine in self._cluster.machines.values() if name in machine.resources.active]
+        where = [machine for machine in self._cluster.all_machines.values() if name in machine.resources.active]
         machine = where[0] if where and rng.random() < 0.7 else self._machine(rng)
         machine.resources.faults[(name, action)] = AgentFault(kind, times, code)
         return f"{name} {action} on {machine.name} x{times} ({code})"

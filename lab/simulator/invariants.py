@@ -12,6 +12,7 @@ from lab.simulator.promises.membership import MembershipWatch
 from lab.simulator.promises.orders import OrderWatch
 from lab.simulator.promises.pair import PairWatch
 from lab.simulator.promises.private import PrivateWatch
+from lab.simulator.promises.remotes import RemoteWatch
 from lab.simulator.promises.resources import ResourceWatch
 from lab.simulator.promises.rest import RestWatch
 from lab.simulator.scenario import configuration
@@ -35,4 +36,5 @@ class Invariants:
         self.executor = ExecutorWatch(world, scenario)
         self.pair = PairWatch(world, scenario)
         self.private = PrivateWatch(world, scenario)
+        self.remotes = RemoteWatch(world, scenario)
         self.beside = BesideWatch(world, scenario, content or configuration(scenario))

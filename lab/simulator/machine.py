@@ -39,6 +39,10 @@ COUNTED_NOTES: dict[str, str] = {
     "quorum.left_behind": "nodes left behind by a one-way cut",
     "schedule.failed": "workers that died",
     "view.round_failed": "failed rounds of agreement",
+    "remote.sought": "lost links",
+    "remote.rival": "splits that a remote machine showed",
+    "machine.empties": "remote machines that stopped everything",
+    "guest.down": "guests that were recovered",
     "cib.refused": "refused writes of a DC",
 }
 """Events of notes -> what a run counts as reached."""

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
     from lab.simulator.world import World
 
@@ -89,6 +89,11 @@ class Network:
         self._slow.clear()
         self._no_streams.clear()
         self.weather = Weather()
+
+    def mend(self, ways: Iterable[tuple[str, str]]) -> None:
+        """Undo these cuts."""
+        for way in ways:
+            self._cut.pop(way, None)
 
     def passes(self, sender: str, receiver: str) -> bool:
         """Whether there is a way in this direction."""

@@ -101,6 +101,12 @@ class RemotedProcess(SimulatedSupervisor):
         self.dispatch(LifeBegan(self._life))
         self.start_child("lrmd")
 
+    @property
+    def answers(self) -> bool:
+        """Whether a member that asks now hears what runs here."""
+        executor = self.machine.executor
+        return self._emptying is None and not self.stalled and executor is not None and not executor.stalled
+
     def accept(self, link: SimulatedLink) -> int:
         """A member has connected; returns the number of the link."""
         number = next(self._link_numbers)

@@ -29,6 +29,12 @@ MUST_BE_REACHED = (
     "services started by hand",
 )
 """A run of many seeds that reaches none of one of these has tested nothing of it."""
+REACHED_WITH_REMOTES = (
+    "lost links",
+    "fencings of remote nodes",
+    "remote machines that stopped everything",
+    "guests that were recovered",
+)
 
 
 @dataclass

@@ -89,6 +89,28 @@ long as the others, so they are drawn only on request."""
 OF_ROUGH_JOURNEYS = range(16 * FIRST_WITH_HABITS, 17 * FIRST_WITH_HABITS)
 """Seeds in which little else happens than migrations, and several mishaps to each. Drawn only on request."""
 
+WITH_REMOTES = range(17 * FIRST_WITH_HABITS, 18 * FIRST_WITH_HABITS)
+"""Seeds with two remote nodes, and some with a guest. Drawn only on request."""
+
+REMOTES = ("r1", "r2")
+GUEST, LAUNCHER = "g1", "vm"
+REMOTE_SERVICES = ("nova", "neutron", "cinder")
+"""They run on no member."""
+OF_OWNERS = (
+    "owner_dies",
+    "dc_dies",
+    "owners_controller_dies",
+    "owners_controller_stalls",
+    "owner_stops",
+    "owner_in_standby",
+    "owner_split_off",
+    "connection_moves",
+)
+"""These and the next two are methods of `remote_faults.RemoteFaults`."""
+OF_LINKS = ("cut_from_owner", "cut_from_some", "cut_from_all", "split_off_with_owner")
+OF_REMOTES = ("remote_dies", "kill_remoted", "kill_remote_lrmd", "remote_stops", "remote_in_standby")
+SPARED_EVERY_MS = 24_000
+
 STANDSTILLS = (("short_pause", 2, 6), ("long_pause", 1, 3), ("controller_stalls", 1, 3))
 
 ROUTINES: tuple[tuple[str, int, int], ...] = (
@@ -177,6 +199,8 @@ class Scenario:
     """See `Tempo`."""
     remotes: tuple[str, ...] = ()
     """Remote and guest nodes."""
+    spares_remotes: bool = False
+    """One fault at a time, and none that leaves a remote node without a member that has quorum and reaches it."""
 
     @property
     def is_exclusive(self) -> bool:
@@ -197,11 +221,14 @@ class Scenario:
     @property
     def primitives(self) -> tuple[str, ...]:
         """The ids of all resources but the fence devices."""
-        return (*PRIMITIVES, *([MOVABLE] if self.habits else ()), *(GUESTS if self.routines else ()))
+        remote = (*(REMOTE_SERVICES if self.remotes else ()), *([LAUNCHER] if GUEST in self.remotes else ()))
+        return (*PRIMITIVES, *([MOVABLE] if self.habits else ()), *(GUESTS if self.routines else ()), *remote)
 
 
 def make(seed: int) -> Scenario:
     """Decide. The same seed gives the same scenario on every machine and Python."""
+    if seed in WITH_REMOTES:
+        return _with_remotes(seed)
     if seed in OF_MANY:
         return _of_many(seed)
     if seed in OF_ROUGH_JOURNEYS:
@@ -264,6 +291,41 @@ def _of_rough_journeys(seed: int) -> Scenario:
     return replace(_with_more(calm, (("clocks_differ", 0, 1), ("journey", 10, 16))), routines=True, rough_journeys=True)
 
 
+def _with_remotes(seed: int) -> Scenario:
+    rng = random.Random(seed)
+    spared, fencing = seed % 4 == 0, rng.random() < 0.6
+    nodes = names(rng.choice((3, 3, 5) if spared else (2, 3, 3, 5)))
+    policy = "stop" if spared else rng.choice(("stop", "stop", "stop", "freeze", "ignore"))
+    guests = (GUEST,) if fencing and seed % 4 == 1 else ()
+    kinds = [*OF_OWNERS, *OF_REMOTES, *(("launcher_crashes",) if guests else ())]
+    # No lease helps where a machine stands still, or where a half that may go on can't ask it who owns it.
+    if fencing or (policy == "stop" and len(nodes) > 2):
+        kinds += OF_LINKS * 2
+    if fencing:
+        kinds += ("remote_pauses",)
+    maintenance = seed % 8 == 3
+    if spared:
+        times = range(FAULTS_BEGIN_MS + 1_000, FAULTS_END_MS - 10_000, SPARED_EVERY_MS)
+        chosen = [(at, rng.choice((*OF_OWNERS, "cut_from_owner", "cut_from_some"))) for at in times]
+    else:
+        usual = rng.choices([kind for kind, _ in KINDS], [weight for _, weight in KINDS], k=rng.randint(0, 4))
+        all_kinds = (*rng.choices(kinds, k=rng.randint(4, 8)), *usual)
+        chosen = [(rng.randint(FAULTS_BEGIN_MS, FAULTS_END_MS), kind) for kind in all_kinds]
+    if maintenance:
+        chosen.append((rng.randint(FAULTS_BEGIN_MS, FAULTS_END_MS - 30_000), "remote_updated"))
+    return Scenario(
+        seed=seed,
+        nodes=nodes,
+        fencing=fencing,
+        no_quorum_policy=policy,
+        faults=_in_order(Fault(at, kind, rng.getrandbits(32)) for at, kind in chosen),
+        marks_at_ms=tuple(sorted(rng.randint(8_000, FAULTS_END_MS) for _ in range(MARKS // 3))),
+        maintenance=maintenance,
+        remotes=(*REMOTES, *guests),
+        spares_remotes=spared,
+    )
+
+
 def names(count: int) -> tuple[str, ...]:
     """Of so many nodes, in the order in which they sort."""
     return tuple(f"n{number:0{len(str(count))}}" for number in range(1, count + 1))
@@ -315,6 +377,7 @@ def configuration(scenario: Scenario) -> bytes:
     group = "".join(primitive(name) for name in PRIMITIVES[:3])
     others = "".join(primitive(name) for name in PRIMITIVES[3:]) + (movable("1") if scenario.habits else "")
     others += "".join(_guest(name) for name in GUESTS if scenario.routines)
+    others += _of_remotes(scenario)
     last = scenario.nodes[-1]
     counts_on_them = '<nvpair id="opt-watchdog" name="stonith-watchdog-timeout" value="-1"/>'
     watchdog = counts_on_them if scenario.devices == WATCHDOGS else ""
@@ -333,7 +396,7 @@ def configuration(scenario: Scenario) -> bytes:
 <rsc_colocation id="cache-with-db" rsc="cache" with-rsc="db" score="INFINITY"/>
 <rsc_colocation id="mail-not-with-service" rsc="mail" with-rsc="service" score="-100"/>
 <rsc_order id="service-then-queue" first="service" then="queue"/>
-<rsc_order id="index-then-report" first="index" then="report" kind="Optional"/>
+<rsc_order id="index-then-report" first="index" then="report" kind="Optional"/>{_places_of_remote_services(scenario)}
 </constraints>{_topology(scenario)}
 <rsc_defaults><meta_attributes id="rsc-defaults">
 <nvpair id="stickiness" name="resource-stickiness" value="10"/>
@@ -344,11 +407,36 @@ def configuration(scenario: Scenario) -> bytes:
 """.encode()
 
 
+def connection(name: str) -> str:
+    """That of a remote node."""
+    return (
+        f'<primitive id="{name}" class="ocf" provider="pacemaker" type="remote"><operations>'
+        f'<op id="{name}-monitor" name="monitor" interval="30s"/></operations></primitive>'
+    )
+
+
+def _of_remotes(scenario: Scenario) -> str:
+    if not scenario.remotes:
+        return ""
+    found = "".join((*map(connection, REMOTES), *map(primitive, REMOTE_SERVICES)))
+    meta = f'<meta_attributes id="vm-meta"><nvpair id="vm-node" name="remote-node" value="{GUEST}"/></meta_attributes>'
+    return found + primitive(LAUNCHER, meta) if GUEST in scenario.remotes else found
+
+
+def _places_of_remote_services(scenario: Scenario) -> str:
+    return "".join(
+        f'<rsc_location id="{name}-{node}" rsc="{name}" node="{node}" score="{score}"/>'
+        for name, home in zip(REMOTE_SERVICES, scenario.remotes * 2, strict=False)
+        for node, score in ((home, "100"), *((member, "-INFINITY") for member in scenario.nodes))
+    )
+
+
 def _device(name: str, scenario: Scenario) -> str:
+    hosts = " ".join((*scenario.nodes, *(each for each in scenario.remotes if each != GUEST)))
     kind = "fence_fabric" if scenario.devices == "fabric" else "fence_sim"
     return (
         f'<primitive id="{name}" class="stonith" type="{kind}"><instance_attributes id="{name}-ia">'
-        f'<nvpair id="{name}-list" name="pcmk_host_list" value="{" ".join(scenario.nodes)}"/>'
+        f'<nvpair id="{name}-list" name="pcmk_host_list" value="{hosts}"/>'
         f'<nvpair id="{name}-outlet" name="outlet" value="{name}"/>'
         "</instance_attributes></primitive>"
     )

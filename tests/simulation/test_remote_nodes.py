@@ -2,7 +2,7 @@
 
 import pytest
 
-from lab.simulator.scenario import primitive
+from lab.simulator.scenario import connection, primitive
 from lab.simulator.stage import DEVICE, Stage
 
 pytestmark = pytest.mark.simulation
@@ -13,11 +13,7 @@ REMOTES = ("r1", "r2")
 
 def cib(*, fencing=True):
     """`db` prefers r1, then r2, and runs on no member."""
-    connections = "".join(
-        f'<primitive id="{name}" class="ocf" provider="pacemaker" type="remote"><operations>'
-        f'<op id="{name}-monitor" name="monitor" interval="30s"/></operations></primitive>'
-        for name in REMOTES
-    )
+    connections = "".join(map(connection, REMOTES))
     device = (
         f'<primitive id="{DEVICE}" class="stonith" type="fence_sim"><instance_attributes id="fence-ia">'
         '<nvpair id="hosts" name="pcmk_host_list" value="a b c r1 r2"/><nvpair id="outlet" name="outlet" value="1"/>'

@@ -4,7 +4,7 @@ The numbers are those of docs/design/testing.md, "The promises".
 
 - `broken`: how a broken promise ends a run
 - `membership`: generations, votes and views (what 2 and 3 rest on)
-- `resources`: 1, 5, 8, and of 6 that each order is carried out once
+- `resources`: 1, 5, 8, 16, and of 6 that each order is carried out once
 - `orders`: 2
 - `cib`: 3 and 4
 - `rest`: 6 and 7, when the cluster says that nothing is left to do
@@ -15,4 +15,5 @@ The numbers are those of docs/design/testing.md, "The promises".
 - `executor`: 13
 - `views`: 14
 - `transitions`: 15
+- `remotes`: 17 and 18
 """

@@ -108,6 +108,8 @@ class ResourceWatch(Watch):
         left = self._left.get(resource, node)
         if left != node and self._may_know(node, left):
             self.fail(8, f"{resource} is started on {node}, but {left} left it running when its software was stopped")
+        if remotes := _others([each for each in holders if each in self.scenario.remotes], node):
+            self.fail(16, f"{resource} is started on {node} while {remotes} still has it")
         if not self.scenario.is_exclusive:
             return
         if len(holders) > 1:

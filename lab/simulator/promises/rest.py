@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from lab.simulator.cluster import SimulatedCluster
     from lab.simulator.controller import ControllerProcess
     from lab.simulator.machine import SimulatedMachine
+    from lab.simulator.remote_machine import SimulatedRemote
     from lrmd.events import SavedResource
     from lrmd.messages import Finished
 
@@ -34,15 +35,22 @@ class RestWatch(Watch):
                 continue
             self.world.reached["checks at rest"] += 1
             for name in controller.state.members:
-                self._check_node(machine, cluster.machines[name])
+                self._check_node(machine, cluster.machines[name], cluster.machines[name].controller)
+            for remote in cluster.remotes.values():
+                if remote.owner in controller.state.members and self._is_long_reached(cluster, remote):
+                    self._check_node(machine, remote, cluster.machines[remote.owner].controller)
 
-    def _check_node(self, dc: SimulatedMachine, node: SimulatedMachine) -> None:
+    def _is_long_reached(self, cluster: SimulatedCluster, remote: SimulatedRemote) -> bool:
+        return self.world.now - cluster.invariants.remotes.last_missed(remote.name) >= REST_MS
+
+    def _check_node(self, dc: SimulatedMachine, node: SimulatedMachine, by: ControllerProcess | None) -> None:
+        """`by`: the controller that passes its results on."""
         if (
             node.executor is None
             or node.executor.stalled
             or node.cut_off  # what was fenced by a fabric counts as empty, and runs on until it notices
-            or node.controller is None
-            or not self._rests(node.controller)
+            or by is None
+            or not self._rests(by)
         ):
             return
         assert dc.controller is not None
@@ -87,6 +95,8 @@ class RestWatch(Watch):
             known = (
                 {(each.operation.action, each.operation.interval_ms) for each in record.recurring} if record else set()
             )
+            if node.controller is not None and (watching := node.controller.connection_monitor(name)) is not None:
+                known.add((watching.action, watching.interval_ms))
             if missing := sorted(going_on - known):
                 self.fail(
                     6, f"the CIB of {dc.name} has {missing} of {name} on {node.name}, whose executor does not run it"

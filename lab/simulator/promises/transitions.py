@@ -50,6 +50,11 @@ class TransitionWatch(Watch):
                 self._ordered(int(note.fields["transition"]), int(note.fields["action"]))
             case "fence.ordered":
                 self._cluster.invariants.fencing.ordered(self._dc.machine, str(note.fields["target"]))
+                self._cluster.invariants.remotes.fencing_ordered(self._dc.machine, str(note.fields["target"]))
+            case "remote.joined":
+                self._cluster.invariants.remotes.joined(self._dc.machine.name, str(note.fields["node"]))
+            case "action.lost":
+                self._cluster.invariants.remotes.lost(note.text)
 
     def _ordered(self, transition: int, identity: int) -> None:
         synapse, invariants = self._synapses[transition][identity], self._cluster.invariants
