@@ -336,6 +336,10 @@ class Stopping(msgspec.Struct, frozen=True, tag=True):
     """A remote machine was asked to stop: its resources are to be moved away."""
 
 
+class Leased(msgspec.Struct, frozen=True, tag=True):
+    """A remote machine will stop what it runs when no owner is heard. Said after each join, and after maintenance."""
+
+
 class Rival(msgspec.Struct, frozen=True, tag=True):
     """A remote machine has refused this member as its owner."""
 
@@ -360,7 +364,7 @@ class WasFenced(msgspec.Struct, frozen=True, tag=True):
     """To a remote machine that counts as down: stop everything."""
 
 
-FromMachine = RemoteState | Results | OrderDone | Stopping | Rival
+FromMachine = RemoteState | Results | OrderDone | Stopping | Leased | Rival
 ToMachine = Order | CancelOrder | ForgetOrder | Recorded | WasFenced
 
 

@@ -13,7 +13,7 @@ from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor, ToExecuto
 from crmd.member.local_executor import LocalExecutor, NodeEffect, TableHere
 from crmd.member.recorder import RESEND_TIMER
 from crmd.outbox import Outbox, TellDc, take
-from crmd.peer_messages import OrderDone, Recorded, RemoteState, Results, Rival, Stopping, ToMachine, WasFenced
+from crmd.peer_messages import Leased, OrderDone, Recorded, RemoteState, Results, Rival, Stopping, ToMachine, WasFenced
 from crmd.remote_messages import (
     Beat,
     Claim,
@@ -64,6 +64,8 @@ class _Owner:
     heard_at: Milliseconds
     joined: bool = False
     """It was told the newest state."""
+    knows_lease: bool = False
+    """It was told since then that the machine has one."""
 
 
 class RemoteMachine:
@@ -195,6 +197,9 @@ class RemoteMachine:
         elif beat.renews or not self._leased:
             self._leased = True
             self._out.append(SetTimer(LEASE_TIMER, Milliseconds(self._now + beat.lease_ms)))
+        if self._leased and owner.joined and not owner.knows_lease:
+            self._tell(Leased())
+        owner.knows_lease = self._leased and owner.joined
         if self._stopping and beat.in_maintenance:
             self._end(leave_running=True)
 
@@ -225,7 +230,7 @@ class RemoteMachine:
     def _ask_for_state(self) -> None:
         self._number += 1
         if self._owner is not None:
-            self._owner.joined = False
+            self._owner.joined = self._owner.knows_lease = False
         if self._node.connected:
             self._tables_owed += 1
             self._node.greet()

@@ -37,6 +37,8 @@ class RemoteStateView(msgspec.Struct, frozen=True):
     host: str = ""
     """Of a bundle's node that is up: where its container runs, and which resource that is."""
     container: str = ""
+    unleased: bool = False
+    """It has been in maintenance, and has not said since that it will stop what it runs when it is cut off."""
 
 
 class HistoryEntryView(msgspec.Struct, frozen=True):
@@ -111,6 +113,7 @@ def _remote_state(element: Element) -> RemoteStateView:
         element.get("absent", ""),
         element.get("host", ""),
         element.get("container", ""),
+        element.get("unleased") == "1",
     )
 
 

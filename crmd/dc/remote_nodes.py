@@ -20,6 +20,7 @@ from crmd.dc.routes import Machine
 from crmd.dc.tool_requests import may_run
 from crmd.peer_messages import (
     REMOTE_NODES,
+    Leased,
     OfRemote,
     OrderDone,
     RemoteState,
@@ -143,6 +144,8 @@ class RemoteNodes:
             case Stopping() if is_owner:
                 self._outbox.write(Upkeep("that a remote node is to stop"), self._cib.ask_to_leave(node))
                 self._execution.abort(f"{node} is to stop", now)
+            case Leased() if is_owner and (requests := remote_states.leased(self._cib, node)):
+                self._outbox.write(Upkeep("that a remote node has a lease again"), requests)
             case Rival(other) if is_owner and self._join.find(other) is None and self._rivals.get(node) != other:
                 self._rivals[node] = other
                 self._outbox.note("warning", "remote.rival", _of_rival(node, other), node=node, rival=other)
@@ -226,7 +229,9 @@ class RemoteNodes:
         is_new = state.in_ccm is None and remote is not None and not remote.launcher and options.startup_fencing
         if machine.owner or fenced or not (state.in_ccm or (is_new and connecting)):
             return None
-        if not options.stonith_enabled and not state.in_maintenance and not machine.empty_at:
+        if state.unleased:
+            machine.empty_at = 0
+        elif not options.stonith_enabled and not machine.empty_at:
             deadtime = self._settings.deadtime_ms
             stops_ms = max(self._settings.stop_grace_ms, OWN_STOP_MS)
             machine.empty_at = now + silence_ms(deadtime) + lease_ms(deadtime) + stops_ms
@@ -273,6 +278,7 @@ class RemoteNodes:
             *(f"{_of_rival(node, other)}." for node, other in self._rivals.items()),
             *(f"{node} answers, but {machines[node].owned}." for node in doubts if machines.get(node, Machine()).owned),
             *([f"What may run on {', '.join(unknown)} is not started elsewhere before more is known."] * bool(unknown)),
+            *(_of_unleased(node) for node in unknown if node in states and states[node].unleased),
         )
 
     # absent ones, and time
@@ -340,6 +346,13 @@ class RemoteNodes:
         if times and min(times) != self._due:
             self._due = min(times)
             self._outbox.timer(REMOTE_TIMER, self._due)
+
+
+def _of_unleased(node: str) -> str:
+    return (
+        f"{node} was last heard of in maintenance, and stops nothing by itself; "
+        f"if it is surely off: stonith_admin --confirm={node}."
+    )
 
 
 def _of_rival(node: str, other: str) -> str:

@@ -125,4 +125,13 @@ def back(cib: CibView, name: str) -> list[Request]:
 
 def maintenance(changes: list[tuple[str, str]]) -> list[Request]:
     """What the policy engine has found: which have gone into maintenance ("1"), or come out of it."""
-    return [status.update_remote_state(name, node_in_maintenance=value) for name, value in changes]
+    return [
+        status.update_remote_state(name, node_in_maintenance=value, **({"unleased": "1"} if value == "1" else {}))
+        for name, value in changes
+    ]
+
+
+def leased(cib: CibView, name: str) -> list[Request]:
+    """It says that it will stop what it runs when it is cut off; in maintenance that is an old word."""
+    state = state_of(cib, name)
+    return [status.update_remote_state(name, unleased="0")] if state.unleased and not state.in_maintenance else []
