@@ -17,10 +17,14 @@ from crmd.peer_messages import (
     JoinAck,
     JoinRequest,
     OfFencer,
+    OfRemote,
     PeerMessage,
     PrivateChanged,
     PrivateSet,
+    Reached,
     Term,
+    ToRemote,
+    TryToReach,
 )
 from lab.simulator.promises.fencing import FencingWatch
 from lab.simulator.replacing import replaced
@@ -30,7 +34,7 @@ from stonith.messages import ResetYourself
 if TYPE_CHECKING:
     from lab.simulator.machine import SimulatedMachine
 
-_SINCE = (FilesOrder, FilesAnswer, ResetYourself, PrivateChanged)
+_SINCE = (FilesOrder, FilesAnswer, ResetYourself, PrivateChanged, OfRemote, ToRemote, TryToReach, Reached)
 
 
 def earlier_members(*names: str) -> AbstractContextManager[None]:
