@@ -17,6 +17,7 @@ PROVIDERS = {
     "nfsserver": "heartbeat",
     "nginx": "heartbeat",
     "ping": "pacemaker",
+    "remote": "pacemaker",
 }
 """Types that are shipped, sorted; each is a module of this package.
 
