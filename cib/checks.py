@@ -15,7 +15,7 @@ from cib.catalogue.resource_meta import META_BY_NAME
 from cib.catalogue.runners import sentence, why_not_run
 from cib.checking.placement import check_placement
 from cib.checking.start_loops import described, start_loops
-from cib.configuration import ClusterOptions, cluster_options, resources
+from cib.configuration import ClusterOptions, cluster_options, resources, voteless_nodes, voters
 from cib.document import Document
 from cib.errors import SchemaError
 from cib.tree.name_values import BOOTSTRAP_OPTIONS
@@ -124,6 +124,7 @@ def _check_nodes(document: Document) -> Iterable[Report]:
 
 
 def _check_resources(document: Document) -> Iterable[Report]:
+    yield from _check_votes(document)
     section = document.section("resources")
     for element in section.iterdescendants("*") if section is not None else ():
         match element.tag:
@@ -190,6 +191,12 @@ def _check_runner(document: Document, primitive: Element) -> Iterable[Report]:
         yield _not_run(primitive, primitive.get("id", ""), why)
 
 
+def _check_votes(document: Document) -> Iterable[Report]:
+    for name in sorted(set(voters(document)).intersection(voteless_nodes(document))):
+        text = f"it has a vote, and a resource brings a node of the same name; without a vote it is '{name}:remote'"
+        yield Report("node.vote", "warning", text, "node", name)
+
+
 def _not_run(element: Element, name: str, why: str) -> Report:
     return _report("resource.not-run", "warning", f"{sentence(name, why)}; what needs it does not start", element)
 
@@ -253,6 +260,8 @@ def _check_constraints(document: Document) -> Iterable[Report]:
     unpromotable = _unpromotable(document)
     nodes = document.section("nodes")
     node_names = {each.get("uname", "") for each in nodes.iterchildren("node")} if nodes is not None else set()
+    if node_names:
+        node_names.update(voteless_nodes(document))
     for constraint in elements(section):
         for attribute in ("rsc", "with-rsc", "first", "then"):
             yield from _check_reference(constraint, constraint.get(attribute), kinds)

@@ -296,6 +296,31 @@ def remote_nodes(document: Document) -> dict[str, ConfiguredRemote]:
 
 
 _BUNDLES = finder("bundle")
+_REPLICAS_NAMED_MAX = 1000
+
+
+def bundle_nodes(document: Document) -> list[str]:
+    """Return the names of the nodes that bundles have, one for each container in which a resource runs."""
+    section = document.section("resources")
+    names: list[str] = []
+    for bundle in _BUNDLES(section) if section is not None else ():
+        runtime = next(bundle.iterchildren("podman", "docker"), None)
+        if runtime is not None and bundle.find("primitive") is not None:
+            counts = (leading_integer(runtime.get(name)) for name in ("replicas", "promoted-max", "masters"))
+            count = min(next(filter(None, counts), 1), _REPLICAS_NAMED_MAX)
+            names += (f"{bundle.get('id')}-{number}" for number in range(count))
+    return names
+
+
+def voteless_nodes(document: Document) -> list[str]:
+    """Return the names of the nodes that resources bring, and that the section `nodes` need not name."""
+    return [*remote_nodes(document), *bundle_nodes(document)]
+
+
+def fenceable_nodes(document: Document) -> list[str]:
+    """Return the nodes that are fenced by devices: members and remote nodes. A guest is stopped instead."""
+    members = (node.uname for node in nodes(document) if node.kind == "member")
+    return list(dict.fromkeys((*members, *(name for name, one in remote_nodes(document).items() if not one.launcher))))
 
 
 def bundle_parts(document: Document) -> dict[str, set[str]]:

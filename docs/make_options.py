@@ -60,8 +60,8 @@ RESOURCES = """\
     crm resource meta db set migration-threshold 3      for one resource
     crm configure rsc_defaults resource-stickiness=100  for all that do not say otherwise
 
-What is set for a group or a clone holds for its members. The attributes `container-…` and `remote-…` belong to bundles
-and guest nodes, which are [not run](operation.md#what-is-not-run).
+What is set for a group or a clone holds for its members. The attributes `container-…` and `remote-…` belong to
+[bundles](bundles.md) and [guest nodes](remote-nodes.md).
 """
 OPERATIONS = """\
 ## Attributes of operations

@@ -117,12 +117,7 @@ CLUSTER_OPTIONS = (
         "Look on a starting node for what runs there already",
         deprecated=True,
     ),
-    without_effect(
-        Setting(
-            "fence-remote-without-quorum", "boolean", "false", "Fence remote nodes also without quorum", advanced=True
-        ),
-        "remote nodes are not run",
-    ),
+    Setting("fence-remote-without-quorum", "boolean", "false", "Fence remote nodes also without quorum", advanced=True),
     Setting(
         "fencing-enabled",
         "boolean",

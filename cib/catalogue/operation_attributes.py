@@ -15,8 +15,8 @@ OPERATION_ATTRIBUTES = (
         "select",
         "",
         "what to do when it fails",
-        "Where nothing is set it is restart; for a stop fence, or block where fencing is off. restart-container is "
-        "like restart, since bundles are not run.",
+        "Where nothing is set it is restart; for a stop fence, or block where fencing is off. restart-container "
+        "restarts the guest or container that the resource runs in.",
         words=("restart", "ignore", "block", "stop", "demote", "fence", "standby", "restart-container"),
     ),
     Setting(

@@ -7,18 +7,14 @@ from __future__ import annotations
 
 from cib.catalogue.setting import Setting, by_name, without_effect
 
-_NO_GUESTS = "guest nodes are not run"
 RESOURCE_META = (
     Setting("allow-migrate", "boolean", "false", "move it live, without a stop, where its agent can"),
     Setting("allow-unhealthy-nodes", "boolean", "false", "leave it on nodes whose health is bad"),
-    without_effect(
-        Setting(
-            "container-attribute-target",
-            "string",
-            "",
-            "where a bundle's attributes are kept: on its node (empty) or on its host",
-        ),
-        "bundles are not run",
+    Setting(
+        "container-attribute-target",
+        "string",
+        "",
+        "in a bundle: whose attributes count, those of the container (empty) or of its host (host)",
     ),
     Setting(
         "critical",
@@ -42,12 +38,11 @@ RESOURCE_META = (
         words=("stop_start", "stop_only", "block", "stop_unexpected"),
     ),
     Setting("priority", "score", "0", "when not everything can run, what is lower stops first"),
-    without_effect(Setting("remote-addr", "string", "", "address of the guest that runs in it (its name)"), _NO_GUESTS),
-    without_effect(
-        Setting("remote-connect-timeout", "duration", "60s", "how long connecting to the guest may take"), _NO_GUESTS
-    ),
-    without_effect(Setting("remote-node", "string", "", "name of the guest node that runs in it"), _NO_GUESTS),
-    without_effect(Setting("remote-port", "port", "3121", "port of the guest's executor (3121)"), _NO_GUESTS),
+    Setting("remote-addr", "string", "", "address of the guest that runs in it (its name)"),
+    Setting("remote-allow-migrate", "boolean", "false", "when the guest migrates, move its connection without a stop"),
+    Setting("remote-connect-timeout", "duration", "60s", "how long connecting to the guest may take"),
+    Setting("remote-node", "string", "", "name of the guest node that runs in it"),
+    Setting("remote-port", "port", "3121", "port of the guest's executor"),
     Setting(
         "requires",
         "select",

@@ -11,8 +11,7 @@ from cib.tree.xml import Element
 from cib.values.reports import Report
 
 _OF_CLUSTER = {name: option.ignored for name, option in OPTION_BY_NAME.items()}
-_OF_RESOURCES = {name: meta.ignored for name, meta in META_BY_NAME.items() if name != "remote-node"}
-"""Of a guest node `cib.checks` says more."""
+_OF_RESOURCES = {name: meta.ignored for name, meta in META_BY_NAME.items()}
 _OF_OPERATIONS = dict.fromkeys(NO_DEFAULTS, "it counts only where an operation says it itself")
 _PLACES = (
     ("crm_config/cluster_property_set", _OF_CLUSTER),

@@ -97,7 +97,8 @@ class Editing:
             request, picture, "draftedit.html", 422 if why or wrong else 200, subject=subject, view=view, views=views,
             parts=parts, name=there.name, kind=there.kind or subject.kind, text=text, why=why, wrong=wrong,
             draft=draft.name if draft else "",
-            once=given.get("once") or secrets.token_hex(8), resources=copy.names(*RESOURCES), nodes=copy.node_names(),
+            once=given.get("once") or secrets.token_hex(8), resources=copy.names(*RESOURCES),
+            nodes=copy.all_node_names(),
             open=[] if draft is not None else _open(self._room.drafts.of(context_of(request).user)),
         )  # fmt: skip
 

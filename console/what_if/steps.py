@@ -88,7 +88,7 @@ def put_in(status: StatusCopy, copy: WorkingCopy, step: Supposition) -> None:
     asked = Injections()
     match step.kind:
         case "node":
-            _check("node", step.name, copy.node_names())
+            _check("node", step.name, copy.all_node_names())
             action = NODES[_one_of("a node", step.becomes, NODES)]
             if not action:
                 status.lose(step.name)
@@ -99,7 +99,7 @@ def put_in(status: StatusCopy, copy: WorkingCopy, step: Supposition) -> None:
         case "ticket":
             asked.tickets.append(TicketModified(TICKETS[_one_of("a ticket", step.becomes, TICKETS)], step.name))
         case "operation":
-            _check("node", step.node, copy.node_names())
+            _check("node", step.node, copy.all_node_names())
             _one_of("an operation", step.task, TASKS)
             result = RESULTS[_one_of("an operation", step.becomes, RESULTS)]
             interval = _interval_ms(copy, step.name) if step.task == "monitor" else 0

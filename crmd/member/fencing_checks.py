@@ -6,7 +6,7 @@ from typing import Never
 
 from msgspec.structs import replace
 
-from cib.configuration import nodes
+from cib.configuration import fenceable_nodes
 from crmd.events import ToExecutor
 from crmd.member.membership import KnownMembership
 from crmd.member.open_orders import OpenOrders
@@ -99,7 +99,7 @@ class FencingChecks:
         before, self._devices = self._devices, configured.devices
         same = {device.id for device in configured.devices if device in before}
         self._answers = tuple(answer for answer in self._answers if answer.device in same)
-        names = [node.uname for node in nodes(self._cib.document) if node.kind == "member"]
+        names = fenceable_nodes(self._cib.document)
         self._checkup = Checkup(configured, self._me, names, self._membership.names)
         self._order(self._checkup.begin(now))
         self._end_if_over(self._checkup)

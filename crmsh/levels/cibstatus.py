@@ -104,7 +104,7 @@ def node(session: ShellSession, arguments: list[str]) -> None:
     name, state = arguments
     action = dict(zip(NODE_STATES, (ONLINE, OFFLINE, FAILING), strict=True)).get(_one_of("node", state, NODE_STATES))
     assert action is not None
-    known = session.copy.node_names()
+    known = session.copy.all_node_names()
     if name not in known:
         raise CommandError(f"there is no node '{name}'{did_you_mean(name, known)}; nodes: {', '.join(known)}")
     _change(session, f"node {name} {state}", lambda asked: asked.nodes.append(NodeModified(action, name)))
@@ -123,7 +123,7 @@ def operation(session: ShellSession, arguments: list[str]) -> None:
     task, resource, *rest = arguments
     name, colon, seconds = task.partition(":")
     _one_of("op", name, OPERATIONS)
-    rc, where = _result(rest, session.copy.node_names())
+    rc, where = _result(rest, session.copy.all_node_names())
     interval_ms = 0
     if name == "monitor":
         interval_ms = _milliseconds(seconds) if colon else _first_monitor_ms(session, resource)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from cib.configuration import fenceable_nodes, voteless_nodes
 from cib.tree.xml import Element, children, to_text
 from crmd.client import ClientError
 from crmsh.levels.confirmations import has_person
@@ -46,7 +47,7 @@ def _acting(run: Run) -> Run:
 def show(session: ShellSession, arguments: list[str]) -> None:
     """Nodes and their attributes."""
     copy = read_copy(session.backend)
-    nodes = [node_element(copy, name) for name in arguments] or [e for e in copy.objects() if e.tag == "node"]
+    nodes = [node_element(copy, name) for name in arguments or copy.all_node_names()]
     for node in nodes:
         kind = node.get("type") or "member"
         online = node_is_online(copy.cib, node.get("uname", ""))
@@ -70,7 +71,9 @@ def _names(session: ShellSession, words: list[str]) -> tuple[list[str], Lifetime
     names = []
     for word in words:
         if word == "--all":
-            names += read_copy(session.backend).node_names()
+            copy = read_copy(session.backend)
+            # What runs in a guest or container goes with its host, and comes back with it.
+            names += dict.fromkeys((*copy.node_names(), *fenceable_nodes(copy.document)))
         elif word == "reboot":
             lifetime = "reboot"
         elif word != "forever":
@@ -211,7 +214,8 @@ def _check_new(session: ShellSession, names: list[str]) -> None:
     if not session.backend.live:
         return
     members = session.backend.client().state().members
-    absent = ", ".join(name for name in names if name not in members)
+    voteless = voteless_nodes(session.backend.parsed())  # these are refused whatever is forced
+    absent = ", ".join(name for name in names if name not in members and name not in voteless)
     if not absent:
         return
     text = (
@@ -228,7 +232,10 @@ def delete(session: ShellSession, arguments: list[str]) -> None:
     """Take a node that is down out of the cluster."""
     words = [word for word in arguments if word not in ("-f", "--force", "force")]
     for name in words:
-        if node_is_online(read_copy(session.backend).cib, name) and not session.force and words == arguments:
+        copy, is_forced = read_copy(session.backend), session.force or words != arguments
+        if name in voteless_nodes(copy.document) and name not in copy.member_names() and not is_forced:
+            raise CommandError(f"node '{name}' is brought by a resource: stop and delete that first, or use --force")
+        if node_is_online(copy.cib, name) and not is_forced:
             raise CommandError(f"node '{name}' is online: stop the cluster there first, or use --force")
         remove_node_everywhere(session.backend, name, session.force)
 

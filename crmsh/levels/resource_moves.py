@@ -35,7 +35,8 @@ def _move_words(copy: WorkingCopy, words: list[str]) -> tuple[str, str, bool]:
 
 def _is_lifetime(copy: WorkingCopy, word: str) -> bool:
     """Whether a word is a duration or a date: it looks like one, and no node is called so."""
-    return (word.startswith("P") or (word[:1].isdigit() and not word.isdigit())) and copy.find_node(word) is None
+    looks_so = word.startswith("P") or (word[:1].isdigit() and not word.isdigit())
+    return looks_so and copy.find_node(word) is None and word not in copy.all_node_names()
 
 
 def move(session: ShellSession, arguments: list[str]) -> None:

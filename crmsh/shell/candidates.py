@@ -35,6 +35,10 @@ def _ids(*tags: str) -> Callable[[ShellSession], list[Completion]]:
     return names
 
 
+def _nodes(session: ShellSession) -> list[Completion]:
+    return [Completion(name, "node") for name in session.copy.all_node_names()]
+
+
 def _shown(session: ShellSession) -> list[Completion]:
     types = [Completion(f"type:{kind}") for kind in dict.fromkeys(KIND_OF.values())]
     tags = [Completion(f"tag:{name}") for name in session.copy.names("tag")]
@@ -108,7 +112,7 @@ SOURCES: dict[str, Callable[[ShellSession], list[Completion]]] = {
     "primitive": _ids("primitive"),
     "group": _ids("group"),
     "clone": _ids("clone", "master"),
-    "node": _ids("node"),
+    "node": _nodes,
     "id": _ids(),
     "shown": _shown,
     "property": _properties,

@@ -56,7 +56,7 @@ def object_candidates(session: ShellSession, words: list[Word], current: Word) -
     if "DEVICES" in accepted:
         found += [Completion(e.get("id", "")) for e in session.copy.objects() if e.get("class") == "stonith"]
     if "FENCING_TARGET" in accepted:
-        found += [Completion(f"{name}:") for name in session.copy.node_names()]
+        found += [Completion(f"{name}:") for name in session.copy.all_node_names()]
     if "OPTION" in accepted:
         given = {text.partition("=")[0] for text in texts}
         options = known_options(session, expected.keyword, texts)

@@ -23,7 +23,8 @@ def cleanup(call: ToolCall, backend: Backend) -> int:
     told = []
     if element is not None:
         names = [each.get("id") for each in descendants(element) if each.tag == "primitive"]
-        told = [f"Cleaned up {name} on {place}" for name in names for place in ([node] if node else copy.node_names())]
+        places = [node] if node else copy.all_node_names()
+        told = [f"Cleaned up {name} on {place}" for name in names for place in places]
     elif not resource:
         told = [f"Cleaned up all resources on {node or 'all nodes'}"]
     if element is None and resources_left(copy) - set(copy.names("primitive")):

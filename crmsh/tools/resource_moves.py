@@ -41,7 +41,7 @@ def _subject(call: ToolCall, backend: Backend) -> tuple[str, list[str]]:
     """The resource, and where it runs. Raises ActionError, also for a node that is not there."""
     copy, node = read_copy(backend), call.given.get("node")
     name = found_resource(copy, call.given.get("resource")).get("id", "")
-    if node and copy.find_node(node) is None:
+    if node and copy.find_node(node) is None and node not in copy.all_node_names():
         raise ActionError(exit_codes.NO_SUCH, f"Node '{node}' not found")
     return name, active_nodes(copy.cib, name)
 

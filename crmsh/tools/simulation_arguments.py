@@ -50,8 +50,8 @@ TOOL = Tool(
                section=_O),
         Option("explain", ("--explain",), "say why a resource is where, and why not elsewhere; a node may follow",
                REQUIRED, "RSC", section=_O),
-        Option("as-pacekeeper", ("--as-pacekeeper",), "leave alone what Pacekeeper does not run (Pacemaker Remote, "
-               "bundles, systemd), as its clusters do; so it is in any case without a file", section=_O),
+        Option("as-pacekeeper", ("--as-pacekeeper",), "leave alone what Pacekeeper does not run (the classes "
+               "upstart and nagios), as its clusters do; so it is in any case without a file", section=_O),
         Option("profile", ("-P", "--profile"), "process all XML files in DIR and show how long each takes", REQUIRED,
                "DIR", section=_O),
         Option("repeat", ("-N", "--repeat"), "with --profile: process each file N times", REQUIRED, "N", section=_O),

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cib.configuration import fencing_devices, nodes
+from cib.configuration import fenceable_nodes, fencing_devices
 from crmd.client import ClientError
 from crmd.messages import FenceRecord
 from crmd.recorded.fencing_link import devices_of
@@ -89,7 +89,7 @@ def ask_all_devices(
             if checked.checked_at:
                 told = (answer for answer in checked.answers if answer.device in used)
                 answers[member] = tuple(_put_right(answer, checked.checked_at, fenced) for answer in told)
-    names = [node.uname for node in nodes(document) if node.kind == "member"]
+    names = fenceable_nodes(document)
     unreached = out_of_reach(names, configured.levels, answers)
     return FencingTest(answers, unasked, unreached, of_no_use(names, answers), stopped)
 
@@ -116,7 +116,7 @@ def last_test(backend: Backend) -> FencingTest | None:
 
 def known_node(backend: Backend, name: str) -> str:
     """A node as the configuration spells it. Raises Failure where there is none of that name."""
-    known = [node.uname for node in nodes(backend.parsed()) if node.kind == "member"]
+    known = fenceable_nodes(backend.parsed())
     found = next((each for each in known if is_same_node(each, name)), None)
     if found is None:
         raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}'{did_you_mean(name, known)}")

@@ -53,10 +53,11 @@ def lifetime_end(text: str, now: datetime.datetime) -> str:
 
 
 def _checked_node(copy: WorkingCopy, node: str) -> str:
-    found = copy.find_node(node)
-    if found is None:
-        raise ActionError(exit_codes.NO_SUCH, f"node '{node}' is not known{did_you_mean(node, copy.node_names())}")
-    return found.get("uname") or node
+    if (found := copy.find_node(node)) is not None:
+        return found.get("uname") or node
+    if node not in (known := copy.all_node_names()):
+        raise ActionError(exit_codes.NO_SUCH, f"node '{node}' is not known{did_you_mean(node, known)}")
+    return node
 
 
 def _drop(copy: WorkingCopy, identifiers: list[str]) -> list[str]:

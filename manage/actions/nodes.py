@@ -6,7 +6,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from cib.configuration import LAST_NODE_ID, node_number
+from cib.configuration import LAST_NODE_ID, node_number, voteless_nodes
 from cib.requests import Request
 from cib.status import delete_foreign_attribute, set_transient_attribute
 from cib.tree.xml import Element, children, descendants, new_element, to_line
@@ -30,10 +30,16 @@ class AttributePlace(Struct, frozen=True):
 
 
 def node_element(copy: WorkingCopy, name: str) -> Element:
-    """The node of that name or id. Raises ActionError."""
+    """The node of that name or id. Raises ActionError.
+
+    One that a resource brings may have no entry: it gets an element that is no part of the copy until it is changed.
+    """
     if (element := copy.find_node(name)) is not None:
         return element
-    near = did_you_mean(name, copy.node_names()) or f"; nodes: {', '.join(copy.node_names()) or 'none'}"
+    known = copy.all_node_names()
+    if name in known:
+        return new_element("node", {"id": name, "uname": name, "type": "remote"})
+    near = did_you_mean(name, known) or f"; nodes: {', '.join(known) or 'none'}"
     raise ActionError(exit_codes.NO_SUCH, f"node '{name}' is not known{near}")
 
 
@@ -66,6 +72,8 @@ def set_attribute(
     copy: WorkingCopy, node: Element, name: str, value: str, tag: str = "instance_attributes", set_name: str = ""
 ) -> AttributePlace:
     """Set an attribute in the node's configuration, where it is or in the set `nodes-<id>`."""
+    if node.getparent() is None:
+        node = copy.document.add(section_for(copy.document, "node"), "node", dict(node.items()))
     for known in children(node):
         if known.tag == tag:
             for pair in children(known):
@@ -130,7 +138,8 @@ def _change_status_attribute(backend: Backend, node: str, name: str, value: str 
         return
     requests = [delete_foreign_attribute(identifier, name)]
     if value is not None:
-        state = to_line(new_element("node_state", {"id": identifier, "uname": uname})).encode()
+        marks = {"remote_node": "true"} if element.get("type") == "remote" else {}
+        state = to_line(new_element("node_state", {"id": identifier, "uname": uname, **marks})).encode()
         requests.append(Request(op="modify", section="status", xml=state, allow_create=True))
         requests.append(set_transient_attribute(identifier, name, value))
     backend.apply(requests)
@@ -138,6 +147,8 @@ def _change_status_attribute(backend: Backend, node: str, name: str, value: str 
 
 def add_node(copy: WorkingCopy, name: str) -> None:
     """Give a new node a vote: it may join once it is in the list. Raises ActionError."""
+    if name in voteless_nodes(copy.document):
+        raise ActionError(exit_codes.EXISTS, f"node '{name}' is brought by a resource, and can't have a vote")
     if name in copy.node_names():
         raise ActionError(exit_codes.EXISTS, f"node '{name}' is in the configuration already")
     copy.document.add(section_for(copy.document, "node"), "node", {"id": _new_id(copy, name), "uname": name})
@@ -159,7 +170,8 @@ def _new_id(copy: WorkingCopy, name: str) -> str:
 
 def remove_node(copy: WorkingCopy, name: str) -> None:
     """Take a node's vote away. Raises ActionError."""
-    copy.document.remove(node_element(copy, name))
+    if (node := node_element(copy, name)).getparent() is not None:
+        copy.document.remove(node)
 
 
 def forget_node_status(backend: Backend, identifier: str, name: str) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from cib.configuration import cluster_options, fencing_topology, nodes
+from cib.configuration import cluster_options, fenceable_nodes, fencing_topology, nodes, remote_nodes
 from cib.document import Document
 from cib.values.reports import Report
 from crmd.recorded.fencing_link import devices_of
@@ -18,6 +18,7 @@ _NO_FENCING = "it confirms what it was asked for and switches nothing: a node th
 _SWITCHES_NOTHING = {"null": _NO_FENCING, "fence_dummy": _NO_FENCING, "fence_heuristics_ping": _NO_FENCING}
 """Agents that are for tests, or that only add a condition to a level with a real device."""
 _ASKS_THE_NODE = ("ssh", "external/ssh", "suicide")
+_UNRECOVERED = ": when it is lost, nothing that ran there is recovered"
 TWO_NODES = 2
 
 
@@ -27,24 +28,28 @@ def check_fencing(document: Document) -> Iterable[Report]:
     if not options.stonith_enabled:
         return
     fencing = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
-    names = [node.uname for node in nodes(document) if node.kind == "member"]
-    own = _by_watchdog(fencing, names)
-    if fencing.watchdog_ms and names and not own:
+    members = [node.uname for node in nodes(document) if node.kind == "member"]
+    names = fenceable_nodes(document) if members else []
+    own = _by_watchdog(fencing, members)
+    if fencing.watchdog_ms and members and not own:
         text = (
             "it has no effect with fewer than three nodes: both halves would keep quorum, and nobody could know which "
             "one has reset itself"
         )
         yield Report("fencing.watchdog", "warning", text, "nvpair", "fencing-watchdog-timeout")
+    if not fencing.devices:
+        text = "a watchdog counts for members only, and there is no fencing device" + _UNRECOVERED
+        remote = (name for name in names if name not in members and own)
+        yield from (Report("fencing.node", "warning", text, "node", name) for name in remote)
     if not fencing.devices or not names:
         return
     for device in fencing.devices:
-        yield from _check_names(device, names)
+        yield from _check_names(device, [*names, *remote_nodes(document)])
     yield from _check_levels(document, names)
     yield from _check_use(fencing.devices, fencing.levels, names)
     for name in names:
         if name not in own and (why := _why_not(name, fencing.devices, fencing.levels)):
-            text = f"{why}: when it is lost, nothing that ran there is recovered"
-            yield Report("fencing.node", "warning", text, "node", name)
+            yield Report("fencing.node", "warning", why + _UNRECOVERED, "node", name)
 
 
 def _by_watchdog(fencing: DevicesChanged, names: list[str]) -> list[str]:

@@ -8,6 +8,7 @@ from functools import cached_property, partial
 
 from msgspec import Struct, field
 
+from cib.configuration import voteless_nodes, voters
 from cib.document import Document
 from cib.patches.diff import compare_by_journal
 from cib.tree.elements import JournalEntry
@@ -169,8 +170,16 @@ class WorkingCopy:
         return [object_id(element) for element in self.objects() if not tags or element.tag in tags]
 
     def node_names(self) -> list[str]:
-        """The names of all nodes."""
+        """The names of all nodes that have an entry."""
         return self.names("node")
+
+    def member_names(self) -> list[str]:
+        """Those of them that have a vote."""
+        return list(voters(self.document))
+
+    def all_node_names(self) -> list[str]:
+        """The names of all nodes, also of those that resources bring: remote nodes, guests, and those of bundles."""
+        return list(dict.fromkeys((*self.node_names(), *voteless_nodes(self.document))))
 
     @property
     def changed(self) -> bool:

@@ -7,6 +7,7 @@ from collections.abc import Collection
 from cib.document import Document
 from cib.tree.xml import Element, children, clone, descendants, finder, shell_of, without_status
 from cib.values.attribute_names import base_name
+from cib.values.scalars import is_true
 from manage.status.model import ClusterStatus
 from manage.status.reader import read_status
 
@@ -22,6 +23,8 @@ def node_is_online(cib: Element, name: str) -> bool:
         if state.get("uname") == name:
             membership = state.get("in_ccm", "").lower()
             member = membership in ("true", "1", "yes", "on") or (membership.isdigit() and int(membership) > 0)
+            if is_true(state.get("remote_node")):
+                return member
             online = state.get("crmd", "").lower()
             up = online == "online" or (online.isdigit() and int(online) > 0)
             return member and up and state.get("join") == "member"

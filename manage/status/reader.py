@@ -268,9 +268,6 @@ class StatusReader:
             view.not_run, view.managed = obstacles.why_not_run(resource), False
         if resource.kind == BUNDLE:
             view.children = self._replicas(resource, view)
-        elif resource.definition.bundle is not None:  # which is not run, and so has no replicas
-            view.kind, view.image = "bundle", resource.definition.bundle.image
-            view.launcher = resource.definition.bundle.runtime
         else:
             view.children = [self._resource(child) for child in resource.children]
         if resource.kind == CLONE:

@@ -23,19 +23,12 @@ OURS = '<nvpair id="o2" name="cluster-infrastructure" value="pacekeeper"/>'
 CIB = f"""<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0" have-quorum="1" dc-uuid="n1">
 <configuration><crm_config><cluster_property_set id="o"><nvpair id="o1" name="stonith-enabled" value="false"/>{OURS}
 </cluster_property_set></crm_config><nodes><node id="n1" uname="n1"/></nodes><resources>
-<primitive id="rem" class="ocf" provider="pacemaker" type="remote"/>
-<bundle id="box"><podman image="web:1" replicas="2"/></bundle>
-<primitive id="vm" class="ocf" provider="pacemaker" type="Dummy"><meta_attributes id="vm-m">
-<nvpair id="vm-m-r" name="remote-node" value="guest"/></meta_attributes></primitive>
+<primitive id="job" class="upstart" type="cron"/>
+<primitive id="vm" class="ocf" provider="pacemaker" type="Dummy"/>
 <primitive id="unit" class="nagios" type="check_tcp"/></resources><constraints/></configuration>
 <status><node_state id="n1" uname="n1" in_ccm="1" crmd="1" join="member" expected="member"/></status></cib>"""
-REMOTE = "rem is not run: Pacekeeper has no Pacemaker Remote"
-NOTES = [
-    REMOTE,
-    "box is not run: Pacekeeper does not run bundles",
-    "unit is not run: Pacekeeper does not run class nagios",
-    "guest is not run: Pacekeeper has no Pacemaker Remote",
-]
+JOB = "job is not run: Pacekeeper does not run class upstart"
+NOTES = [JOB, "unit is not run: Pacekeeper does not run class nagios"]
 
 
 def test_the_checks_of_a_configuration_warn_of_each() -> None:
@@ -47,11 +40,9 @@ def test_the_checks_of_a_configuration_warn_of_each() -> None:
 def test_the_status_shows_them_as_not_run() -> None:
     status = read_status(CIB.encode())
     text = render_text(status, ShowOptions(inactive=True))
-    assert "* rem\t(ocf:pacemaker:remote):\t Stopped (not run)\n" in text
-    assert "* Container bundle: box [web:1] (not run):\n" in text
+    assert "* job\t(upstart:cron):\t Stopped (not run)\n" in text
     assert "* unit\t(nagios:check_tcp):\t Stopped (not run)\n" in text
     assert "* vm\t(ocf:pacemaker:Dummy):\t Stopped\n" in text
-    assert "Remote" not in text.partition("Node List:")[2].partition("Full List")[0]
     assert status.advice == NOTES
 
 
@@ -60,31 +51,30 @@ def test_the_status_as_xml_has_them_as_what_nobody_manages() -> None:
     add_status(answer, read_status(CIB.encode()), ShowOptions(sections={"resources"}, inactive=True))
     resources = etree.fromstring("\n".join(answer.lines()))[0]
     assert [(each.tag, each.get("id"), each.get("managed")) for each in resources] == [
-        ("resource", "rem", "false"), ("bundle", "box", "false"), ("resource", "vm", "true"),
-        ("resource", "unit", "false"), ("resource", "guest", "false"),
+        ("resource", "job", "false"), ("resource", "vm", "true"), ("resource", "unit", "false"),
     ]  # fmt: skip
 
 
 def test_health_tells_each_once_as_a_risk() -> None:
     found = findings(read_status(CIB.encode()), verify_cib(CIB.encode()), [])
-    about = [finding for finding in found if REMOTE in finding.text or "rem runs nowhere" in finding.text]
+    about = [finding for finding in found if JOB in finding.text or "job runs nowhere" in finding.text]
     assert [finding.level for finding in about] == ["risk"]
 
 
 def test_plans_and_explanations_are_those_of_the_cluster() -> None:
     assert plan_of(CIB.encode()) == ["will start vm on n1", *(f"note: {note}" for note in NOTES)]
-    why = explanation_of(CIB.encode(), "rem")[0]
-    assert why == "rem is stopped because Pacekeeper has no Pacemaker Remote."
+    why = explanation_of(CIB.encode(), "job")[0]
+    assert why == "job is stopped because Pacekeeper does not run class upstart."
 
 
-@pytest.mark.parametrize(("options", "starts"), [([], True), (["--as-pacekeeper"], False)])
+@pytest.mark.parametrize(("options", "is_kept"), [([], False), (["--as-pacekeeper"], True)])
 def test_a_file_is_simulated_as_pacemaker_does_unless_asked_otherwise(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str], options: list[str], starts: bool
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], options: list[str], is_kept: bool
 ) -> None:
     path = tmp_path / "cib.xml"
     path.write_text(CIB)
     assert crm_simulate(["-R", "-x", str(path), *options]) == 0
-    assert ("Start      rem" in capsys.readouterr().out) is starts
+    assert ("Stopped (not run)" in capsys.readouterr().out) is is_kept
 
 
 def test_without_a_file_the_decision_is_that_of_the_cluster(
@@ -92,10 +82,10 @@ def test_without_a_file_the_decision_is_that_of_the_cluster(
 ) -> None:
     path = tmp_path / "cib.xml"
     monkeypatch.setenv("CIB_file", str(path))
-    for text, starts in ((CIB, False), (CIB.replace(OURS, ""), True)):
+    for text, is_kept in ((CIB, True), (CIB.replace(OURS, ""), False)):
         path.write_text(text)
         assert crm_simulate(["-R"]) == 0
-        assert ("Start      rem" in capsys.readouterr().out) is starts
+        assert ("Stopped (not run)" in capsys.readouterr().out) is is_kept
 
 
 def test_why_it_does_not_run_is_told_and_not_that_somebody_unmanaged_it(
@@ -104,15 +94,16 @@ def test_why_it_does_not_run_is_told_and_not_that_somebody_unmanaged_it(
     path = tmp_path / "cib.xml"
     path.write_text(CIB)
     monkeypatch.setenv("CIB_file", str(path))
-    assert crm_resource(["--why", "-r", "rem"]) == 0
-    assert capsys.readouterr().out == f"Resource rem is not running\n  * {REMOTE}\n"
+    assert crm_resource(["--why", "-r", "job"]) == 0
+    assert capsys.readouterr().out == f"Resource job is not running\n  * {JOB}\n"
 
 
 def test_a_bundle_is_deleted_with_what_ran_in_its_containers(tmp_path: Path) -> None:
     path = tmp_path / "cib.xml"
-    inside = '<primitive id="inside" class="ocf" provider="heartbeat" type="apache"/></bundle>'
+    inside = '<primitive id="inside" class="ocf" provider="heartbeat" type="apache"/>'
+    box = f'<bundle id="box"><podman image="web:1" replicas="2"/>{inside}</bundle></resources>'
     tied = '<constraints><rsc_location id="l" rsc="inside" node="n1" score="5"/></constraints>'
-    path.write_text(CIB.replace("</bundle>", inside).replace("<constraints/>", tied))
+    path.write_text(CIB.replace("</resources>", box).replace("<constraints/>", tied))
     ran = run(path, "configure delete box")
     assert not ran.failed, ran.err
     assert "primitive inside removed" in ran.err

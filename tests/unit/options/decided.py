@@ -26,6 +26,8 @@ SCORES = "attribute n1 master-a=10; attribute n2 master-a=5"
 
 def _graph(situation: str, setting: str) -> Graph:
     given = read(situation.replace("{}", setting).replace("; ", "\n"))
+    for guest in given.root.iterfind(".//lrm_resource[@id='g']"):  # no line names the agent of its connection
+        guest.attrib.update({"provider": "pacemaker", "type": "remote"})
     cluster = read_cluster(unpack_element(given.root), given.now)
     decide(cluster)
     return build_graph(cluster)
@@ -58,6 +60,17 @@ def waited_for(what: str, situation: str) -> Callable[[str], str]:
         for identity in before:
             before += [each for each in synapses[identity].inputs if each not in before]
         return ", ".join(sorted(filter(None, (_words(synapses[identity].actions[0]) for identity in before))))
+
+    return play
+
+
+def told(what: str, name: str, situation: str) -> Callable[[str], str | None]:
+    """One of the values that an action is ordered with."""
+
+    def play(setting: str) -> str | None:
+        actions = (action for synapse in _graph(situation, setting).synapses for action in synapse.actions)
+        (action,) = [each for each in actions if _words(each) == what]
+        return dict(action.attributes).get(name)
 
     return play
 
@@ -284,4 +297,47 @@ RESOURCES = (
     ),
 )  # fmt: skip
 
-DECIDED = (*CLUSTER, *RESOURCES)
+VM = f"primitive vm {AGENT} meta remote-node=g {{}}"
+GUEST_RUNS = "state g in_ccm=true; history n1 vm start 0; history n1 g start 0; history n1 g monitor=30000 0"
+REMOTE = (
+    Effect(
+        "cluster", "fence-remote-without-quorum",
+        done(
+            f"option {{}}; quorum no; node n1; node n2 lost; {DEVICE}; primitive r ocf:pacemaker:remote; "
+            f"state r in_ccm=true; history n1 r start 0; {A}; history r a stop 1"
+        ),
+        {None: "stop fence n1, stop r n1", "true": "stonith r, stop fence n1, stop r n1"},
+    ),
+    Effect(
+        "resource", "remote-node",
+        done(f"{NODES}; primitive vm {AGENT} meta {{}}"),
+        {None: "start vm n1", "g": "monitor g n1, start g n1, start vm n1"},
+    ),
+    Effect("resource", "remote-addr", told("start g n1", "addr", f"{NODES}; {VM}"), {None: None, "vm7": "vm7"}),
+    Effect("resource", "remote-port", told("start g n1", "port", f"{NODES}; {VM}"), {None: None, "3122": "3122"}),
+    Effect(
+        "resource", "remote-connect-timeout",
+        told("start g n1", "CRM_meta_timeout", f"{NODES}; {VM}"),
+        {None: "60000", "90s": "90000"},
+    ),
+    Effect(
+        "resource", "remote-allow-migrate",
+        done(f"{NODES}; {VM} allow-migrate=true; {GUEST_RUNS}; location l vm 50 n2"),
+        {
+            None: "migrate_from vm n2, migrate_to vm n1, monitor g n2, start g n2, stop g n1, stop vm n1",
+            "true": "migrate_from g n2, migrate_from vm n2, migrate_to g n1, migrate_to vm n1, monitor g n2, "
+            "stop g n1, stop vm n1",
+        },
+    ),
+    Effect(
+        "resource", "container-attribute-target",
+        done(
+            f"{NODES}; primitive vm {AGENT} meta remote-node=g; {GUEST_RUNS}; {A} meta {{}}; "
+            "clone k a meta promotable=true; location l1 k -INFINITY n1; location l2 k -INFINITY n2; "
+            "attribute n1 master-a=10; history g a start 0"
+        ),
+        {None: "monitor g n1", "host": "monitor g n1, promote a g"},
+    ),
+)  # fmt: skip
+
+DECIDED = (*CLUSTER, *RESOURCES, *REMOTE)
