@@ -17,7 +17,7 @@ FEATURE_SET = "3.20.5"
 """What agents are told where an order names none; that of the CIBs we write."""
 DEFAULT_STATE_DIRECTORY = "/run/resource-agents"
 
-_SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _NOT_INHERITED = ("PYTHON", "LD_")
 _UNPREFIXED = {"OCF_CHECK_LEVEL": "OCF_CHECK_LEVEL", "trace_ra": "OCF_TRACE_RA", "trace_file": "OCF_TRACE_FILE"}
 """Parameters that also (or only) go in without OCF_RESKEY_."""
@@ -39,7 +39,7 @@ def base_environment(environ: Mapping[str, str], directories: NodeDirectories, c
     }
     own_bin = str(Path(sys.prefix) / "bin") if sys.prefix != sys.base_prefix else ""
     inherited = [part for part in kept.get("PATH", "").split(":") if part and part != own_bin]
-    system = [part for part in _SYSTEM_PATH.split(":") if part not in inherited]
+    system = [part for part in SYSTEM_PATH.split(":") if part not in inherited]
     kept["PATH"] = ":".join([str(commands), *inherited, *system])
     kept["HA_SBIN_DIR"] = str(commands)
     kept.update(directories.environment())

@@ -35,7 +35,8 @@ class AgentFinder:
 
     def __init__(self, directories: NodeDirectories, commands: Path, environ: Mapping[str, str]) -> None:
         self._directories = directories
-        self._base = base = base_environment(environ, directories, commands)
+        self.base = base = base_environment(environ, directories, commands)
+        """The environment of every agent."""
         self._ocf = OcfClass(base, environ)
         lsb, systemd = LsbClass(base, environ), SystemdClass(base, environ)
         self._classes: dict[str, AgentClass] = {
@@ -50,7 +51,7 @@ class AgentFinder:
 
     def provide_state_directory(self) -> None:
         """Make the directory in which agents keep their state files, before the first one runs."""
-        provide_state_directory(self._base)
+        provide_state_directory(self.base)
 
     def prepare(self, operation: Operation) -> Launch | ImmediateResult:
         """How to run it, or its answer. Raises AgentNotFound, SecretMissing."""

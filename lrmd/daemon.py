@@ -33,11 +33,13 @@ from lrmd.agents import AgentFinder
 from lrmd.class_codes import to_ocf
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.clients import ExecutorClients
+from lrmd.containers.hosted import TOOL_RUNS, HostedContainers, described_as
 from lrmd.events import (
     AgentExited,
     AgentNotRun,
     AgentsFound,
     ClearNote,
+    ContainerDied,
     CrmdConnected,
     CrmdGone,
     CrmdMessage,
@@ -98,6 +100,11 @@ class ExecutorDaemon:
         self._clients = ExecutorClients(self._controller_said, self._controller_changed, self._questions, self._log)
         self._supervisor = SupervisorLink(directories, self._supervisor_said, self._supervisor_changed)
         self._traits = TraitsCache(self._ask_for_traits, self._no_traits)
+        self._containers = HostedContainers(
+            directories, self._finder.base, self._processes, self._signal, lambda name: self._take(ContainerDied(name))
+        )
+        self._behind: dict[int, list[Callable[[], None]]] = {}
+        """By the run id of a container's monitor: what gives the results from inside that wait for it."""
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._noted: dict[int, NoteOperation] = {}
         """By run id, until the note is cleared."""
@@ -124,6 +131,7 @@ class ExecutorDaemon:
         self._secrets.load()
         for run_id, pid in alive.items():
             self._groups[run_id] = pid
+        self._containers.resume(recovered.active_order)
         self._take(recovered)
         for run_id, pid in alive.items():
             self._watch(run_id, pid, self._leftover_gone)
@@ -208,6 +216,8 @@ class ExecutorDaemon:
             self._over(end.run_id)
             if is_own(end.run_id):
                 self._traits.ended(end.run_id, end.exit_code or end.signal, end.output)
+            elif end.run_id in TOOL_RUNS:
+                self._containers.tool_ended(end)
             else:
                 self._questions.ended(end)
             return
@@ -228,10 +238,24 @@ class ExecutorDaemon:
             started_at=end.started_at,
             ended_at=end.ended_at,
         )
+        if operation.container and self._waits_for_container(event, operation):
+            return
         if _needs_traits(operation):
             self._take_with_traits(event, operation)
         else:
             self._take(event)
+
+    def _waits_for_container(self, event: AgentExited, operation: Operation) -> bool:
+        """Let the death of a container be told before the failures that it causes: else the DC would try to start
+        something in there, and count that against it."""
+        self._containers.watch(operation.container)
+        runs = (each for each in self._noted.values() if each.operation.resource == operation.container)
+        monitor = next((each.run_id for each in runs if each.operation.interval_ms), None)
+        if monitor is None or self._containers.is_watched(operation.container):
+            return False
+        self._groups.pop(event.run_id, None)
+        self._behind.setdefault(monitor, []).append(_at_the_latest(event, operation, lambda: self._take(event)))
+        return True
 
     def _logged_reason(self, end: ProcessEnd, operation: Operation, exit_code: int) -> str:
         pid = self._groups.get(end.run_id, 0)
@@ -241,22 +265,20 @@ class ExecutorDaemon:
 
     def _take_with_traits(self, event: AgentExited, operation: Operation) -> None:
         """Give a result together with what is known of the agent, for which it may have to wait a little."""
-        limit: list[asyncio.TimerHandle] = []
-
-        def give() -> None:
-            if limit:
-                limit.pop().cancel()
-                self._take(msgspec.structs.replace(event, traits=self._traits.traits(operation.agent)))
-
-        left_ms = max(0, (operation.timeout_ms or DEFAULT_TIMEOUT_MS) // 2 - event.exec_ms)
-        limit.append(asyncio.get_running_loop().call_later(left_ms / 1000, give))
-        if not self._traits.when_learned(operation.agent, give):
+        agent = described_as(operation)
+        give = _at_the_latest(
+            event, operation, lambda: self._take(msgspec.structs.replace(event, traits=self._traits.traits(agent)))
+        )
+        if not self._traits.when_learned(agent, give):
             give()
 
     def _agent_lost(self, run_id: int, pid: int, reason: str) -> None:
         """Nobody will learn an agent's exit code; when it is gone, that much is known."""
         if is_own(run_id):
             self._traits.lost(run_id, reason)
+            return
+        if run_id in TOOL_RUNS:
+            self._containers.tool_lost(run_id, reason)
             return
         if run_id >= FIRST_QUESTION:
             self._questions.lost(run_id, reason)
@@ -308,6 +330,8 @@ class ExecutorDaemon:
                     self._secrets.ended(note)
                 self._over(effect.run_id)
                 self._run.clear_note(effect.run_id)
+                for give in self._behind.pop(effect.run_id, ()):
+                    give()
             case SignalGroup():
                 self._signal(effect)
             case ReportResult():
@@ -326,6 +350,7 @@ class ExecutorDaemon:
                 self._run.save_head(effect.head)
             case SaveOrder():
                 self._run.save_order(effect.active_order)
+                self._containers.keep(effect.active_order)
             case FindAgents():
                 names = self._finder.find(effect.standard, effect.provider)
                 self._take(AgentsFound(effect.request, names))
@@ -344,21 +369,21 @@ class ExecutorDaemon:
     def _spawn(self, effect: SpawnAgent) -> None:
         operation = effect.operation
         if _begins_learning(operation):
-            self._learn(operation.agent)
+            self._learn(operation)
         # which action an agent has for a reload is known when its meta-data is
         is_reload = operation.agent.standard == "ocf" and operation.action in RELOADS
-        if not (is_reload and self._traits.when_learned(operation.agent, lambda: self._launch(effect))):
+        if not (is_reload and self._traits.when_learned(described_as(operation), lambda: self._launch(effect))):
             self._launch(effect)
 
     def _launch(self, effect: SpawnAgent) -> None:
         now = int(time.time())
         operation = effect.operation
         if operation.agent.standard == "ocf" and operation.action in RELOADS:
-            action = self._traits.reload_action(operation.agent) or RELOAD
+            action = self._traits.reload_action(described_as(operation)) or RELOAD
             operation = msgspec.structs.replace(operation, action=action)
         try:
             operation = self._secrets.fill(self._noted[effect.run_id], operation, effect.secrets_since)
-            prepared = self._finder.prepare(operation)
+            prepared = self._prepare(self._containers.with_mounts(operation))
             if isinstance(prepared, ImmediateResult):
                 answer = AgentExited(
                     effect.run_id, prepared.exit_code, output=prepared.output, started_at=now, ended_at=now
@@ -372,10 +397,17 @@ class ExecutorDaemon:
             reason = f"the agent could not be started: {error.strerror}"
             self._take(AgentNotRun(effect.run_id, OcfExit.GENERIC, OperationStatus.ERROR, reason, now))
 
-    def _learn(self, agent: AgentName) -> None:
+    def _prepare(self, operation: Operation) -> Launch | ImmediateResult:
+        return self._containers.launch(operation) if operation.container else self._finder.prepare(operation)
+
+    def _learn(self, operation: Operation) -> None:
         """See to it that the agent's meta-data is known when its operation has ended."""
+        agent, container = described_as(operation), operation.container
+        if container and operation.action == "start":
+            self._traits.forget(agent)  # the container may be of another image by now
         try:
-            launch = self._finder.prepare(Operation("", agent, "meta-data", 0, int(LIMIT_S * 1000), {}))
+            question = Operation("", operation.agent, "meta-data", 0, int(LIMIT_S * 1000), {}, container=container)
+            launch = self._prepare(question)
         except AgentNotFound:
             return  # the operation's result says so
         assert isinstance(launch, Launch), f"meta-data of {agent} needs a process"
@@ -457,6 +489,20 @@ class ExecutorDaemon:
         line = f"{stamp} {os.uname().nodename} lrmd[{os.getpid()}] {render(note)}\n"
         with contextlib.suppress(OSError):  # a full disk is no reason to leave the resources alone
             os.write(2, line.encode(errors="replace"))
+
+
+def _at_the_latest(event: AgentExited, operation: Operation, then: Callable[[], None]) -> Callable[[], None]:
+    """Do something once: when what is returned is called, or half of the operation's time is over."""
+    limit: list[asyncio.TimerHandle] = []
+
+    def once() -> None:
+        if limit:
+            limit.pop().cancel()
+            then()
+
+    left_ms = max(0, (operation.timeout_ms or DEFAULT_TIMEOUT_MS) // 2 - event.exec_ms)
+    limit.append(asyncio.get_running_loop().call_later(left_ms / 1000, once))
+    return once
 
 
 def _is_read_whole(operation: Operation) -> bool:

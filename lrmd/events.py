@@ -76,6 +76,7 @@ class SavedResource(msgspec.Struct, frozen=True):
     """Queued or running, in order."""
     started: AsStarted | None = None
     """None while it does not run, and in records of release 0.1.0."""
+    container: str = ""
 
 
 class SavedHead(msgspec.Struct, frozen=True):
@@ -193,6 +194,12 @@ class AgentsFound(msgspec.Struct, frozen=True, tag=True):
     names: tuple[AgentName, ...]
 
 
+class ContainerDied(msgspec.Struct, frozen=True, tag=True):
+    """The first process of a bundle's container has ended."""
+
+    resource: str
+
+
 Event = (
     Recovered
     | LeftoverGone
@@ -206,6 +213,7 @@ Event = (
     | AgentExited
     | AgentNotRun
     | AgentsFound
+    | ContainerDied
     | TimerFired
 )
 

@@ -23,6 +23,7 @@ from lrmd.events import (
     AgentExited,
     AgentNotRun,
     AgentsFound,
+    ContainerDied,
     CrmdConnected,
     CrmdGone,
     CrmdMessage,
@@ -130,10 +131,14 @@ class Executor:
             case SupervisorGone():
                 self._supervisor_gone()
             case StopEverything():
-                self._self_stop.leave = frozenset(name for name in event.leave if not self._registry.is_device(name))
+                leave = [name for name in event.leave if not self._registry.is_device(name)]
+                leave += [inner.name for name in leave for inner in self._registry.inside(name)]
+                self._self_stop.leave = frozenset(leave)
                 self._stop_everything(event.reason)
             case AgentsFound():
                 self._report(Agents(event.request, event.names))
+            case ContainerDied():
+                self._monitor_now(event.resource)
             case Recovered():
                 self._recovered(event)
             case LeftoverGone():
@@ -260,6 +265,9 @@ class Executor:
             self._turns.run(resource, job, as_started.first_step(job.operation, resource.started), self._now)
 
     def _drop_history(self, resource: ResourceQueue, forgetting: Forgetting) -> None:
+        if forgetting.with_container:
+            self._registry.ended_with_container(resource)
+            return
         self._registry.forget(resource, orderer_gone=not forgetting.request, for_good=forgetting.for_good)
         if self._registry.is_doubtful(resource):
             self._look_later(resource.name)
@@ -311,12 +319,28 @@ class Executor:
             job.operation = as_started.as_found(job.operation, resource.started)
         if found_stopped(job.operation, outcome.exit_code, outcome.status):
             self._timetable.end_all(resource, but_expecting=OcfExit.NOT_RUNNING)
+        if not self._registry.is_active(resource.name):
+            self._forget_inside(resource.name)
         if job.kind == "self_probe" and not self._registry.is_active(resource.name):
             self._registry.settle_inactive(resource)
             return
         if job.kind == "self_stop":
             self._self_stop_ended(resource, outcome)
         self._conclude(resource, job, outcome)
+
+    def _forget_inside(self, container: str) -> None:
+        """What ran in a container has ended with it, whatever came of its own stop."""
+        for inner in self._registry.inside(container):
+            self._timetable.end_all(inner)
+            self._turns.add(inner, Forgetting(0, with_container=True))
+            if inner.name in self._self_stop.failed:
+                self._self_stop.failed.remove(inner.name)
+
+    def _monitor_now(self, name: str) -> None:
+        """Its agent says what has happened, as it would at the end of the interval."""
+        if (resource := self._registry.get(name)) is not None:
+            for recurring in resource.recurring.values():
+                self._timetable.execute(resource, recurring, self._now)
 
     def _conclude(self, resource: ResourceQueue, job: QueuedOperation, outcome: ExecutionOutcome) -> None:
         """Save a result, then tell it."""
@@ -549,6 +573,8 @@ class Executor:
             return
         self._self_stop.failed.append(resource.name)
         resource.unknown = True
+        if self._registry.is_active(resource.container):
+            return  # the stop of its container ends it
         text = f"{resource.name} could not be stopped: {outcome.reason or f'exit code {outcome.exit_code}'}"
         self._note("critical", "self-stop.failed", text, resource=resource.name, rc=outcome.exit_code)
         self._out.append(RebootNode(f"{text} ({self._self_stop.reason})"))

@@ -34,6 +34,8 @@ class Registry:
         """Resources that may be active here, oldest start first."""
         self.generation = 0
         self._next_call_id = 1
+        self._nested = False
+        """Whether any resource was ever in a container: other nodes do not search at each stop."""
 
     def get(self, name: str) -> ResourceQueue | None:
         """The resource of this name, if it is known."""
@@ -49,7 +51,12 @@ class Registry:
         if resource is None:
             resource = self._resources[operation.resource] = ResourceQueue(operation.resource, operation.agent)
         resource.learn(operation)
+        self._nested = self._nested or bool(resource.container)
         return resource
+
+    def inside(self, container: str) -> list[ResourceQueue]:
+        """The resources that run in another."""
+        return [each for each in self._resources.values() if each.container == container] if self._nested else []
 
     def is_active(self, name: str) -> bool:
         """Whether it may be active here."""
@@ -152,6 +159,11 @@ class Registry:
         resource.unknown = self.is_active(resource.name)
         self._save_or_drop(resource)
 
+    def ended_with_container(self, resource: ResourceQueue) -> None:
+        """Nothing of it is left, and its history says nothing of the next container."""
+        self._mark_inactive(resource)
+        self.settle_inactive(resource)
+
     def settle_inactive(self, resource: ResourceQueue) -> None:
         """Nobody needs to hear of what was looked for and does not run.
 
@@ -199,6 +211,7 @@ class Registry:
             elif resource.started is None:
                 resource.started = from_history(record)
         self._resources = {resource.name: resource for resource, _ in restored}
+        self._nested = any(record.container for record in event.resources)
         for name in event.active_order:
             if name in self._resources:
                 self.active.append(name)

@@ -86,6 +86,8 @@ class Forgetting:
 
     request: int
     for_good: bool = False
+    with_container: bool = False
+    """The container in which it ran has stopped."""
 
 
 @dataclass(slots=True)
@@ -100,6 +102,8 @@ class ResourceQueue:
     unknown: bool = False
     started: AsStarted | None = None
     """What it runs with, as long as it may be active."""
+    container: str = ""
+    """The resource in which it runs; empty: on the host."""
     queue: deque[QueuedOperation | Forgetting] = field(default_factory=deque)
     running: QueuedOperation | None = None
     recurring: dict[RecurringKey, Recurring] = field(default_factory=dict)
@@ -130,6 +134,7 @@ class ResourceQueue:
         self.agent = operation.agent
         self.parameters = operation.parameters
         self.meta = operation.meta
+        self.container = operation.container
         if operation.action == "stop":
             self.stop_timeout_ms = operation.timeout_ms
 
@@ -218,6 +223,7 @@ class ResourceQueue:
                 if job.recurring is None and not job.reported
             ),
             started=self.started,
+            container=self.container,
         )
 
     @classmethod
@@ -231,6 +237,7 @@ class ResourceQueue:
             stop_timeout_ms=record.stop_timeout_ms,
             unknown=record.unknown,
             started=record.started,
+            container=record.container,
         )
         for result in record.history:
             key = (result.operation.action, result.operation.interval_ms, is_expected(result))

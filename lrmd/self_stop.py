@@ -28,7 +28,9 @@ def _own(resource: ResourceQueue, action: str, timeout_ms: int, key: str) -> Ope
     meta.pop("CRM_meta_interval", None)
     started = resource.started
     agent, parameters = (started.agent, started.parameters) if started else (resource.agent, resource.parameters)
-    return Operation(resource.name, agent, action, 0, timeout_ms, parameters, meta, transition_key=key)
+    return Operation(
+        resource.name, agent, action, 0, timeout_ms, parameters, meta, transition_key=key, container=resource.container
+    )
 
 
 class Mode(Enum):

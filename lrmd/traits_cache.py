@@ -87,6 +87,11 @@ class TraitsCache:
         known = self._known.get(agent)
         return known[1].reload if known is not None else ""
 
+    def forget(self, agent: AgentName) -> None:
+        """Another agent may have this name next time."""
+        self._known.pop(agent, None)
+        self._told.pop(agent, None)
+
     def is_asked(self, run_id: int) -> bool:
         """Whether a run of the keeper's has not ended."""
         return self._of(run_id) is not None

@@ -16,7 +16,9 @@ from typing import NoReturn
 
 from cib.errors import CibError
 from crmd.client_errors import ClientError
+from crmsh.caller.in_bundle import confine
 from ipc import exit_codes
+from ipc.bundle_mounts import ASKER_VARIABLE
 from ipc.modes import private
 from manage.ground.envelope import XmlTag, envelope, finish
 from manage.ground.failure import NO_TEXT, Failure, in_words, is_about_characters
@@ -152,6 +154,12 @@ def run(tool: Tool, argv: list[str] | None, body: Callable[[ToolCall], int]) -> 
     except UsageError as error:
         sys.stderr.write(f"{tool.name}: {error}\n")
         return exit_codes.USAGE
+    if node := os.environ.get(ASKER_VARIABLE):
+        try:
+            confine(tool.name, tool.options, given, node)
+        except Failure as error:
+            sys.stderr.write(f"{tool.name}: {error.text}\n")
+            return error.rc
     if given.has("help"):
         sys.stdout.write(help_text(tool.name, tool.summary, tool.options, tool.usage) + tool.notes)
         return exit_codes.OK

@@ -13,6 +13,7 @@ from manage.configuration.agents_check import check_agent
 from manage.configuration.before_commit import agents_reports, consequences, problems, stopped_by
 from manage.configuration.commit import Conflict
 from manage.configuration.commit import commit as write
+from manage.configuration.images_check import check_images
 from manage.configuration.removed_while_running import sentence
 from manage.language.words import split_words
 
@@ -42,6 +43,8 @@ def report_problems(session: ShellSession, since_base: bool = False) -> bool:
     asks = (session.backend.live or session.interactive) and session.preference("check-frequency") != "never"
     relaxed = session.preference("check-mode") == "relaxed"
     agents = agents_reports(session.copy, session.backend, relaxed=relaxed) if asks else []
+    if asks and session.backend.live:
+        agents += check_images(session.copy.cib, session.copy.base if since_base else None)
     found = problems(session.copy, since_base, agents)
     for report in found:
         if report.severity == "error":

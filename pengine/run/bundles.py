@@ -8,6 +8,7 @@ from __future__ import annotations
 import ipaddress
 
 from cib.values.scalars import MINUS_INFINITY
+from ipc.bundle_mounts import FIRST_PROCESS, mount_options
 from pengine.bounds import check_instances
 from pengine.document.state import (
     EMPTY_BLOCK,
@@ -40,7 +41,8 @@ def build_bundle(cluster: Cluster, bundle: Resource) -> bool:
         cluster.note(f"bundle {bundle.id} is ignored: it has no container runtime that is supported", bundle.id)
         return False
     inside = next((item for item in bundle.definition.children if item.tag == "primitive"), None)
-    if inside is not None and definition.first_address is None and definition.control_port is None:
+    is_reached = cluster.state.as_run or definition.first_address is not None or definition.control_port is not None
+    if inside is not None and not is_reached:
         cluster.note(f"bundle {bundle.id} is ignored: what runs inside needs ip-range-start or control-port", bundle.id)
         return False
     check_instances(f"bundle '{bundle.id}'", "replicas", definition.replicas)
@@ -151,7 +153,7 @@ def _build_replica(
         f"{bundle.id}-{definition.runtime}-{replica.offset}",
         definition.runtime,
         "heartbeat",
-        _container_parameters(bundle, definition, replica, addresses),
+        _container_parameters(bundle, definition, replica, addresses, as_run=cluster.state.as_run),
         (connection_operation(f"{bundle.id}-{definition.runtime}-{replica.offset}", "monitor", "60s", ""),),
     )
     replica.container = container
@@ -196,14 +198,18 @@ def _build_primitive(
 
 
 def _container_parameters(
-    bundle: Resource, definition: BundleDefinition, replica: BundleReplica, addresses: list[str]
+    bundle: Resource, definition: BundleDefinition, replica: BundleReplica, addresses: list[str], *, as_run: bool
 ) -> list[tuple[str, str]]:
+    """`as_run`: the host's executor runs what is inside, so that there is neither a key nor a port for a connection."""
     name = f"{bundle.id}-{replica.offset}"
     has_child = replica.child is not None
     mounts = list(definition.storage)
     ports = list(definition.ports)
-    if has_child:
-        mounts += [StorageMapping(_AUTHKEY, _AUTHKEY, None, False), StorageMapping(_LOG_ROOT, "/var/log", None, True)]
+    logs = StorageMapping(_LOG_ROOT, "/var/log", None, True)
+    if has_child and as_run:
+        mounts += [] if any(each.target == logs.target for each in mounts) else [logs]
+    elif has_child:
+        mounts += [StorageMapping(_AUTHKEY, _AUTHKEY, None, False), logs]
         port = definition.control_port or _REMOTE_PORT
         ports.append(PortMapping(port, port))
     options: list[str] = []
@@ -215,6 +221,12 @@ def _container_parameters(
     if definition.network is not None:
         options.append(f" --net={definition.network}")
     options.append(f" -e PCMK_remote_port={definition.control_port or _REMOTE_PORT}")
+    command = definition.run_command or (_REMOTE_COMMAND if has_child else None)
+    if has_child and as_run:
+        options.append(mount_options(f"{bundle.id}-{definition.runtime}-{replica.offset}"))
+        if not definition.run_command:
+            options.append(" --init")
+            command = FIRST_PROCESS
     made: list[str] = []
     for mount in mounts:
         source = f"{mount.source}/{name}" if mount.per_replica else mount.source
@@ -242,7 +254,6 @@ def _container_parameters(
         ("mount_points", ",".join(made)),
     ]
     parameters.append(("monitor_cmd", "/bin/true"))
-    command = definition.run_command or (_REMOTE_COMMAND if has_child else None)
     if command is not None:
         parameters.append(("run_cmd", command))
     return parameters

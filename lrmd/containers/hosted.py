@@ -1,0 +1,171 @@
+"""The containers of bundles on this host, as the executor's shell needs them."""
+
+import asyncio
+import contextlib
+import signal
+from collections.abc import Callable, Collection, Mapping
+from functools import partial
+from itertools import count
+
+from msgspec.structs import replace
+
+from ipc import exit_codes
+from ipc.bundle_mounts import ASKER_VARIABLE, mount_options
+from ipc.directories import NodeDirectories
+from lrmd.agent_environment import DEFAULT_OCF_ROOT, ocf_environment
+from lrmd.agent_processes import AgentProcesses, ProcessEnd
+from lrmd.classes.agent_class import AgentNotFound, Launch, entries, is_name
+from lrmd.containers import directory, first_process
+from lrmd.containers.first_process import RUNTIMES, FirstProcess
+from lrmd.containers.tool_calls import ToolAnswer, ToolCalls, ToolRequest
+from lrmd.events import SignalGroup
+from lrmd.messages import AgentName, Operation, inner_name
+
+TOOL_RUNS = range(3 << 60, 1 << 62)
+"""The run ids of tools; no note is written of them."""
+TOOL_LIMIT_S = 60.0
+ANSWER_BYTES = 64 * 1024 * 1024
+_ENTERING = "lrmd.containers.entering"
+_OPTIONS = "run_opts"
+
+
+def described_as(operation: Operation) -> AgentName:
+    """Under which name an agent's meta-data is kept: each image may have another agent of one name."""
+    agent = operation.agent
+    return replace(agent, type=f"{agent.type} in {operation.container}") if operation.container else agent
+
+
+class HostedContainers:
+    """Owns the directories of the containers, the calls of their tools, and the watch on their first processes."""
+
+    def __init__(
+        self,
+        directories: NodeDirectories,
+        base: Mapping[str, str],
+        processes: AgentProcesses,
+        send: Callable[[SignalGroup], None],
+        died: Callable[[str], None],
+    ) -> None:
+        """`base`: the environment of the host's agents. `died` is told of a container whose first process ended."""
+        self._root = directories.state / "bundles"
+        self._notes = directories.run / "bundles"
+        self._base = base
+        self._processes = processes
+        self._send = send
+        self._died = died
+        self._calls: dict[str, ToolCalls] = {}
+        self._active: list[str] = []
+        self._watched: dict[str, FirstProcess] = {}
+        self._answers: dict[int, asyncio.Future[ToolAnswer]] = {}
+        self._run_ids = count(TOOL_RUNS.start)
+
+    def resume(self, active: Collection[str]) -> None:
+        """Go on with the containers that an earlier executor has started."""
+        for each in entries(self._root):
+            with contextlib.suppress(OSError):  # its tools say that nobody answers
+                self._open(each.name)
+            self.watch(each.name)
+        self.keep(active)
+
+    def with_mounts(self, operation: Operation) -> Operation:
+        """Provide what the start of a bundle's container mounts; other operations stay as they are. Raises OSError."""
+        if operation.action != "start" or operation.agent.type not in RUNTIMES or not is_name(operation.resource):
+            return operation
+        name, options = operation.resource, operation.parameters.get(_OPTIONS, "")
+        if mount_options(name) not in options:
+            return operation
+        self._open(name)
+        self._active = list(dict.fromkeys((*self._active, name)))
+        ours = mount_options(name, str(self._root), self._base.get("OCF_ROOT") or DEFAULT_OCF_ROOT)
+        options = options.replace(mount_options(name), ours)
+        return replace(operation, parameters={**operation.parameters, _OPTIONS: options})
+
+    def launch(self, operation: Operation) -> Launch:
+        """How to run an operation in its container. Raises AgentNotFound, OSError."""
+        agent, container = operation.agent, operation.container
+        if agent.standard != "ocf" or not all(map(is_name, (agent.provider, agent.type, container))):
+            raise AgentNotFound(agent, "only agents of the class ocf run in a bundle")
+        resource, node = inner_name(operation.resource)
+        if node and container in self._calls and self._node(container) != node:
+            (self._root / container / directory.NODE).write_text(node)
+        words = (str(self._root / container), str(self._notes / container), f"{agent.provider}/{agent.type}")
+        for_runtime = {name: value for name, value in self._base.items() if not name.startswith("OCF_")}
+        environment = {**for_runtime, **ocf_environment(replace(operation, resource=resource))}
+        return Launch((container, *words, operation.action), environment, module=_ENTERING)
+
+    def watch(self, container: str) -> None:
+        """Look at the first process now, and from now on if an operation has found it."""
+        first = self._watched.get(container)
+        if first is not None and not first.lives():
+            self._ended(container)
+        if container not in self._watched and (first := first_process.remembered(self._notes / container)):
+            self._watched[container] = first
+            asyncio.get_running_loop().add_reader(first.ends, self._ended, container)
+
+    def is_watched(self, container: str) -> bool:
+        """Whether it ran at the last look."""
+        return container in self._watched
+
+    def keep(self, active: Collection[str]) -> None:
+        """These resources may be active; nothing is kept for containers that were among them and are no more."""
+        for container in [name for name in self._active if name not in active]:
+            self._unwatch(container)
+            self._calls.pop(container).close()
+            directory.remove(self._root / container)
+        self._active = [name for name in self._calls if name in active]
+
+    def tool_ended(self, end: ProcessEnd) -> None:
+        """The process of a tool has ended."""
+        if end.signal:
+            self.tool_lost(end.run_id, f"it was ended by signal {end.signal}")
+        else:
+            self._answer(end.run_id, ToolAnswer(end.exit_code, end.output, end.errors))
+
+    def tool_lost(self, run_id: int, reason: str) -> None:
+        """A tool has no exit code."""
+        self._answer(run_id, _failure(reason))
+
+    def _answer(self, run_id: int, answer: ToolAnswer) -> None:
+        if (waiting := self._answers.pop(run_id, None)) is not None and not waiting.done():
+            waiting.set_result(answer)
+
+    def _open(self, container: str) -> None:
+        directory.provide(self._root / container)
+        if container not in self._calls:
+            self._calls[container] = ToolCalls(self._root / container, partial(self._run_tool, container))
+
+    def _node(self, container: str) -> str:
+        """Empty before the first operation in there."""
+        try:
+            return (self._root / container / directory.NODE).read_text()
+        except FileNotFoundError:
+            return ""
+
+    async def _run_tool(self, container: str, request: ToolRequest) -> ToolAnswer:
+        if not (node := self._node(container)):
+            return _failure("this container is not yet a node of the cluster")
+        environment = {**self._base, **request.environment, ASKER_VARIABLE: node, "OCF_RESKEY_CRM_meta_on_node": node}
+        argv = (f"{self._base['HA_SBIN_DIR']}/{request.tool}", *request.words)
+        run_id = next(self._run_ids)
+        self._processes.spawn(run_id, Launch(argv, environment, standard_input=request.standard_input), ANSWER_BYTES)
+        answer = self._answers[run_id] = asyncio.get_running_loop().create_future()
+        try:
+            return await asyncio.wait_for(answer, TOOL_LIMIT_S)
+        except TimeoutError:
+            return _failure(f"it did not end within {TOOL_LIMIT_S:g} s")
+        finally:
+            if self._answers.pop(run_id, None) is not None:
+                self._send(SignalGroup(run_id, signal.SIGKILL))
+
+    def _ended(self, container: str) -> None:
+        self._unwatch(container)
+        self._died(container)
+
+    def _unwatch(self, container: str) -> None:
+        if (first := self._watched.pop(container, None)) is not None:
+            asyncio.get_running_loop().remove_reader(first.ends)
+            first.close()
+
+
+def _failure(reason: str) -> ToolAnswer:
+    return ToolAnswer(exit_codes.ERROR, "", f"The tool has no answer from the host: {reason}\n")

@@ -1,0 +1,54 @@
+"""Whether the image of a bundle has the programs without which no agent works in it."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import PurePosixPath
+
+from cib.tree.xml import Element, to_line
+from cib.values.reports import Report
+
+NEEDED = ("grep", "awk", "ps", "cat")
+"""Beside `sh`."""
+LIMIT_S = 20.0
+_RUNTIMES = ("podman", "docker")
+_NOT_EXECUTED = (126, 127)
+"""Exit codes of both runtimes."""
+_PROGRAMS = (PurePosixPath("/bin"), PurePosixPath("/usr/bin"))
+_LOOK = 'for name; do command -v "$name" >/dev/null || echo "$name"; done'
+
+
+def check_images(cib: Element, before: Element | None = None) -> list[Report]:
+    """Warnings for the bundles with a primitive, but for those that were the same `before`.
+
+    Nothing is said of an image that this node does not have: none is fetched for this.
+    """
+    same = {to_line(each) for each in before.iter("bundle")} if before is not None else set()
+    reports = []
+    for bundle in cib.iter("bundle"):
+        runtime = next((each for each in bundle if each.tag in _RUNTIMES), None)
+        if runtime is None or bundle.find("primitive") is None or to_line(bundle) in same or _mounts_programs(bundle):
+            continue
+        image = runtime.get("image", "")
+        if missing := _missing(str(runtime.tag), image):
+            text = f"the image {image} has no {', '.join(missing)}, which agents need: add that to the image"
+            reports.append(Report("bundle.image", "warning", text, "bundle", bundle.get("id", "")))
+    return reports
+
+
+def _mounts_programs(bundle: Element) -> bool:
+    targets = (each.get("target-dir", "") for each in bundle.iter("storage-mapping"))
+    return any(place.is_relative_to(target) for target in targets for place in _PROGRAMS)
+
+
+def _missing(runtime: str, image: str) -> list[str]:
+    """The image runs without the bundle's options, storage and network: a look must not touch what those give."""
+    options = ["--rm", "--pull=never", "--network=none", "--entrypoint=/bin/sh"]
+    command = [runtime, "run", *options, "--", image, "-c", _LOOK, "sh", *NEEDED]
+    try:
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=LIMIT_S, check=False)
+    except (OSError, subprocess.TimeoutExpired):
+        return []
+    if done.returncode in _NOT_EXECUTED and b"/bin/sh" in done.stderr:
+        return ["sh"]
+    return [name for name in NEEDED if name.encode() in done.stdout.split()]
