@@ -74,6 +74,11 @@ class NodeDirectories:
         return self.config / "remote"
 
     @property
+    def machine_certificate(self) -> Path:
+        """What a remote machine has, and no member."""
+        return self.config / "machines/machine.pem"
+
+    @property
     def cib(self) -> Path:
         """The directory with cib.xml, its sidecar and archives."""
         return self.state / "cib"

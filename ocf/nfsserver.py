@@ -23,7 +23,7 @@ _UNITS = (_SERVER, _MOUNTD, _STATD, _TRACKING, "nfs-idmapd.service", "var-lib-nf
 _NEEDED = ("rpcbind.service", "rpcbind.socket", "run-rpc_pipefs.mount")
 _RUNTIME = Path("/run/systemd/system")
 _THREADS = Path("/proc/fs/nfsd/threads")
-_ORDER = "[Unit]\nBefore=heartbeat.service\n"
+_ORDER = "[Unit]\nBefore=heartbeat.service pacekeeper-remoted.service\n"
 """At a shutdown the cluster stops the server, behind its address."""
 _SCOPE = """\
 [Service]

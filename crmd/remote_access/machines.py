@@ -6,6 +6,7 @@ The authority is not that of the remote port: who may log in there must not be a
 from __future__ import annotations
 
 import hashlib
+import os
 import ssl
 from pathlib import Path
 
@@ -45,7 +46,7 @@ def fingerprint(der: bytes) -> str:
 
 def is_remote_machine(config: Path) -> bool:
     """Whether this machine has joined a cluster as one that only runs services."""
-    return (config / DIRECTORY / MACHINE).exists()
+    return os.path.exists(config / DIRECTORY / MACHINE)
 
 
 def _loaded(context: ssl.SSLContext, own: Path, remedy: str) -> ssl.SSLContext:

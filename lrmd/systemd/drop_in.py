@@ -13,7 +13,14 @@ import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-BEFORE = "heartbeat.service"
+from ipc.directories import NodeDirectories
+
+BEFORE = (
+    "pacekeeper-remoted.service"
+    if os.path.exists(NodeDirectories.from_environment().machine_certificate)
+    else "heartbeat.service"
+)
+"""The unit that runs this node; what is said here of heartbeat.service holds for that of a remote machine."""
 UNITS = Path("/run/systemd/system")
 NAME = "50-pacemaker.conf"
 PAST_THE_CLUSTER = "PACEKEEPER_PAST_THE_CLUSTER"
