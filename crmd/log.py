@@ -19,12 +19,13 @@ _RANK: dict[Level, int] = {"debug": 0, "info": 1, "notice": 2, "warning": 3, "er
 class NoteLog:
     """Shows notes of `least` and above, with time, node and process."""
 
-    def __init__(self, least: Level = "notice", out: TextIO | None = None) -> None:
+    def __init__(self, least: Level = "notice", out: TextIO | None = None, process: str = "crmd") -> None:
+        self._process = process
         self._least = _RANK[least]
         self._node = "-"
         self._out = sys.stderr if out is None else out
         self._lines: queue.Queue[str | None] = queue.Queue(MAX_WAITING)
-        self._system = SystemLog("crmd", os.environ.get(FACILITY_VARIABLE, ""))
+        self._system = SystemLog(process, os.environ.get(FACILITY_VARIABLE, ""))
         self._left_out = 0
         self._writer = threading.Thread(target=self._write, name="log", daemon=True)
         self._writer.start()
@@ -42,7 +43,7 @@ class NoteLog:
         self._system.send(self._node, note)
         time = datetime.now().astimezone().strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
         try:
-            self._lines.put_nowait(f"{time} {self._node} crmd[{os.getpid()}] {render(note)}\n")
+            self._lines.put_nowait(f"{time} {self._node} {self._process}[{os.getpid()}] {render(note)}\n")
         except queue.Full:
             self._left_out += 1
 

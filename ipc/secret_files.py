@@ -4,11 +4,14 @@ The parameter's value in the CIB is then `MARK`, as Pacemaker's cibsecret writes
 from this node's file in its place when it runs an agent.
 """
 
+import os
 from pathlib import Path
 
 from ipc.directories import NodeDirectories
 
 MARK = "lrm://"
+BROUGHT = "secrets"
+"""In the run directory of a remote machine: the values that a member has sent."""
 BYTES_MAX = 64 * 1024
 """What an environment variable can hold is not much more."""
 
@@ -25,9 +28,17 @@ def secret_path(directories: NodeDirectories, resource: str, name: str) -> Path:
     return directories.state / "secrets" / resource / name
 
 
+def brought_path(directories: NodeDirectories, resource: str, name: str) -> Path:
+    """Where a remote machine has the value for a while. Raises NoSecret."""
+    return (
+        directories.run / BROUGHT / secret_path(directories, resource, name).relative_to(directories.state / "secrets")
+    )
+
+
 def read_secret(directories: NodeDirectories, resource: str, name: str) -> str:
     """The value. Raises NoSecret."""
-    path = secret_path(directories, resource, name)
+    brought = brought_path(directories, resource, name)
+    path = brought if os.path.exists(brought) else secret_path(directories, resource, name)
     try:
         with path.open("rb") as file:
             data = file.read(BYTES_MAX + 1)

@@ -4,4 +4,6 @@ It stands where the messaging layer and the controller stand on a member. Member
 (`crmd.remote_messages`), and one of them is its owner.
 
 - the core: `machine` over `events`, with `ownership` (who may be the owner)
+- the shell: `daemon`, with `listener` (the port), `executor_process`, `tool_relay` (`crmd.socket`), and
+  `brought_secrets` over `secret_needs`
 """

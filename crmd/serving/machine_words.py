@@ -12,7 +12,7 @@ import msgspec
 from crmd.peer_messages import OrderDone, RemoteState, Results, Rival
 from crmd.remote_messages import MachineToMember, Owned, ToolBytes
 from ipc.limits import MIB
-from lrmd.messages import Finished, Operation
+from lrmd.messages import AgentName, Finished, Operation, ResourceState
 
 Said = MachineToMember | ToolBytes
 
@@ -33,11 +33,13 @@ def decode_from_machine(payload: bytes) -> Said:
     match message:
         case RemoteState(table=table):
             _check_numbers(message.life, message.number)
-            _check_names(*table.active_order, *(each.resource for each in table.resources))
-            for result in (*message.unrecorded, *(done for each in table.resources for done in each.history)):
+            _check_names(*table.active_order)
+            for result in message.unrecorded:
                 _check_result(result)
-            for operation in (*message.in_flight, *(one for each in table.resources for one in each.in_flight)):
+            for operation in message.in_flight:
                 _check_operation(operation)
+            for resource in table.resources:
+                _check_resource(resource)
         case Results():
             if message.fencing is not None:
                 raise ValueError("a machine has no fencing devices")
@@ -53,6 +55,22 @@ def decode_from_machine(payload: bytes) -> Said:
     return message
 
 
+def _check_resource(state: ResourceState) -> None:
+    _check_names(state.resource)
+    _check_agent(state.agent)
+    _check_numbers(*(each.call_id for each in state.recurring), *(each.last_exit_code for each in state.recurring))
+    for result in state.history:
+        _check_result(result)
+    for operation in (*state.in_flight, *(each.operation for each in state.recurring)):
+        _check_operation(operation)
+
+
+def _check_agent(agent: AgentName) -> None:
+    if (agent.provider, agent.type) == ("pacemaker", "remote"):
+        raise ValueError("a machine holds no connection to another")
+    _check_texts(agent.standard, agent.provider, agent.type)
+
+
 def _check_result(result: Finished) -> None:
     _check_operation(result.operation)
     _check_numbers(result.call_id, result.exit_code, result.started_at, result.changed_at)
@@ -64,12 +82,10 @@ def _check_result(result: Finished) -> None:
 
 
 def _check_operation(operation: Operation) -> None:
-    agent = operation.agent
-    if (agent.provider, agent.type) == ("pacemaker", "remote") or operation.container:
-        raise ValueError("a machine holds no connection to another")
+    _check_agent(operation.agent)
     _check_names(operation.resource, operation.action)
     _check_numbers(operation.interval_ms, operation.timeout_ms, operation.start_delay_ms)
-    _check_texts(agent.standard, agent.provider, agent.type, operation.transition_key, *operation.meta)
+    _check_texts(operation.transition_key, operation.container)
     for values in (operation.parameters, operation.meta):
         if not all(map(_PARAMETER.fullmatch, values)) or any(map(_NOT_IN_XML.search, values.values())):
             raise ValueError("a parameter is none of a configuration")

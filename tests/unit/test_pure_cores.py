@@ -41,7 +41,7 @@ SHELLS = {
         "traits_cache", "warm_process", "containers",
     },
     "pengine": {"__main__", "local_zone"},
-    "remoted": set[str](),
+    "remoted": {"__main__", "brought_secrets", "daemon", "executor_process", "listener", "tool_relay"},
     "stonith": set[str](),
 }  # fmt: skip
 

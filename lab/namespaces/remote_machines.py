@@ -1,0 +1,98 @@
+"""Machines of the lab that only run services.
+
+    machine = add_machine(lab, "db7")      # after `write_cluster_files` and `write_cib`, which are for members
+    machine.boot(); machine.start()
+    lab["node1"].run(["crm", "configure", "load", "update", "-"], stdin=machine.lines())
+
+The lab's power switch knows them like its other nodes, so `lab.start` has to be told the names of the members.
+"""
+
+from __future__ import annotations
+
+import os
+import select
+import shlex
+import signal
+from dataclasses import dataclass
+from pathlib import Path
+
+from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE, DIRECTORY
+from lab.namespaces.lab import Lab
+from lab.namespaces.node import HANGS_S, LabError, Node
+from manage.actions.remote_machines import issue_for, provide_authority
+
+DAEMON = "remoted"
+LOG = "/var/log/pacekeeper/remoted.log"
+_CONFIG = "/etc/ha.d"
+
+
+@dataclass(frozen=True, slots=True)
+class Machine:
+    """A node of the lab with the files of a remote machine."""
+
+    lab: Lab
+    node: Node
+    fingerprint: str
+
+    def lines(self, more: str = "") -> str:
+        """What the configuration needs, for `crm configure`; `more` goes on in the line of the connection."""
+        name = self.node.name
+        return (
+            f"{self.entry()}\n"
+            f"primitive {name} ocf:pacemaker:remote params server={self.node.address} {more} op monitor interval=10s\n"
+        )
+
+    def entry(self) -> str:
+        """The line of the node alone, as a guest needs it."""
+        return f"node {self.node.name}:remote attributes {CERTIFICATE_ATTRIBUTE}={self.fingerprint}"
+
+    def boot(self) -> None:
+        """Power on, unless it is."""
+        if not self.node.is_on:
+            self.node.boot()
+
+    def start(self) -> None:
+        """Start the daemon, and wait until it listens. Raises LabError."""
+        before = self.log().count("waiting for the cluster")
+        python = shlex.quote(str(self.node.commands / "python"))
+        self.node.run(["sh", "-c", f"mkdir -p {Path(LOG).parent}; setsid -f {python} -I -m {DAEMON} >>{LOG} 2>&1"])
+        self.lab.wait_for(
+            f"{DAEMON} listens on {self.node.name}", lambda: self.log().count("waiting for the cluster") > before
+        )
+
+    def stop(self, timeout: float = HANGS_S) -> None:
+        """Stop the daemon in good order, and wait for its end. Raises LabError."""
+        process = os.pidfd_open(self.node.daemon_pids(DAEMON)[0])
+        try:
+            signal.pidfd_send_signal(process, signal.SIGTERM)
+            if not select.select([process], [], [], timeout)[0]:
+                raise LabError(f"{DAEMON} on {self.node.name} does not end:\n{self.log()[-4000:]}")
+        finally:
+            os.close(process)
+
+    def log(self) -> str:
+        """What daemon and executor have written."""
+        file = self.node.file(LOG)
+        return file.read_text(errors="replace") if file.exists() else ""
+
+
+def add_machine(lab: Lab, name: str) -> Machine:
+    """One more node, off, with a certificate. The nodes that have a ha.cf get the authority."""
+    config = lab.directory / "authority"
+    provide_authority(config)
+    authority = {path.name: path.read_bytes() for path in (config / DIRECTORY).iterdir()}
+    for member in lab.nodes.values():
+        if member.file(f"{_CONFIG}/ha.cf").exists() and not member.file(f"{_CONFIG}/{DIRECTORY}").exists():
+            _lay(member, authority)
+    files, fingerprint = issue_for(config, name)
+    node = lab.add_node(name)
+    _lay(node, files)
+    return Machine(lab, node, fingerprint)
+
+
+def _lay(node: Node, files: dict[str, bytes]) -> None:
+    directory = (node.directories().config if node.is_on else node.file(_CONFIG)) / DIRECTORY
+    directory.mkdir(parents=True, exist_ok=True)
+    for name, content in files.items():
+        (directory / name).touch(mode=0o600)
+        (directory / name).write_bytes(content)

@@ -1,0 +1,70 @@
+"""Values that are kept in files of the members, on a machine: below the run directory, while they are needed."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Callable
+
+from crmd.remote_messages import Secrets
+from ipc.directories import NodeDirectories
+from ipc.note import Note
+from ipc.secret_files import BROUGHT, MARK, NoSecret, brought_path
+from lrmd.messages import Cancel, ControllerToExecutor, Execute, ExecutorToController, Finished
+from remoted.secret_needs import SecretNeeds
+
+
+class BroughtSecrets:
+    """Owns that directory. Values that came for an order which is not carried out are never written."""
+
+    def __init__(self, directories: NodeDirectories, note: Callable[[Note], None]) -> None:
+        self._directories = directories
+        self._note = note
+        self._needs = SecretNeeds()
+        self._written: set[str] = set()
+        self._last = Secrets("", {})
+
+    def brought(self, secrets: Secrets) -> None:
+        """The next order of the owner needs these."""
+        self._last = secrets
+
+    def ordering(self, message: ControllerToExecutor) -> None:
+        """The executor is about to be told something."""
+        if isinstance(message, Cancel):
+            self._needs.cancelled(message)
+            self._sweep()
+        elif isinstance(message, Execute) and MARK in message.operation.parameters.values():
+            secrets, self._last = self._last, Secrets("", {})
+            self._needs.ordered(message.operation)
+            if secrets.resource == (message.operation.secrets_of or message.operation.resource):
+                self._write(secrets)
+
+    def reported(self, message: ExecutorToController) -> None:
+        """The executor has said something."""
+        if isinstance(message, Finished) and self._written:
+            self._needs.finished(message)
+            self._sweep()
+
+    def clear(self) -> None:
+        """No executor is there. What one has left running has its values beside its record."""
+        self._needs, self._written = SecretNeeds(), set()
+        shutil.rmtree(self._directories.run / BROUGHT, ignore_errors=True)
+
+    def _write(self, secrets: Secrets) -> None:
+        try:
+            for name, value in secrets.values.items():
+                path = brought_path(self._directories, secrets.resource, name)
+                self._written.add(secrets.resource)
+                for directory in (path.parent.parent, path.parent):
+                    directory.mkdir(mode=0o700, exist_ok=True)
+                new = path.parent.with_name(".new")
+                with open(new, "wb", opener=lambda file, flags: os.open(file, flags, 0o600)) as stream:
+                    stream.write(f"{value}\n".encode())
+                new.replace(path)
+        except (OSError, NoSecret) as error:
+            self._note(Note("error", "secrets.failed", f"the secrets of {secrets.resource} can't be kept: {error}"))
+
+    def _sweep(self) -> None:
+        for resource in self._written - self._needs.needed():
+            self._written.remove(resource)
+            shutil.rmtree(self._directories.run / BROUGHT / resource, ignore_errors=True)

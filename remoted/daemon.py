@@ -1,0 +1,248 @@
+"""The shell of a remote machine: its port, its executor, its tools and the clock around the core."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import os
+import signal
+import socket
+import ssl
+import sys
+import traceback
+from collections import deque
+from functools import partial
+from pathlib import Path
+from typing import Any, assert_never
+
+from crmd.daemon.event_loop import boottime_ms
+from crmd.daemon.link_stream import LinkStream
+from crmd.daemon.tools_process import ToolsProcess
+from crmd.events import FromExecutor, ToExecutor
+from crmd.log import NoteLog
+from crmd.remote_access.files import UnusableFile
+from crmd.remote_access.machines import machine_context
+from crmd.remote_messages import Secrets, ToolBytes
+from crmd.serving.open_files import is_shortage
+from heartbeat.by_systemd import notify
+from heartbeat.lock_file import is_locked, take_lock
+from ipc import exit_codes, unix
+from ipc.directories import NodeDirectories
+from ipc.modes import make_directory
+from ipc.note import Note
+from ipc.output import OUTPUT_VARIABLE, follow_rotation, open_output, reopen_output
+from ipc.timers import CancelTimer, SetTimer, TimerFired
+from remoted.brought_secrets import BroughtSecrets
+from remoted.events import (
+    Effect,
+    EmptyExecutor,
+    EndLink,
+    Event,
+    FromMember,
+    LifeBegan,
+    MemberGone,
+    OwnerChanged,
+    StopAsked,
+    ToMember,
+)
+from remoted.executor_process import ExecutorProcess
+from remoted.listener import Heard, MemberListener, bind
+from remoted.machine import RemoteMachine
+from remoted.tool_relay import ToolRelay
+
+PROCESS = "remoted"
+LOG = "remoted.log"
+LOCK = "remoted.lock"
+FIRST_WORD_S = 10.0
+"""A link that is not the owner's by then is ended."""
+
+
+class RemoteDaemon:
+    """Hands events to the core one by one, and performs what comes back."""
+
+    def __init__(self, directories: NodeDirectories, log: NoteLog, systemd: str) -> None:
+        """`systemd`: where that is told how things stand, if anywhere."""
+        self._directories = directories
+        self._log = log
+        self._systemd = systemd
+        self._loop = asyncio.get_running_loop()
+        self._core = RemoteMachine()
+        self._events: deque[Event] = deque()
+        self._timers: dict[str, asyncio.TimerHandle] = {}
+        self._links: dict[int, LinkStream[Heard]] = {}
+        self._numbers = itertools.count(1)
+        self._owner = 0
+        self._executor = ExecutorProcess(directories, directories.log / LOG, self._post, log.note)
+        self._relay = ToolRelay()
+        self._tools = ToolsProcess(log.note)
+        self._secrets = BroughtSecrets(directories, log.note)
+        self._defect: asyncio.Future[int] = self._loop.create_future()
+
+    async def serve(self, bound: socket.socket, context: ssl.SSLContext) -> int:
+        """Run until the software is stopped; the exit code."""
+        self._loop.set_exception_handler(self._loop_failed)
+        self._loop.add_signal_handler(signal.SIGHUP, self._reopen_logs)
+        for number in (signal.SIGTERM, signal.SIGINT):
+            self._loop.add_signal_handler(number, self._stop_asked)
+        server = await unix.serve(self._directories.crmd_socket, self._relay.serve)
+        executor = asyncio.create_task(self._executor.run())
+        listener = MemberListener(context, self._linked, self._log.note)
+        others = [asyncio.create_task(work) for work in (listener.run(bound), self._tools.keep())]
+        for task in others:
+            task.add_done_callback(lambda done: done.cancelled() or done.result())
+        self._log.note(Note("notice", "started", f"waiting for the cluster at port {bound.getsockname()[1]}"))
+        notify(self._systemd, f"READY=1\nSTATUS={self._status}")
+        try:
+            await asyncio.wait((executor, self._defect), return_when=asyncio.FIRST_COMPLETED)
+            if self._defect.done():
+                return self._defect.result()
+            self._secrets.clear()
+            self._log.note(Note("notice", "ended", "this machine has left the cluster"))
+            return executor.result()
+        finally:
+            server.close()
+            self._directories.crmd_socket.unlink(missing_ok=True)
+            for task in (executor, *others):
+                task.cancel()
+
+    def _post(self, event: Event) -> None:
+        """Handled at once, so that nothing that comes over a link overtakes it."""
+        self._events.append(event)
+        if len(self._events) > 1:
+            return
+        try:
+            while self._events:
+                self._handle(self._events[0])
+                self._events.popleft()
+        except Exception as error:
+            self._broken(error)
+
+    def _handle(self, event: Event) -> None:
+        if isinstance(event, FromExecutor):
+            self._secrets.reported(event.message)
+        elif isinstance(event, LifeBegan):
+            self._secrets.clear()
+        for effect in self._core.handle(event, boottime_ms()):
+            self._perform(effect)
+
+    def _perform(self, effect: Effect) -> None:
+        match effect:
+            case ToMember(link, message):
+                if link in self._links:
+                    self._links[link].send(message)
+            case EndLink(link):
+                if link in self._links:
+                    self._links.pop(link).close()
+            case OwnerChanged(link, node):
+                self._owner = link
+                self._log.configure(node, 0)
+                self._relay.owner_changed(self._links[link].send if link in self._links else None)
+                notify(self._systemd, f"STATUS={self._status}")
+            case EmptyExecutor():
+                self._executor.empty(effect)
+            case ToExecutor(message):
+                self._secrets.ordering(message)
+                self._executor.send(message)
+            case SetTimer(name, at):
+                self._perform(CancelTimer(name))
+                self._timers[name] = self._loop.call_later((at - boottime_ms()) / 1000, self._post, TimerFired(name))
+            case CancelTimer(name):
+                if name in self._timers:
+                    self._timers.pop(name).cancel()
+            case Note():
+                self._log.note(effect)
+            case _:
+                assert_never(effect)
+
+    @property
+    def _status(self) -> str:
+        return f"connected to by {self._core.owner}" if self._core.owner else "no node of the cluster is connected"
+
+    def _linked(self, stream: LinkStream[Heard]) -> None:
+        link = next(self._numbers)
+        self._links[link] = stream
+        self._loop.call_later(FIRST_WORD_S, self._end_unless_owner, link)
+        stream.begin(partial(self._heard, link), lambda _reason: self._gone(link))
+
+    def _heard(self, link: int, message: Heard) -> None:
+        if not isinstance(message, ToolBytes | Secrets):
+            self._post(FromMember(link, message))
+        elif link == self._owner and isinstance(message, ToolBytes):
+            self._relay.answered(message)
+        elif link == self._owner and isinstance(message, Secrets):
+            self._secrets.brought(message)
+
+    def _end_unless_owner(self, link: int) -> None:
+        if link != self._owner and link in self._links:
+            self._gone(link)
+
+    def _gone(self, link: int) -> None:
+        self._perform(EndLink(link))
+        self._post(MemberGone(link))
+
+    def _stop_asked(self) -> None:
+        self._log.note(Note("notice", "stop.asked", "asked to stop; the cluster moves away what runs here"))
+        notify(self._systemd, "STOPPING=1")
+        self._post(StopAsked())
+
+    def _reopen_logs(self) -> None:
+        reopen_output()
+        self._executor.reopen_logs()
+        self._tools.reopen_logs()
+
+    def _loop_failed(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        if not is_shortage(context):
+            self._broken(context.get("exception") or RuntimeError(context["message"]))
+
+    def _broken(self, error: BaseException) -> None:
+        """The executor sees this process end, and stops everything."""
+        lines = "".join(traceback.format_exception(error))
+        self._log.note(Note("critical", "defect", f"the daemon ends because of a defect: {error!r}\n{lines}"))
+        if not self._defect.done():
+            self._defect.set_result(exit_codes.SOFTWARE)
+
+
+def run(directories: NodeDirectories, port: int) -> int:
+    """Run the daemon of the machine whose directories these are; the exit code."""
+    follow_rotation()
+    try:
+        context = machine_context(directories.config)
+    except UnusableFile as error:
+        return _refuse(exit_codes.CONFIG, str(error))
+    try:
+        make_directory(directories.run, 0o755)
+        if is_locked(directories.run / "crmd.lock"):
+            return _refuse(exit_codes.CONFIG, "this machine runs as a member of a cluster, and can't be both")
+        if take_lock(directories.run / LOCK) is None:
+            return _refuse(exit_codes.TRY_AGAIN, f"it runs already, with {directories.run}")
+        make_directory(directories.log, 0o750)
+        os.close(open_output(directories.log / LOG))
+    except OSError as error:
+        return _refuse(exit_codes.CANNOT_CREATE, f"{error.filename} can't be written: {error.strerror}")
+    try:
+        bound = bind(port)
+    except OSError as error:
+        text = f"port {port} can't be used ({os.strerror(error.errno or 0)})"
+        return _refuse(exit_codes.UNAVAILABLE, f"{text}: stop pacemaker_remote if that runs, or name another by --port")
+    with bound:
+        return _run_with_log(directories, directories.log / LOG, bound, context)
+
+
+def _run_with_log(directories: NodeDirectories, file: Path, bound: socket.socket, context: ssl.SSLContext) -> int:
+    os.environ[OUTPUT_VARIABLE] = str(file)
+    reopen_output()
+    log = NoteLog(process=PROCESS)
+    log.configure(os.uname().nodename, 0)
+
+    async def live() -> int:
+        return await RemoteDaemon(directories, log, os.environ.pop("NOTIFY_SOCKET", "")).serve(bound, context)
+
+    try:
+        return asyncio.run(live())
+    finally:
+        log.close()
+
+
+def _refuse(code: int, text: str) -> int:
+    sys.stderr.write(f"pacekeeper-remoted: {text}\n")
+    return code

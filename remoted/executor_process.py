@@ -1,0 +1,134 @@
+"""The executor of a remote machine, to which this daemon is both supervisor and controller."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import msgspec
+
+from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor
+from heartbeat.supervision.children import Children
+from heartbeat.supervision.events import ProcessExited, ProcessStarted
+from ipc import exit_codes, unix
+from ipc.directories import NodeDirectories
+from ipc.module_command import module_command
+from ipc.note import Note
+from ipc.permissions import Deed, may
+from ipc.supervision import Attach, StopEverything, ViewState
+from lrmd.client import ExecutorClient
+from lrmd.messages import ControllerToExecutor, Hello
+from remoted.events import VIEW, EmptyExecutor, Event, LifeBegan
+
+CONTROLLER = "crmd"
+"""The executor takes orders from the client of this name."""
+FIRST_PAUSE_S = 0.05
+LONGEST_PAUSE_S = 5.0
+"""Before one that has died is started again; one that lived for longer had no fault that comes back at once."""
+_ENDS = {"exit code 0": exit_codes.OK, "exit code 1": exit_codes.ERROR}
+"""How one ends that was told to stop everything: all is stopped, or a stop has failed."""
+
+
+class ExecutorProcess:
+    """Invariant: the core has heard of the end of one executor before anything of the next."""
+
+    def __init__(
+        self, directories: NodeDirectories, output: Path, post: Callable[[Event], None], note: Callable[[Note], None]
+    ) -> None:
+        """`output`: the log file."""
+        self._directories = directories
+        self._post = post
+        self._note = note
+        self._children = Children(directories, module_command, output, self._child_changed, self._child_note)
+        self._exits: asyncio.Queue[str] = asyncio.Queue()
+        self._pid = 0
+        self._life = 0
+        self._emptying: EmptyExecutor | None = None
+        self._supervised: unix.Connection | None = None
+        self._client: ExecutorClient | None = None
+        self._talking = asyncio.Lock()
+
+    async def run(self) -> int:
+        """Keep one running until it was emptied for the end of the daemon; the exit code."""
+        async with await unix.serve(self._directories.heartbeat_socket, self._attached):
+            while True:
+                self._life = max(self._life + 1, time.time_ns() // 1_000_000)
+                self._post(LifeBegan(self._life))
+                code = await self._live()
+                emptied, self._emptying = self._emptying, None
+                if emptied is not None and emptied.ends:
+                    return code
+
+    def send(self, message: ControllerToExecutor) -> None:
+        """Dropped while there is none: the core has heard of that."""
+        if self._client is not None:
+            self._client.send(Hello(CONTROLLER, message.generation) if isinstance(message, Hello) else message)
+
+    def empty(self, order: EmptyExecutor) -> None:
+        """Have it stop everything and end; one that is not there now is told when it comes."""
+        self._emptying = order
+        self._tell_to_stop()
+
+    def reopen_logs(self) -> None:
+        """The log file was renamed."""
+        self._children.reopen_logs()
+
+    async def _live(self) -> int:
+        pause_s = FIRST_PAUSE_S
+        while True:
+            began = time.monotonic()
+            self._children.start("lrmd")
+            how = await self._exits.get()
+            async with self._talking:
+                if self._emptying is not None and how in _ENDS:
+                    return _ENDS[how]
+            self._note(Note("error", "process.died", f"lrmd has ended ({how}), and is started again"))
+            pause_s = FIRST_PAUSE_S if time.monotonic() - began > LONGEST_PAUSE_S else min(2 * pause_s, LONGEST_PAUSE_S)
+            await asyncio.sleep(pause_s)
+
+    def _child_changed(self, event: ProcessStarted | ProcessExited) -> None:
+        if isinstance(event, ProcessStarted):
+            self._pid = event.pid
+        else:
+            self._pid = 0
+            self._exits.put_nowait(event.status)
+
+    def _child_note(self, note: Note) -> None:
+        self._note(Note(note.level, note.event, note.text.replace("heartbeat", "pacekeeper-remoted"), note.fields))
+
+    async def _attached(self, connection: unix.Connection) -> None:
+        """Only the child of this process is listened to: an earlier daemon's stops what it has, and ends."""
+        if not may(connection.who, Deed.BE_DAEMON) or not self._pid or connection.peer.pid != self._pid:
+            return
+        if await connection.receive() != msgspec.msgpack.encode(Attach("lrmd", self._pid)):
+            return
+        async with self._talking:
+            self._supervised = connection
+            connection.send(msgspec.msgpack.encode(ViewState(VIEW, self._life)))
+            self._tell_to_stop()
+            controlling = asyncio.create_task(self._control(self._pid))
+            while await connection.receive() is not None:
+                pass
+            self._supervised = None
+            await controlling
+
+    async def _control(self, pid: int) -> None:
+        while self._supervised is not None and self._pid == pid:
+            try:
+                self._client = await ExecutorClient.connect(self._directories)
+            except OSError:
+                pass
+            else:
+                self._post(ExecutorConnected())
+                async for message in self._client.events():
+                    self._post(FromExecutor(message))
+                self._client.close()
+                self._client = None
+                self._post(ExecutorGone())
+            await asyncio.sleep(FIRST_PAUSE_S)
+
+    def _tell_to_stop(self) -> None:
+        if self._supervised is not None and self._emptying is not None:
+            self._supervised.send(msgspec.msgpack.encode(StopEverything(self._emptying.reason, self._emptying.leave)))

@@ -1,0 +1,86 @@
+"""The port of a remote machine. Whoever has shown no member's certificate gets little, and keeps no member out."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+import ssl
+from collections import Counter
+from collections.abc import Callable
+
+import msgspec
+
+from crmd.daemon.link_stream import SHUTDOWN_S, LinkStream, trouble_of, without_delay
+from crmd.remote_messages import MemberToMachine, Secrets, ToolBytes
+from ipc.counted_notes import CountedNotes
+from ipc.frames import MAX_FRAME_BYTES
+from ipc.note import Note
+
+Heard = MemberToMachine | ToolBytes | Secrets
+
+HANDSHAKES_MAX = 128
+"""At the same time; beyond, the oldest of the address that has most is ended."""
+HANDSHAKE_S = 10.0
+SHORTAGE_S = 0.1
+
+_decoder: msgspec.msgpack.Decoder[Heard] = msgspec.msgpack.Decoder(Heard)
+
+
+def bind(port: int) -> socket.socket:
+    """Listen on all addresses. Raises OSError."""
+    both = socket.has_dualstack_ipv6()
+    family = socket.AF_INET6 if both else socket.AF_INET
+    bound = socket.create_server(("", port), family=family, dualstack_ipv6=both, backlog=HANDSHAKES_MAX)
+    bound.setblocking(False)
+    return bound
+
+
+class MemberListener:
+    """Owns the handshakes; `linked` is given each link to a member, which has not begun."""
+
+    def __init__(
+        self, context: ssl.SSLContext, linked: Callable[[LinkStream[Heard]], None], note: Callable[[Note], None]
+    ) -> None:
+        self._context = context
+        self._linked = linked
+        self._notes = CountedNotes(note)
+        self._handshakes: dict[asyncio.Task[None], str] = {}
+        """With the address of each, oldest first."""
+
+    async def run(self, bound: socket.socket) -> None:
+        """Take connections until cancelled."""
+        while True:
+            try:
+                connection, (address, *_) = await asyncio.get_running_loop().sock_accept(bound)
+            except OSError:
+                await asyncio.sleep(SHORTAGE_S)
+                continue
+            if len(self._handshakes) >= HANDSHAKES_MAX:
+                self._make_room()
+            task = asyncio.create_task(self._shake_hands(connection, address))
+            self._handshakes[task] = address
+            task.add_done_callback(lambda done: self._handshakes.pop(done, None))
+            await asyncio.sleep(0)  # links that stand have their turn
+
+    def _make_room(self) -> None:
+        ((most, _),) = Counter(self._handshakes.values()).most_common(1)
+        oldest = next(task for task, address in self._handshakes.items() if address == most)
+        del self._handshakes[oldest]
+        oldest.cancel()
+
+    async def _shake_hands(self, connection: socket.socket, address: str) -> None:
+        stream = LinkStream(_decoder.decode, MAX_FRAME_BYTES, paced=False)
+        try:
+            without_delay(connection)
+            await asyncio.get_running_loop().connect_accepted_socket(
+                lambda: stream,
+                connection,
+                ssl=self._context,
+                ssl_handshake_timeout=HANDSHAKE_S,
+                ssl_shutdown_timeout=SHUTDOWN_S,
+            )
+        except OSError as error:
+            text = f"{address.removeprefix('::ffff:')} has shown no certificate of this cluster: {trouble_of(error)}"
+            self._notes.tell("stranger", Note("warning", "link.stranger", text))
+        else:
+            self._linked(stream)

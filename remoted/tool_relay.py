@@ -1,0 +1,127 @@
+"""`crmd.socket` of a remote machine: what tools ask goes to the owner, which decides what they may do.
+
+A change of owner is to fail no agent, so requests wait for the next one, and those without an answer are asked again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from crmd.messages import ClientRequest, Failed, Subscribe, UpdateAttribute
+from crmd.remote_messages import ToolBytes
+from crmd.serving.machine_channels import CHANNELS_MAX, REQUEST_BYTES_MAX, WAITING_MAX
+from crmd.wire import MalformedClientMessage, decode_request, encode, number_of
+from ipc import exit_codes, unix
+from ipc.permissions import Deed, may, those_who_may
+
+HOLD_S = 15.0
+"""For so long after the loss of an owner the next one is waited for."""
+
+
+@dataclass(slots=True)
+class _Tool:
+    connection: unix.Connection
+    unanswered: dict[int, ClientRequest] = field(default_factory=dict)
+    watches: bool = False
+    """The present owner has its subscription, which no other can go on with."""
+
+
+class ToolRelay:
+    """Invariant: while there is an owner, it was sent each request that has no answer."""
+
+    def __init__(self) -> None:
+        self._tools: dict[int, _Tool] = {}
+        self._channels = itertools.count(1)
+        self._room = asyncio.Semaphore(CHANNELS_MAX // 2)
+        """The owner counts a tool a little longer than it is here."""
+        self._owner: Callable[[ToolBytes], None] | None = None
+        self._holding: asyncio.TimerHandle | None = None
+
+    def owner_changed(self, owner: Callable[[ToolBytes], None] | None) -> None:
+        """Requests go this way from now on; None: there is none."""
+        if self._owner is not None:
+            for tool in self._tools.values():
+                self._owner_lost(tool)
+        if self._holding is not None:
+            self._holding.cancel()
+        self._owner = owner
+        self._holding = None if owner else asyncio.get_running_loop().call_later(HOLD_S, self._give_up)
+        for channel, tool in self._tools.items():
+            for request in tool.unanswered.values():
+                self._pass_on(channel, tool, request)
+
+    def answered(self, said: ToolBytes) -> None:
+        """The owner says something to a tool."""
+        tool = self._tools.get(said.channel)
+        if tool is not None and said.payload:
+            tool.unanswered.pop(number_of(said.payload), None)
+            tool.connection.send(said.payload)
+        elif tool is not None:
+            tool.connection.close()
+
+    async def serve(self, connection: unix.Connection) -> None:
+        """One tool, until it is gone."""
+        if not may(connection.who, Deed.ACT_FOR):
+            connection.take_at_most(REQUEST_BYTES_MAX)
+            text = f"on a remote node only {those_who_may(Deed.ACT_FOR)} may ask the cluster"
+            if (payload := await connection.receive()) is not None:
+                connection.send(encode(Failed(number_of(payload), exit_codes.INSUFFICIENT_PRIVILEGES, text)))
+            return
+        async with self._room:
+            channel = next(self._channels)
+            tool = self._tools[channel] = _Tool(connection)
+            try:
+                while (payload := await connection.receive()) is not None:
+                    self._asked(channel, tool, payload)
+            finally:
+                del self._tools[channel]
+                if self._owner is not None:
+                    self._owner(ToolBytes(channel, b""))
+
+    def _asked(self, channel: int, tool: _Tool, payload: bytes) -> None:
+        try:
+            request = decode_request(payload)
+        except MalformedClientMessage as error:
+            _fail(tool, error.id, exit_codes.PROTOCOL, f"the request is not understood: {error}")
+            return
+        if len(payload) > REQUEST_BYTES_MAX:
+            text = "nothing so long is taken from a remote node; enter it on a member of the cluster"
+            _fail(tool, request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
+        elif len(tool.unanswered) >= WAITING_MAX:
+            _fail(tool, request.id, exit_codes.TRY_AGAIN, "too many requests have no answer; wait for them first")
+        elif self._owner is None and self._holding is None:
+            _fail(tool, request.id, exit_codes.DISCONNECT, _NO_OWNER)
+        else:
+            tool.unanswered[request.id] = request
+            self._pass_on(channel, tool, request)
+
+    def _pass_on(self, channel: int, tool: _Tool, request: ClientRequest) -> None:
+        if self._owner is not None:
+            tool.watches |= isinstance(request, Subscribe)
+            self._owner(ToolBytes(channel, encode(request)))
+
+    def _owner_lost(self, tool: _Tool) -> None:
+        for request in list(tool.unanswered.values()):
+            if isinstance(request, UpdateAttribute) and (request.value or "").startswith("value+"):
+                text = "the node that was asked is lost; whether it has added to the value is not known"
+                _fail(tool, request.id, exit_codes.TIMEOUT, text)
+        if tool.watches:
+            tool.unanswered.clear()
+            tool.connection.close()
+
+    def _give_up(self) -> None:
+        self._holding = None
+        for tool in self._tools.values():
+            for number in list(tool.unanswered):
+                _fail(tool, number, exit_codes.DISCONNECT, _NO_OWNER)
+
+
+_NO_OWNER = "no node of the cluster is connected to this machine; 'crm status' on one of them says why"
+
+
+def _fail(tool: _Tool, number: int, rc: int, text: str) -> None:
+    tool.unanswered.pop(number, None)
+    tool.connection.send(encode(Failed(number, rc, text)))
