@@ -56,16 +56,23 @@ def start(directories: NodeDirectories) -> None:
         raise Failure(exit_codes.CONFIG, str(error)) from None
     child, log = None, f"journalctl -u {REMOTE}"
     if has_unit(REMOTE):
-        run_program(["systemctl", "start", REMOTE])
+        try:
+            run_program(["systemctl", "start", REMOTE])
+        except Failure:
+            raise _no_start(log) from None
     else:
         child, log = _start_alone(directories), str(directories.log / _OUTPUT)
     until = time.monotonic() + START_S_MAX
     while not process(directories):
         if time.monotonic() > until or (child is not None and child.poll() is not None):
-            raise Failure(exit_codes.ERROR, "pacekeeper-remoted does not start", (f"its log says why: {log}",))
+            raise _no_start(log)
         time.sleep(0.05)
     if child is not None:
         child.returncode = 0  # it goes on without us: nobody is to wait for it
+
+
+def _no_start(log: str) -> Failure:
+    return Failure(exit_codes.ERROR, "pacekeeper-remoted does not start", (f"its log says why: {log}",))
 
 
 def _start_alone(directories: NodeDirectories) -> subprocess.Popen[bytes]:

@@ -32,6 +32,7 @@ _ROTATION = """\
     ignoreduplicates
     postrotate
         {programs}/heartbeat reload >/dev/null 2>&1 || true
+        systemctl reload pacekeeper-remoted >/dev/null 2>&1 || true
     endscript
 }}
 """

@@ -73,6 +73,7 @@ def test_a_machine_becomes_a_remote_node_by_one_line_on_each_side() -> None:
         site.do("crm cluster start", MACHINE)
         wait_web(site, "db7")
 
+        site.do(f"systemctl reload {UNIT}", MACHINE)
         before = site.do("crm node attribute db7 show certificate")
         site.do(f"{invited(site, 'node2')} -y", MACHINE)
         assert site.do("crm node attribute db7 show certificate") != before
