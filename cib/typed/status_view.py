@@ -5,6 +5,8 @@ Each function finds what it reads by ids from the root down; its cost depends on
 
 from __future__ import annotations
 
+from typing import Literal
+
 import msgspec
 
 from cib.document import Document
@@ -94,6 +96,15 @@ def remote_states(document: Document) -> tuple[RemoteStateView, ...]:
 
 
 _REMOTE = finder("node_state[@remote_node = 'true']")
+
+
+def remote_states_with(document: Document, what: Literal["host", "absent"]) -> tuple[RemoteStateView, ...]:
+    """Those of them in which this is not empty: few among many."""
+    status = document.section("status")
+    return tuple(_remote_state(each) for each in _REMOTE_WITH[what](status)) if status is not None else ()
+
+
+_REMOTE_WITH = {what: finder(f"node_state[@{what} != ''][@remote_node = 'true']") for what in ("host", "absent")}
 
 
 def remote_state(document: Document, name: str) -> RemoteStateView | None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from cib.configuration import ConfiguredRemote
 from cib.requests import Request
-from cib.typed.status_view import RemoteStateView
+from cib.typed.status_view import RemoteStateView, remote_states_with
 from cib.typed.status_view import remote_states as recorded_states
 from crmd.dc import containers, remote_doubts
 from crmd.dc.execution import Execution
@@ -285,14 +285,20 @@ class RemoteNodes:
 
     def upkeep(self) -> list[Request]:
         """What has to be written before a decision: remote nodes are used once all members know how."""
-        lacking, requests = self._join.some_lack(REMOTE_NODES), []
-        for node in self._cib.remote_nodes():
-            state = state_of(self._cib, node)
-            if lacking and not state.in_ccm and not state.absent:
-                requests += remote_states.absent(node, _NOT_ALL)
-            elif not lacking and state.absent == _NOT_ALL:
-                requests += remote_states.back(self._cib, node)
-        return requests
+        if self._join.some_lack(REMOTE_NODES):
+            states = (state_of(self._cib, node) for node in self._cib.remote_nodes())
+            unused = (each.name for each in states if not each.in_ccm and not each.absent)
+            return [request for node in unused for request in remote_states.absent(node, _NOT_ALL)]
+        waiting = (each.name for each in self._absent() if each.absent == _NOT_ALL)
+        return [request for node in waiting for request in remote_states.back(self._cib, node)]
+
+    def _absent(self) -> list[RemoteStateView]:
+        remotes = self._cib.remote_nodes()
+        return (
+            [each for each in remote_states_with(self._cib.document, "absent") if each.name in remotes]
+            if remotes
+            else []
+        )
 
     def _helpers(self) -> list[str]:
         knowing = (each for each in self._join.members if each.request and REMOTE_NODES in each.request.knows)
@@ -334,13 +340,11 @@ class RemoteNodes:
             self._execution.abort(text, now)
 
     def _set_timer(self, now: Milliseconds) -> None:
-        remotes = self._cib.remote_nodes()
-        absent = (each for each in recorded_states(self._cib.document) if each.absent not in ("", _NOT_ALL))
         self._knock_at = {
             each.name: self._knock_at.get(each.name)
             or now + (STOPPED_PAUSE_MS if each.absent == STOPPED_THERE else STRANGER_PAUSE_MS)
-            for each in absent
-            if each.name in remotes
+            for each in self._absent()
+            if each.absent != _NOT_ALL
         }
         times = [*self._knock_at.values(), *(each.empty_at for each in self._routes.machines.values() if each.empty_at)]
         if times and min(times) != self._due:

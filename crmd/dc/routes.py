@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from cib.requests import Request
-from cib.typed.status_view import remote_states as recorded_states
+from cib.typed.status_view import remote_states_with
 from cib.values.attribute_names import fail_count_name, last_failure_name
 from crmd.dc import containers
 from crmd.dc.join import Join
@@ -66,8 +66,9 @@ class Routes:
 
     def inside(self, host: str) -> list[str]:
         """The nodes of bundles on a host."""
-        names = dict.fromkeys((*(each.name for each in recorded_states(self._cib.document)), *self._containers))
-        return [name for name in names if (found := self.container(name)) is not None and found.host == host]
+        hosts = {each.name: each.host for each in remote_states_with(self._cib.document, "host")}
+        hosts.update((name, each.host if each else "") for name, each in self._containers.items())
+        return [name for name, found in hosts.items() if found and found == host]
 
     def found_in(self, node: str, container: Container) -> list[Request]:
         """A bundle's node is up."""
