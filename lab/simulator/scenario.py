@@ -311,6 +311,9 @@ def _with_remotes(seed: int) -> Scenario:
         usual = rng.choices([kind for kind, _ in KINDS], [weight for _, weight in KINDS], k=rng.randint(0, 4))
         all_kinds = (*rng.choices(kinds, k=rng.randint(4, 8)), *usual)
         chosen = [(rng.randint(FAULTS_BEGIN_MS, FAULTS_END_MS), kind) for kind in all_kinds]
+        # What goes wrong while the cluster deals with a fault finds more than what meets it at rest.
+        soon = ((at + rng.randint(0, rng.choice((50, 1_500, 5_000))), rng.choice(kinds)) for at, _ in chosen[::2])
+        chosen += [(min(at, FAULTS_END_MS), kind) for at, kind in soon]
     if maintenance:
         chosen.append((rng.randint(FAULTS_BEGIN_MS, FAULTS_END_MS - 30_000), "remote_updated"))
     return Scenario(
