@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
+from pathlib import Path
 
 from lxml import etree
 
@@ -82,6 +83,11 @@ class Peer:
         with ThreadPoolExecutor(max_workers=len(chosen)) as pool:
             for started in [pool.submit(_start, node) for node in chosen]:
                 started.result()
+
+    def start_remote(self, name: str, daemon: Path) -> None:
+        """Start pacemaker-remoted on a node that is no member."""
+        command = ["sh", "-c", 'exec "$0" </dev/null >/dev/null 2>&1 &', str(daemon)]
+        self.lab[name].run(command, env=_ENVIRONMENT)
 
     def tool(self, name: str, *argv: str, stdin: str = "", check: bool = True) -> str:
         """What one of the peer's tools prints on a node."""
