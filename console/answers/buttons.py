@@ -79,13 +79,13 @@ def at_a_glance(picture: Picture, view: ResourceView) -> list[Choice]:
 
 def for_node(view: NodeView, *, has_device: bool = False) -> Iterator[Order]:
     """Switching it on; standby and maintenance, or their end; fencing, and that it is off already."""
-    if has_device and view.kind == "cluster" and not (view.online or view.unclean or view.pending):
+    if has_device and view.kind != "guest" and not (view.online or view.unclean or view.pending):
         yield Order("node.switch-on", view.name)
     yield Order("node.online" if view.standby else "node.standby", view.name)
     yield Order("node.ready" if view.maintenance else "node.maintenance", view.name)
-    if view.kind == "cluster" and view.unclean and not view.online:
+    if view.kind != "guest" and view.unclean and not view.online:
         yield Order("node.confirm-off", view.name)
-    if view.kind == "cluster" and (view.online or view.unclean):
+    if view.kind != "guest" and (view.online or view.unclean):
         yield Order("node.fence", view.name)
 
 

@@ -89,7 +89,7 @@ def fencing(picture: Picture) -> Fencing:
     status, document = picture.glance, picture.reading.document
     configured = devices_of(document, concurrent=True)
     known = [Device(each.id, each.type, each.parameters) for each in fencing_devices(document)]
-    reaches = [_reach(node, known, configured.levels) for node in status.nodes if node.kind == "cluster"]
+    reaches = [_reach(node, known, configured.levels) for node in status.nodes if node.kind != "guest"]
     by_node = {reach.node: tuple(dict.fromkeys(name for level in reach.levels for name in level)) for reach in reaches}
     counts = failures_by_resource(picture.status)
     views: dict[str, ResourceView] = {}
@@ -112,7 +112,7 @@ def _lost(picture: Picture, node: NodeView, reached_by: tuple[str, ...]) -> Lost
     orders = [Order("node.fence", node.name)]
     if not node.online:
         orders.insert(0, Order("node.confirm-off", node.name))
-    live = picture.reading.live is not None
+    live = picture.reading.live is not None and node.kind != "guest"
     return Lost(
         node.name,
         node.state,

@@ -6,7 +6,7 @@ from msgspec import Struct
 
 from cib.configuration import fencing_devices
 from console.answers.buttons import Choice, choices, for_node
-from console.answers.findings import BUSY, Trouble, health
+from console.answers.findings import BUSY, OFF, Trouble, health
 from console.answers.resources import Row, failures_by_resource, row_of
 from console.picture import Picture
 from ipc import exit_codes
@@ -28,7 +28,7 @@ class Node(Struct, frozen=True):
     state: str
     """In Pacemaker's words."""
     level: str
-    """wrong, risk, well or busy (it is joining or leaving)."""
+    """wrong, risk, well, busy (it is joining or leaving) or off (its resource is stopped on request)."""
     coordinator: bool
     health: str
     """green, yellow or red, by its health attributes."""
@@ -36,6 +36,10 @@ class Node(Struct, frozen=True):
     """So many run there."""
     failed: tuple[str, ...]
     """What has failed there, and counts."""
+    host: str = ""
+    """Where a guest or container runs."""
+    absent: str = ""
+    """Why the cluster neither connects to this remote node nor fences it."""
 
 
 class Attribute(Struct, frozen=True):
@@ -122,11 +126,13 @@ def _node(status: ClusterStatus, view: NodeView) -> Node:
     ]  # fmt: skip
     return Node(
         view.name, view.kind, view.state, _level(view), view.coordinator, view.health_colour,
-        sum(not each.internal for each in view.running), tuple(failed),
+        sum(not each.internal for each in view.running), tuple(failed), view.host, view.absent,
     )  # fmt: skip
 
 
 def _level(view: NodeView) -> str:
+    if view.is_unwanted and not (view.online or view.unclean):
+        return OFF
     if view.standby and not (view.online or view.missing or view.standby_on_fail):
         return RISK  # it is being worked on
     if view.unclean or not view.online or view.standby_on_fail:

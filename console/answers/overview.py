@@ -27,9 +27,9 @@ class Overview(Struct, frozen=True):
     at: int
     """Of which time it is, in seconds since the epoch."""
     members: list[str]
-    """The nodes that are there."""
+    """The nodes that are there. Here and in the next two, remote and guest nodes do not count."""
     missing: list[str]
-    """The nodes that are not, without remote and guest nodes."""
+    """The nodes that are not."""
     nodes: int
     quorate: bool
     coordinator: str
@@ -59,7 +59,8 @@ def overview(picture: Picture) -> Overview:
     found = health(picture)
     name = cluster_options(picture.reading.document).values.get("cluster-name", "")
     dc = status.summary.coordinator
-    members = [node.name for node in status.nodes if node.online]
+    voters = [node for node in status.nodes if node.kind == "cluster"]
+    members = [node.name for node in voters if node.online]
     if not status.nodes and picture.reading.cluster is not None:
         members = list(picture.reading.cluster.members)  # an access list hides the nodes
     return Overview(
@@ -69,8 +70,8 @@ def overview(picture: Picture) -> Overview:
         answering=picture.reading.name,
         at=picture.at,
         members=members,
-        missing=[node.name for node in status.nodes if not node.online and node.kind == "cluster"],
-        nodes=len(status.nodes) or len(members),
+        missing=[node.name for node in voters if not node.online],
+        nodes=len(voters) or len(members),
         quorate=dc.quorate,
         coordinator=dc.name,
         version="" if dc.version == UNKNOWN else dc.version,

@@ -15,6 +15,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 from starlette.routing import Route
 
+from cib.configuration import bundle_nodes
 from console.actions.kinds import Order
 from console.actions.order_queue import TAKING_BACK, WORKING, Job, OrderQueue, Shown
 from console.actions.orders import KINDS
@@ -199,6 +200,7 @@ def _elsewhere(picture: Picture, order: Order) -> list[Order]:
     there = {node.name for view in find_views(picture.glance.resources, order.name) for node in view.running_on()}
     left_out = {order.node, *there} if order.action == "resource.move" else {order.node}
     usable = (node for node in picture.glance.nodes if node.online and not node.standby)
+    left_out.update(bundle_nodes(picture.reading.document))
     return [Order(order.action, order.name, node.name) for node in usable if node.name not in left_out]
 
 

@@ -10,7 +10,7 @@ from typing import Literal, get_args
 import msgspec
 
 from lrmd.exit_words import CODE_WORDS, STATUS_WORDS
-from lrmd.messages import Finished, OperationStatus
+from lrmd.messages import Finished, OperationStatus, inner_name
 from pengine.explain.service_values import Service
 from stonith.messages import FenceRecord
 
@@ -66,9 +66,10 @@ def resource_event(node: str, result: Finished) -> AlertEvent | None:
     if operation.action == "monitor" and not operation.interval_ms and code == expected:
         return None
     timed_out = result.status is OperationStatus.TIMEOUT
+    resource, inside = inner_name(operation.resource)
     values = {
-        "node": node,
-        "rsc": operation.resource,
+        "node": inside or node,
+        "rsc": resource,
         "task": operation.action,
         "interval": str(operation.interval_ms),
         "target_rc": str(expected),

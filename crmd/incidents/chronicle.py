@@ -125,7 +125,7 @@ class Chronicle:
                 self._absent.discard(fact.node)
             case NodeLost():
                 incident = self._trouble(fact.at, f"{fact.node} lost ({fact.why})", node=fact.node)
-                self._node_gone(incident, fact.node, fact.heard_at)
+                self._node_gone(incident, fact.node, fact.heard_at, fact.inside)
             case OutOfView():
                 incident = self._trouble(fact.at, f"{self._node} lost ({fact.why})", node=self._node)
                 incident.is_whole = False
@@ -149,12 +149,12 @@ class Chronicle:
                 if outage.lost_with == fact.node:
                     outage.down_at = outage.down_at or fact.at
 
-    def _node_gone(self, incident: Incident, node: str, heard_at: int) -> None:
+    def _node_gone(self, incident: Incident, node: str, heard_at: int, inside: tuple[str, ...] = ()) -> None:
         if node != self._node:
             self._absent.add(node)
         served = [name for name in self._services if self._is_served(name)]
         for places in self._places.values():
-            places.discard(node)
+            places.difference_update((node, *inside))
         for name in served:
             if not self._is_served(name):
                 self._goes(incident, Outage(name, heard_at - _interval_ms(self._services[name]), lost_with=node))

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 
+from cib.configuration import bundle_nodes
 from cib.document import Document
+from cib.typed.status_view import remote_states
 from cib.values.attribute_names import base_name
+from crmd.alerts.remote_watch import RemoteNews, RemoteWatch
 from crmd.events import CibPatched, Effect, Event, FencingRecorded, FromHeartbeat, Paused
 from crmd.incidents.records import SILENT
+from crmd.remote_messages import silence_ms
 from heartbeat.messages import SettingsChanged, ViewInstalled, ViewLost, Welcome, unheard
 from pengine.explain.service_values import failure_words
 from pengine.wire import Result
@@ -43,6 +47,8 @@ class NodeLost(Struct, frozen=True):
     node: str
     heard_at: int
     why: str
+    inside: tuple[str, ...] = ()
+    """The nodes of bundles whose containers ran there."""
 
 
 class OutOfView(Struct, frozen=True):
@@ -104,11 +110,12 @@ class FactCollector:
         """When this controller's last long pause began and ended."""
         self._fencing: set[str] = set()
         """Keys of the records that were seen pending: a node that comes is given those of other days, too."""
+        self._remotes = RemoteWatch()
 
-    def facts(self, event: Event, effects: Iterable[Effect], document: Document, at: int, now: int) -> Iterator[Fact]:
+    def facts(self, event: Event, effects: Sequence[Effect], document: Document, at: int, now: int) -> Iterator[Fact]:
         """`now` is the same instant as `at`, on the controller's clock."""
         if isinstance(event, FromHeartbeat) and isinstance(event.message, ViewInstalled):
-            yield from self._of_view(event.message, at, now)
+            yield from self._of_view(event.message, document, at, now)
         elif isinstance(event, FromHeartbeat) and isinstance(event.message, Welcome) and event.message.view:
             self._members = frozenset(event.message.view.names)
         elif isinstance(event, Paused):
@@ -127,12 +134,27 @@ class FactCollector:
                 if user and program not in ("", "crmd"):
                     yield Occasion(at, f"{user} changed the configuration with {program}")
 
-    def _of_view(self, message: ViewInstalled, at: int, now: int) -> Iterator[Fact]:
+        for news in self._remotes.news(effects, document):
+            yield from self._of_remote(news, document, at)
+
+    def _of_remote(self, news: RemoteNews, document: Document, at: int) -> Iterator[Fact]:
+        node = news.node
+        if node in bundle_nodes(document):
+            return  # what happens to its container or its host is told
+        if news.what == "came":
+            yield Came(at, node)
+        if news.what == "lost":
+            # It was silent for so long, and then sought as long again.
+            yield NodeLost(at, node, at - 2 * silence_ms(self._deadtime_ms), news.why, _inside(document, node))
+        else:
+            yield Occasion(at, f"{node} {'joined' if news.what == 'came' else 'was stopped'}")
+
+    def _of_view(self, message: ViewInstalled, document: Document, at: int, now: int) -> Iterator[Fact]:
         before, self._members = self._members, frozenset(message.view.names)
         heard_at = at - (now - (message.detected_at or now)) - self._deadtime_ms
         for node in message.lost:
             why = unheard(node, message.deaf) or ("it began anew" if node in self._members else SILENT)
-            yield NodeLost(at, node, heard_at, why)
+            yield NodeLost(at, node, heard_at, why, _inside(document, node))
         yield from (Occasion(at, f"{node} was stopped") for node in message.left)
         for node in sorted(self._members - (before - set(message.lost) if before is not None else self._members)):
             yield Came(at, node)
@@ -153,3 +175,7 @@ class FactCollector:
         else:
             text = f"{record.target} fenced{'' if record.why else f' for {record.client}'}"
         yield Fenced(at, record.target, text, record.state.succeeded)
+
+
+def _inside(document: Document, host: str) -> tuple[str, ...]:
+    return tuple(each.name for each in remote_states(document) if each.host == host)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
+from cib.configuration import bundle_parts
 from cib.tree.xml import descendants
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.history_saved import history_of
@@ -68,6 +69,7 @@ def _with_members(history: HistoryBrowser, names: list[str]) -> list[str]:
             # It may have been deleted since: the log is asked for it all the same.
             continue
         found += [child.get("id", "") for child in descendants(element) if child.tag in RESOURCES]
+        found += sorted(bundle_parts(copy.document).get(name, ()))
     return list(dict.fromkeys(found))
 
 

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
+from cib.catalogue.bundle_options import BUNDLE_OPTIONS
 from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
 from cib.catalogue.resource_meta import CLONE_META, RESOURCE_META
@@ -58,7 +59,9 @@ def object_candidates(session: ShellSession, words: list[Word], current: Word) -
     if "FENCING_TARGET" in accepted:
         found += [Completion(f"{name}:") for name in session.copy.all_node_names()]
     if "OPTION" in accepted:
-        given = {text.partition("=")[0] for text in texts}
+        # A bundle may have several mappings, each with the same names.
+        begins = max((at for at, text in enumerate(texts) if text in BUNDLE_OPTIONS), default=0)
+        given = {text.partition("=")[0] for text in texts[begins if expected.keyword == "bundle" else 0 :]}
         options = known_options(session, expected.keyword, texts)
         found += [Completion(f"{option.name}=", option.short) for option in options if option.name not in given]
     return found
@@ -121,6 +124,8 @@ def known_options(
 ) -> list[KnownOption]:
     """What can stand before `=` behind these words of a line. `ask` reads an agent's metadata."""
     block = _block(texts)
+    if keyword == "bundle":
+        return [_of(setting) for setting in _of_bundle(texts)]
     if keyword == "property":
         return [_of(option, name) for name, option in OPTION_BY_NAME.items() if not option.private]
     if keyword == "rsc_defaults":
@@ -134,6 +139,11 @@ def known_options(
     if keyword == "order":
         return [KnownOption("symmetrical", "whether they stop in the reverse order", "true", values=("true", "false"))]
     return []
+
+
+def _of_bundle(texts: list[str]) -> tuple[Setting, ...]:
+    parts = {**BUNDLE_OPTIONS, "meta": RESOURCE_META}
+    return next((parts[text.lower()] for text in reversed(texts[2:]) if text.lower() in parts), ())
 
 
 def _of(setting: Setting, name: str = "") -> KnownOption:

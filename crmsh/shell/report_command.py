@@ -7,8 +7,10 @@ import shutil
 import sys
 import tarfile
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
+from cib.configuration import remote_nodes
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.report_arguments import PACKED, read_request
 from crmsh.tools.report_node_part import NodePart
@@ -95,9 +97,12 @@ def _nodes(backend: Backend, request: ReportRequest, here: str) -> list[str]:
     if request.nodes:
         return list(request.nodes)
     try:
-        return list(dict.fromkeys([here, *known_nodes(backend)]))
+        wanted = [here, *known_nodes(backend)]
     except BackendError:
         return [here]
+    with suppress(BackendError):
+        wanted += remote_nodes(backend.parsed())
+    return list(dict.fromkeys(wanted))
 
 
 def _analysis(top: Path, request: ReportRequest, problems: list[str]) -> list[str]:

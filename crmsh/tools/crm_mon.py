@@ -287,7 +287,7 @@ def _simple(status: ClusterStatus) -> str:
     """One line: OK with counts, or WARN with what is wrong."""
     online = [node for node in status.nodes if node.online and not node.standby]
     standby = [node.name for node in status.nodes if node.standby]
-    offline = [node.name for node in status.nodes if not node.online]
+    offline = [node.name for node in status.nodes if not (node.online or node.is_unwanted)]
     problems = [f"offline node: {name}" for name in offline]
     if not status.summary.coordinator.name:
         problems.insert(0, "No DC")

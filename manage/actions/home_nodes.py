@@ -108,4 +108,5 @@ def _score(element: Element) -> int:
 
 def _ready(status: ClusterStatus) -> list[str]:
     """Nodes that can run something, sorted."""
-    return sorted(node.name for node in status.nodes if node.online and not node.standby and not node.maintenance)
+    hosts = (node for node in status.nodes if node.kind != "guest")
+    return sorted(node.name for node in hosts if node.online and not node.standby and not node.maintenance)

@@ -13,6 +13,7 @@ _TROUBLE = ("warning", "error", "critical")
 _MEMBERSHIP = (
     "view.installed", "view.lost", "peer.lost", "peer.restarted", "quorum.changed", "dc.elected", "dc.gone",
     "fence.asked", "fence.done", "fence.confirmed", "order.leave", "node.leaving", "node.stopping", "node.exit",
+    "remote.joined", "remote.found",
 )  # fmt: skip
 _QUIET_ORDER = re.compile(r"\S+_(?:monitor|notify)_\d+ ")
 """Probes and the start of recurring monitors: they change nothing."""
@@ -34,7 +35,7 @@ def is_notable(entry: LogEntry) -> bool:
 def about_resources(names: Iterable[str]) -> Filter:
     """Operations and failures of these resources, of all their instances."""
     chosen = "|".join(re.escape(name) for name in names)
-    mention = re.compile(rf"(?<![\w.-])(?:{chosen})(?::\d+)?(?:_(?:{_TASKS})_\d+|(?![\w.-]|:\w))")
+    mention = re.compile(rf"(?<![\w.-])(?:{chosen})(?::\d+)?(?:@[\w.-]+?)?(?:_(?:{_TASKS})_\d+|(?![\w.-]|:\w))")
 
     def fits(entry: LogEntry) -> bool:
         return mention.search(entry.line) is not None
@@ -69,6 +70,8 @@ def tags_of(entries: Iterable[LogEntry]) -> list[str]:
             found[f"fence:{entry.fields.get('target', '')}"] = None
         elif entry.event == "peer.lost":
             found[f"lost:{entry.fields.get('peer', '')}"] = None
+        elif entry.event == "remote.lost":
+            found[f"lost:{entry.fields.get('node', '')}"] = None
         if entry.level in _TROUBLE:
             found["warning" if entry.level == "warning" else "error"] = None
     return list(found)

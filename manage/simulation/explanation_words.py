@@ -17,6 +17,7 @@ _OBSTACLES = {
     ),
     "unclean-fenced": ("{node} may still run, and has to be fenced", ""),
     "unconnected": ("{node} is not connected: {subject} is not active", "see why {subject} does not run"),
+    "absent": ("{node} is offline: {detail}", "start pacekeeper-remoted on {node}; it is taken in by itself"),
     "without-connection": ("{node} is a remote node that no connection leads to", ""),
     "shutdown": ("{node} is shutting down", "start the cluster on {node} again"),
     "pending": ("{node} has not joined the cluster yet", "wait until it has, or see why it does not"),

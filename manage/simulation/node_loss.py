@@ -10,7 +10,7 @@ from msgspec import Struct
 from cib.catalogue.runners import is_of_pacekeeper
 from manage.simulation.document import read_document
 from manage.simulation.injection import inject
-from manage.simulation.modifications import FAILING, Injections, NodeModified
+from manage.simulation.modifications import FAILING, Injections, NodeModified, ResultInjected
 from manage.simulation.plans import plan
 from manage.simulation.summary import ResourceChange, TransitionSummary, summarize
 from pengine.local_zone import zone_here
@@ -50,10 +50,17 @@ def loss_of(data: bytes, node: str) -> Loss:
 def losing(cluster: Cluster, node: str) -> Injections:
     """What says that a node is lost, and with it the quorum where the others are too few."""
     lost = Injections()
+    found = cluster.node_by_name.get(node.lower())
+    if found is not None and (connection := found.connection) is not None:
+        # It has no vote, and is lost by the failure of its connection.
+        holders = connection.found.running_on
+        lost.results += (ResultInjected(f"{connection.id}_monitor_30000@{each.name}=1") for each in holders)
+        return lost
     lost.nodes.append(NodeModified(FAILING, node))
-    others = [each for each in cluster.nodes if each.online and each.name.lower() != node.lower()]
+    members = [each for each in cluster.nodes if not each.is_remote_kind]
+    others = [each for each in members if each.online and each.name.lower() != node.lower()]
     # Two nodes go by fencing alone.
-    if len(cluster.nodes) > 2 and 2 * len(others) <= len(cluster.nodes):
+    if len(members) > 2 and 2 * len(others) <= len(members):
         lost.quorum = "false"
     return lost
 
@@ -62,7 +69,7 @@ def _unwanted(summary: TransitionSummary, changes: list[ResourceChange], node: s
     if not quorate:
         yield "the other nodes would have no quorum"
     for fenced in summary.nodes:
-        if fenced.node != node:
+        if fenced.node != node and not fenced.launcher:
             yield f"{fenced.node} would be fenced, too"
     if not any(fenced.node == node for fenced in summary.nodes):
         yield f"the cluster would not fence {node} if it were lost"

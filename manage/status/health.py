@@ -136,7 +136,7 @@ def _cut_off(status: ClusterStatus) -> list[str]:
         return []
     if not any(each.online for each in status.nodes):
         return []
-    return [each.name for each in status.nodes if each.missing]
+    return [each.name for each in status.nodes if each.missing and each.kind == "cluster"]
 
 
 def _quorum(status: ClusterStatus, idle: list[Idle], cut_off: list[str]) -> Iterator[Finding]:
@@ -149,7 +149,7 @@ def _quorum(status: ClusterStatus, idle: list[Idle], cut_off: list[str]) -> Iter
         if not cut_off:
             yield Finding(WRONG, text)
             return
-        here = listed([each.name for each in status.nodes if each.online])
+        here = listed([each.name for each in status.nodes if each.online and each.kind == "cluster"])
         way = Remedy("", (), "ask there; 'heartbeat status' says on which links this node hears nobody")
         yield Finding(WRONG, f"{text} on {here}: it is cut off from {listed(cut_off)}, where all may go on", way)
 
@@ -221,9 +221,12 @@ def _trouble(node: NodeView, status: ClusterStatus, attempts: Attempts | None) -
     name = f"{node.label.replace('Node', ' node').strip().lower() if node.kind != 'cluster' else 'node'} {node.name}"
     failed = f"; {_failed(attempts)}" if attempts is not None else ""
     is_fenced_now = attempts is None and status.summary.fencing_enabled and status.summary.coordinator.quorate
+    is_lost = node.unclean and node.kind == "remote" and not (node.is_new and newest_failure(status, node.name) is None)
+    if node.kind != "cluster" and not node.online and not is_lost:
+        return _unconnected(node, name, status)
     if node.unclean and node.online:
         stops = [each for each in status.failures if (each.node, each.task) == (node.name, "stop")]
-        why = f"{stops[0].resource} could not be stopped there" if stops else "its controller is gone"
+        why = f"{stops[0].resource} could not be stopped there" if stops else _WITHOUT_STOP[node.kind]
         text = f"{name} has to be fenced: {why}{failed}"
         return Finding(WRONG, text, remedy("crm node fence", node.name), is_mending=is_fenced_now)
     if node.unclean:
@@ -262,6 +265,27 @@ def _trouble(node: NodeView, status: ClusterStatus, attempts: Attempts | None) -
     return None
 
 
+_WITHOUT_STOP = {"cluster": "its controller is gone", "remote": "no member reaches it", "guest": "it has failed"}
+
+
+def _unconnected(node: NodeView, name: str, status: ClusterStatus) -> Finding | None:
+    """A guest or container that is down is told of as the resource that it is."""
+    if node.is_unwanted or (node.kind == "guest" and not node.absent):
+        return None
+    if node.unclean:
+        return Finding(WRONG, f"{name} has not been reached yet", is_mending=status.summary.coordinator.quorate)
+    way = Remedy("", (), f"see that pacekeeper-remoted runs on it, then 'crm resource cleanup {node.name}'")
+    fenced = None if node.has_history else next((each for each in status.fencing if _has_fenced(each, node)), None)
+    failure = newest_failure(status, node.name)
+    why = node.absent or (f"it {_was_fenced(fenced, status)}" if fenced is not None else failure and ended(failure))
+    if node.absent:
+        way = Remedy("", (), "it is taken in by itself when its pacekeeper-remoted answers")
+    elif not why:
+        way = remedy("crm explain", node.name, text="{} says why")
+    level = RISK if node.standby and node.absent else WRONG  # as while it is patched
+    return Finding(level, f"{name} is offline{f': {why}' if why else ''}", way)
+
+
 def _has_fenced(record: FencingView, node: NodeView) -> bool:
     return record.has_fenced and record.target.lower() == node.name.lower()
 
@@ -292,8 +316,9 @@ def about_resources(status: ClusterStatus, idle: list[Idle]) -> Iterator[Finding
     if status.summary.stop_all:
         way = remedy("crm configure property", "stop-all-resources=false")
         yield Finding(RISK, "all resources are stopped on request (stop-all-resources)", way)
+    offline = {(node.name,) for node in status.nodes if node.absent or (node.kind == "remote" and not node.online)}
     for each in idle:
-        if not each.for_quorum:
+        if not each.for_quorum and each.names not in offline:  # of a connection it is told with its node
             yield Finding(WRONG, each.text, each.remedy, each.last, each.names)
     told = {name for each in idle for name in each.names}
     yield from _without_another_node(status, told)
@@ -343,10 +368,12 @@ def _without_another_node(status: ClusterStatus, told: set[str]) -> Iterator[Fin
     """
     if not status.summary.symmetric:
         return
+    contained = {each.id for top in status.resources if top.kind == "bundle" for each in top.primitives()}
+    hosts = [node for node in status.nodes if node.online and node.container not in contained]
     for resource in status.resources:
         for primitive in resource.primitives() if resource.kind in ("primitive", "group") else ():
             banned = {ban.node for ban in status.bans if ban.resource in (resource.id, primitive.id)}
-            online = [node.name for node in status.nodes if node.online and node.name not in banned]
+            online = [node.name for node in hosts if node.name not in banned]
             others = [name for name in online if name not in {node.name for node in primitive.nodes}]
             if not primitive.nodes or not others or primitive.id in told:
                 continue
@@ -441,4 +468,5 @@ def is_told(sentence: str, status: ClusterStatus, idle: list[Idle], texts: Itera
     # What keeps one member of a group keeps the others.
     groups = [[member.id for member in resource.primitives()] for resource in status.resources]
     together = {member for members in groups if named & set(members) for member in members}
-    return subject in named | together or any(node.unclean and node.name == subject for node in status.nodes)
+    troubled = {node.name for node in status.nodes if node.unclean or node.absent}
+    return subject in named | together | troubled

@@ -99,6 +99,12 @@ class NodeView(Struct, eq=False):
     """It is offline, and has neither left in good order nor was fenced."""
     has_history: bool = False
     """Anything is recorded of its resources. A fencing erases all of that."""
+    absent: str = ""
+    """Why the cluster neither connects to this remote node nor fences it."""
+    is_new: bool = False
+    """A remote node that has never been reached."""
+    is_unwanted: bool = False
+    """Its connection, or what it runs in, is stopped on request."""
 
     @property
     def label(self) -> str:

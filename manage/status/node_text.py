@@ -21,6 +21,8 @@ def node_name(node: NodeView, detail: bool) -> str:
 def _node_line(node: NodeView, options: ShowOptions) -> str:
     health = {"red": " (health is RED)", "yellow": " (health is YELLOW)"}.get(node.health_colour, "")
     text = f"{node.label} {node_name(node, options.detail)}: {node.state}{health}"
+    if node.absent:
+        text += f" ({node.absent})"
     if options.detail and node.feature_set and node.online:
         text += f", feature set {node.feature_set}"
     return text
@@ -37,7 +39,7 @@ def node_blocks(status: ClusterStatus, options: ShowOptions) -> list[Block]:
     items: list[Item] = []
     lists: dict[tuple[bool, str], list[str]] = {}
     for node in nodes:
-        if options.detail or not node.state.is_plain or node.health_colour != "green":
+        if options.detail or not node.state.is_plain or node.absent or node.health_colour != "green":
             items.append(Item(_node_line(node, options)))
         elif node.online or node.kind != "guest":
             lists.setdefault((node.online, node.kind), []).append(node.name)

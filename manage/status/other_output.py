@@ -50,6 +50,7 @@ def _node(node: NodeView) -> dict[str, object]:
                      "coordinator", "health_colour", "feature_set")
     }  # fmt: skip
     body["state"] = node.state
+    body |= {name: value for name in ("host", "absent") if (value := getattr(node, name))}
     body["running"] = [resource.id for resource in node.running]
     body["attributes"] = {attribute.name: attribute.value for attribute in node.attributes}
     return body

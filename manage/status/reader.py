@@ -184,7 +184,7 @@ class StatusReader:
                 maintenance=node.maintenance,
                 pending=node.pending,
                 unclean=node.unclean,
-                shutdown=node.shutdown,
+                shutdown=node.shutdown and (node.online or not node.status_attributes.get("absent")),
                 expected_up=node.expected_up,
                 missing=node.is_missing,
                 coordinator=node is dc,
@@ -196,6 +196,9 @@ class StatusReader:
                 container=container,
                 attributes=self._attributes(node),
                 has_history=node.id in recorded,
+                absent="" if node.online else node.status_attributes.get("absent", ""),
+                is_new=node.is_remote_kind and not node.online and "in_ccm" not in node.status_attributes,
+                is_unwanted=_is_unwanted(node),
             )
 
     def _health(self, node: Node) -> str:
@@ -473,6 +476,11 @@ def _cannot_run_there(entry: HistoryEntry) -> bool:
     """Whether a probe only found that its agent cannot run on the node: shown at the resource, not as a failure."""
     is_probe = entry.task == "monitor" and entry.interval_ms == 0
     return is_probe and (entry.rc in (_INVALID_PARAMETER, _NOT_INSTALLED) or entry.status == _STATUS_NOT_INSTALLED)
+
+
+def _is_unwanted(node: Node) -> bool:
+    needed = (node.connection, node.connection.launcher) if node.connection is not None else ()
+    return any(each is not None and _target_role(each).lower() == "stopped" for each in needed)
 
 
 def _target_role(resource: Resource) -> str:

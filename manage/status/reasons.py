@@ -48,7 +48,7 @@ def reasons(status: ClusterStatus, view: ResourceView, node: str = "") -> list[H
 
 def _on_node(status: ClusterStatus, view: ResourceView, node: NodeView) -> list[Hindrance]:
     if not node.online:
-        return [_other(f"{node.name} is offline")]
+        return [_other(f"{node.name} is offline{f': {node.absent}' if node.absent else ''}")]
     found = [_other(f"{node.name} is in standby")] if node.standby else []
     if node.name in view.probe_failures:
         found.append(_other(f"its probe failed on {node.name}: {view.probe_failures[node.name]}"))

@@ -54,6 +54,8 @@ def node_state(cluster: Cluster, node: Node) -> Reason | None:
     subject = ""
     if node.unclean:
         kind = "unclean-fenced" if is_fenced(cluster, node) else "unclean"
+    elif not node.online and (why := node.status_attributes.get("absent")):
+        return Reason("absent", detail=why, node=node.name)
     elif node.is_remote_kind and not node.online:
         kind = "unconnected" if node.connection is not None else "without-connection"
         subject = node.connection.id if node.connection is not None else ""

@@ -355,6 +355,9 @@ class _Explainer:
             return [Reason("target-role", resource.top().base_id)]
         if cluster.options.stop_all_resources:
             return [Reason("stop-all")]
+        reached = cluster.node_by_name.get(resource.id.lower()) if resource.is_connection else None
+        if reached is not None and (why := reached.status_attributes.get("absent")):
+            return [Reason("absent", detail=why, node=reached.name)]
         start = (
             first_action(resource, "start", resource.placement.assigned)
             if resource.placement.assigned is not None

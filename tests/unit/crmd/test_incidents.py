@@ -18,6 +18,7 @@ from lab.soak.soak import compare
 from manage.history.incidents import Incidents, availability, bounds_in_words, story
 from pengine.explain.service_values import Service, ServicePart
 from pengine.wire import Result
+from tests.unit.crmd.test_alerts import document
 
 
 def mail(node="", state="", **more):
@@ -206,7 +207,7 @@ def test_a_node_that_stood_still_tells_of_that_time_where_nobody_else_can():
         (23_000, Paused(13_000)),
         (23_001, FromHeartbeat(ViewLost("this node paused"))),
     ]
-    facts = [fact for at, event in events for fact in collector.facts(event, [], None, at, at)]
+    facts = [fact for at, event in events for fact in collector.facts(event, [], document(), at, at)]
     (incident,) = look(watching("n3"), [*facts, done(24_000, "probe", "n3")], mail("n3"), 24_250)
     assert story(incident, 30_000) == "n3 lost (it paused); mail on n3 after 1.2 s, away for at most 17 s"
     assert merged([incident], 30_000) == [incident]
@@ -259,6 +260,6 @@ def test_a_controller_that_was_restarted_knows_who_is_new_in_the_next_view() -> 
     welcome = Welcome("n1", 1, ("n1", "n2"), ClusterSettings(1000), View(1, "n1", (n1,)), NO_QUORUM, ())
     grown = ViewInstalled(View(2, "n1", (n1, n2)), NO_QUORUM, (), (), 0)
 
-    facts = [fact for each in (welcome, grown) for fact in collector.facts(FromHeartbeat(each), [], None, 5, 5)]
+    facts = [fact for each in (welcome, grown) for fact in collector.facts(FromHeartbeat(each), [], document(), 5, 5)]
 
     assert facts == [Came(5, "n2"), Occasion(5, "n2 joined")]

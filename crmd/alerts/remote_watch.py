@@ -1,0 +1,94 @@
+"""When remote, guest and bundle nodes come and go. No view has them, so each member reads it from the status."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from typing import Literal, NamedTuple
+
+from cib.configuration import voteless_nodes
+from cib.document import Document
+from cib.patches.patch import Patch
+from cib.status import classify
+from cib.typed.changes import Change, NodeStateChanged, OperationRecorded
+from cib.typed.status_view import RemoteStateView, remote_state, remote_states
+from crmd.events import CibPatched, CibReplaced, Effect
+from lrmd.messages import OcfExit
+
+_HISTORY = re.compile(r"/lrm_resource\[@id='([^']*)'\]")
+
+
+class RemoteNews(NamedTuple):
+    """`left`: in good order. `why`: of a loss."""
+
+    node: str
+    what: Literal["came", "lost", "left"]
+    why: str = ""
+
+
+class RemoteWatch:
+    """Knows which of them were told to be there."""
+
+    def __init__(self) -> None:
+        self._names: frozenset[str] | None = None
+        """Those of the configuration; None: no document was seen yet."""
+        self._there: dict[str, int] = {}
+        """Each with the life of its machine."""
+
+    def news(self, effects: Iterable[Effect], document: Document) -> Iterator[RemoteNews]:
+        """What these effects tell; `document` is the one after them. Of a whole new document nothing is told."""
+        if self._names is None:
+            self._begin(document)
+        for effect in effects:
+            if isinstance(effect, CibReplaced):
+                self._begin(document)
+            elif isinstance(effect, CibPatched):
+                if effect.patch.changes_configuration:
+                    self._names = frozenset(voteless_nodes(document))
+                if (self._names or self._there) and self._may_tell(effect.patch):
+                    for change in classify(effect.patch, document):
+                        yield from self._of(change, document)
+
+    def _begin(self, document: Document) -> None:
+        self._names = frozenset(voteless_nodes(document))
+        self._there = {each.name: each.life for each in remote_states(document) if each.in_ccm}
+
+    def _may_tell(self, patch: Patch) -> bool:
+        """Most patches are about other resources or attributes, which their paths say at little cost."""
+        for change in patch.changes:
+            if change.path.startswith("/cib/status") and "/transient_attributes" not in change.path:
+                history = _HISTORY.search(change.path)
+                if history is None or history[1] in (self._names or ()):
+                    return True
+        return False
+
+    def _of(self, change: Change, document: Document) -> Iterator[RemoteNews]:
+        match change:
+            case NodeStateChanged(node, changed, now) if dict(changed).keys() & {"in_ccm", "life"}:
+                if (state := remote_state(document, node)) is not None:
+                    yield from self._of_state(state, is_fenced=dict(now).get("node_fenced", "0") != "0")
+            case OperationRecorded(resource=node) if node in (self._names or ()):
+                if (state := remote_state(document, node)) is not None and state.in_ccm:
+                    yield from self._of_connection(change, state)
+
+    def _of_state(self, state: RemoteStateView, *, is_fenced: bool) -> Iterator[RemoteNews]:
+        name, before = state.name, self._there.pop(state.name, None)
+        if not state.in_ccm:
+            if before is not None:
+                yield RemoteNews(name, "lost", "it was fenced") if is_fenced else RemoteNews(name, "left")
+            return
+        self._there[name] = state.life
+        if before not in (None, state.life):
+            yield RemoteNews(name, "lost", "it began anew")
+        if before != state.life:
+            yield RemoteNews(name, "came")
+
+    def _of_connection(self, result: OperationRecorded, state: RemoteStateView) -> Iterator[RemoteNews]:
+        """Its state stays as it is until it is fenced: that nobody reaches it is said by a result alone."""
+        name = state.name
+        if result.has_failed and result.rc == OcfExit.GENERIC and name in self._there:
+            del self._there[name]
+            yield RemoteNews(name, "lost", result.exit_reason or "no member reaches it")
+        elif result.operation == "start" and result.rc == OcfExit.OK and name not in self._there:
+            self._there[name] = state.life
+            yield RemoteNews(name, "came")

@@ -1,0 +1,149 @@
+"""Remote, guest and bundle nodes as people meet them: in commands, checks, the status and its explanations."""
+
+from pathlib import Path
+
+import pytest
+
+from cib.configuration import voters
+from cib.document import Document
+from crmsh.levels.framework import ShellSession
+from crmsh.levels.root import LEVEL
+from crmsh.shell.completion import complete_line
+from crmsh.tools import crm_attribute, crm_resource
+from manage.backend import FileBackend
+from manage.configuration.verify import verify_cib
+from manage.simulation.node_loss import loss_of
+from tests.unit.console.browsing import Browser
+from tests.unit.console.test_pages import words
+from tests.unit.crmsh.remote_samples import ABSENT, CONNECTED, LOST, cluster
+from tests.unit.crmsh.shell import run
+
+VOTELESS = ("db7", "g", "box-0")
+WHY = "its cluster software was stopped"
+
+
+@pytest.fixture
+def cib(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    path = tmp_path / "cib.xml"
+    path.write_text(cluster())
+    monkeypatch.setenv("CIB_file", str(path))
+    return path
+
+
+def has_entry_without_vote(cib: Path, name: str) -> bool:
+    document = Document.from_bytes(cib.read_bytes())
+    entries = document.root.xpath(f"//nodes/node[@id='{name}' and @uname='{name}' and @type='remote']")
+    return len(entries) == 1 and voters(document) == ("n1", "n2")
+
+
+@pytest.mark.parametrize("name", VOTELESS)
+@pytest.mark.parametrize("command", ["standby {}", "maintenance {}", "attribute {} set a 1", "utilization {} set a 1"])
+def test_an_entry_that_is_made_for_one_has_no_vote(cib: Path, command: str, name: str) -> None:
+    ran = run(cib, *[f"node {command.format(name)}"] * 2)
+    assert (ran.err, ran.failed) == ("", False)
+    assert has_entry_without_vote(cib, name)
+
+
+def test_nor_has_one_that_the_tools_make(cib: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert crm_attribute.main_standby(["-N", "db7", "-v", "on"]) == 0
+    assert crm_attribute.main(["-N", "g", "-z", "-n", "cpu", "-v", "2"]) == 0
+    assert has_entry_without_vote(cib, "db7")
+    assert has_entry_without_vote(cib, "g")
+    assert crm_attribute.main_standby(["-N", "db7", "-G", "-q"]) == 0
+    assert capsys.readouterr().out == "on\n"
+
+
+def test_looking_at_them_makes_no_entry(cib: Path) -> None:
+    cib.write_text(before := cluster(ABSENT))
+    ran = run(cib, "node show", "node online g", "node attribute db7 delete rack")
+    assert ran.out.splitlines()[2:5] == ["db7(db7): remote(offline)", "g(g): remote", "box-0(box-0): remote"]
+    assert ran.cib == before
+
+
+@pytest.mark.parametrize(("command", "said"), [("add", "can't have a vote"), ("delete", "stop and delete that first")])
+def test_they_are_not_added_or_deleted_like_members(cib: Path, command: str, said: str) -> None:
+    ran = run(cib, f"node {command} db7")
+    assert ran.failed
+    assert said in ran.err
+    assert ran.cib == cluster()
+
+
+def test_resources_are_moved_there_and_their_failures_counted(cib: Path) -> None:
+    ran = run(cib, "resource move web g", "resource failcount web set db7 2", "resource failcount web show db7")
+    assert not ran.failed, ran.err
+    assert ran.out.endswith("value=2\n")
+    assert crm_resource.main(["--ban", "-r", "web", "-N", "db7"]) == 0
+    assert run(cib, "configure verify").err == ""
+    assert "did you mean 'db7'" in run(cib, "resource move web db77").err
+
+
+def test_their_names_and_the_parts_of_a_bundle_are_completed(cib: Path) -> None:
+    session = ShellSession(FileBackend(str(cib)), path=[LEVEL])
+
+    def candidates(line: str) -> list[str]:
+        return [candidate.text for candidate in complete_line(session, line)]
+
+    assert set(VOTELESS) <= set(candidates("node standby "))
+    assert candidates("configure location l web 5: d") == ["db7"]
+    assert candidates("configure primitive r ocf:pacemaker:remote re") == ["reconnect_interval="]
+    line = "configure bundle b podman image=i "
+    assert candidates(f"{line}repl") == ["replicas=", "replicas-per-host="]
+    assert candidates(f"{line}network add-host=") == ["add-host=false", "add-host=true"]
+    assert "port=" in candidates(f"{line}network port-mapping port=80 port-mapping ")
+    assert "target-role=" in candidates(f"{line}meta ")
+
+
+def doubts(text: str) -> list[tuple[str, str]]:
+    return [(report.code, report.id) for report in verify_cib(text.encode())]
+
+
+def test_the_checks_name_a_remote_node_that_no_device_reaches_and_no_guest() -> None:
+    assert doubts(cluster()) == []
+    assert doubts(cluster().replace("n1,n2,db7", "n1,n2")) == [("fencing.node", "db7")]
+
+
+def test_the_checks_know_their_names_and_no_others() -> None:
+    assert doubts(cluster(f"{CONNECTED}location a web 1 box-0\nlocation b web 1 box-1")) == [("constraint.node", "b")]
+    assert doubts(cluster("node db7 new")) == [("node.vote", "db7")]
+
+
+def test_one_that_is_absent_is_plainly_offline_and_says_why(cib: Path) -> None:
+    cib.write_text(cluster(ABSENT))
+    assert f"RemoteNode db7: OFFLINE ({WHY})\n" in run(cib, "status").out
+    (told,) = [line for line in run(cib, "cluster health").out.splitlines() if "db7" in line]
+    assert told.startswith(f"wrong  remote node db7 is offline: {WHY}")
+    assert run(cib, "explain db7").out.startswith(f"db7 is stopped because db7 is offline: {WHY}")
+    assert f"Not usable: db7 is offline: {WHY}" in run(cib, "explain web").out
+
+
+@pytest.mark.parametrize(("lines", "said"), [(LOST, "is lost and not fenced yet"), ("", "has not been reached yet")])
+def test_health_tells_a_lost_one_from_a_new_one(cib: Path, lines: str, said: str) -> None:
+    cib.write_text(cluster(lines))
+    assert f"remote node db7 {said}" in run(cib, "cluster health").out
+
+
+def test_what_is_stopped_on_request_is_no_missing_node(cib: Path) -> None:
+    cib.write_text(cluster("state db7 in_ccm=0\nhistory n2 web start 0\nhistory n1 g stop 0\nhistory n1 vm stop 0"))
+    ran = run(cib, "resource stop db7", "resource stop vm", "cluster health")
+    assert "all nodes are there" in ran.out, ran.out
+
+
+def test_they_have_no_part_in_the_quorum_when_a_loss_is_thought_through() -> None:
+    loss = loss_of(cluster().encode(), "db7")
+    assert loss.unwanted == []
+    assert any(each.startswith("move web from db7") for each in loss.plans)
+    three = cluster(f"{ABSENT}node n3\nhistory n1 g stop 0\nhistory n1 vm stop 0").replace("n2,db7", "n2,n3,db7")
+    assert loss_of(three.encode(), "n2").unwanted == []
+
+
+def test_the_console_shows_each_kind(tmp_path: Path) -> None:
+    browser = Browser(tmp_path / "cib.xml", cluster(ABSENT))
+    assert "2 of 2 nodes are there" in words(browser.get("/").text)
+    remote = words(browser.get("/nodes/db7").text)
+    assert WHY in remote
+    assert "it is switched off by power" in remote
+    assert "runs on n2" in words(browser.get("/nodes/box-0").text)
+    assert "db7" in words(browser.get("/fencing").text)
+    assert "web" in words(Browser(tmp_path / "up.xml", cluster()).get("/what-if?lost=db7").text)
+    for page in ("/nodes", "/nodes/g", "/resources", "/resources/box", "/resources/mail", "/resources/db7"):
+        assert browser.get(page).status_code == 200, page
