@@ -5,12 +5,12 @@ from __future__ import annotations
 from manage.configuration.load_objects import load_objects
 from manage.configuration.sections import a_kind
 from manage.configuration.working_copy import WorkingCopy
-from manage.language.objects import Colocation, ConfigurationObject, Container, Location, Order, Primitive
+from manage.language.objects import Bundle, Colocation, ConfigurationObject, Container, Location, Order, Primitive
 from manage.language.parse import parse_line
 from manage.language.script import logical_lines
 from manage.wizards.filling import Filled, WizardError
 
-Named = Primitive | Container | Location | Colocation | Order
+Named = Primitive | Bundle | Container | Location | Colocation | Order
 
 
 def objects_of(filled: Filled) -> list[ConfigurationObject]:
