@@ -22,7 +22,7 @@ from crmd.dc.in_flight_load import Load
 from crmd.dc.join import Join
 from crmd.dc.outbox import ActionWritten, DcOutbox, Upkeep
 from crmd.dc.pending_operations import UnderWay, under_way_since
-from crmd.dc.remote_doubts import connected_by, connection_of
+from crmd.dc.remote_doubts import changes_connections, connection_of
 from crmd.dc.repeated_decisions import Repetition
 from crmd.dc.resets import Resets
 from crmd.dc.result_verdict import FailureOffsets, Judgement, in_words, is_unanswered_probe, judge
@@ -327,9 +327,9 @@ class Execution:
             self.repetition.over(in_vain=self._transition.in_vain)
             self.unfinished = effect.unfinished
         ended = (each for each in (*self._older, self._transition) if each and each.number == effect.transition)
-        if any(leaves_unwatched(each.graph) or connected_by(each.graph) for each in ended):
+        if any(leaves_unwatched(each.graph) or changes_connections(each.graph) for each in ended):
             # The policy engine, like Pacemaker's, sees only in the next history that monitors are missing, and what
-            # has to be probed on a guest that has come up.
+            # has to be probed on a guest that has come up. And each decision looks for machines that are absent.
             self._recompute = Due.NOW
         outcome = f"aborted: {effect.aborted}" if effect.aborted else "complete"
         self._outbox.note(

@@ -44,6 +44,11 @@ def connected_by(graph: Graph) -> set[str]:
     return {connection_of(action) for action in _actions(graph) if action.task in CONNECTS} - {""}
 
 
+def changes_connections(graph: Graph) -> bool:
+    """Whether a graph makes or stops a connection."""
+    return any(connection_of(action) for action in _actions(graph) if action.task in (*CONNECTS, "stop"))
+
+
 def fenced_by(graph: Graph) -> set[str]:
     """The nodes that are down after a graph; the stop of what a guest runs in counts."""
     return {action.node_name or "" for action in _actions(graph) if action.task == "stonith" and action.downed}

@@ -156,10 +156,10 @@ class Lab:
             node.outlive()
         self._lifeline.release()
 
-    def add_node(self, name: str) -> Node:
+    def add_node(self, name: str, kind: type[Node] | None = None) -> Node:
         """One more node, off. Its name is known to nodes that boot after this; the others get it at once."""
         number = len(self.nodes)
-        node = self._kind(
+        node = (kind or self._kind)(
             name,
             f"{NETWORK}{FIRST_NODE + number}",
             self.directory / name.partition(".")[0],

@@ -76,7 +76,7 @@ class Machine:
         return file.read_text(errors="replace") if file.exists() else ""
 
 
-def add_machine(lab: Lab, name: str) -> Machine:
+def add_machine(lab: Lab, name: str, kind: type[Node] | None = None) -> Machine:
     """One more node, off, with a certificate. The nodes that have a ha.cf get the authority."""
     config = lab.directory / "authority"
     provide_authority(config)
@@ -85,7 +85,7 @@ def add_machine(lab: Lab, name: str) -> Machine:
         if member.file(f"{_CONFIG}/ha.cf").exists() and not member.file(f"{_CONFIG}/{DIRECTORY}").exists():
             _lay(member, authority)
     files, fingerprint = issue_for(config, name)
-    node = lab.add_node(name)
+    node = lab.add_node(name, kind)
     _lay(node, files)
     return Machine(lab, node, fingerprint)
 

@@ -1,5 +1,6 @@
 """Machines that only run services: real daemons, real links, and each way to lose one."""
 
+import shutil
 from collections.abc import Iterator
 from contextlib import ExitStack
 
@@ -8,7 +9,9 @@ import pytest
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.remote_machines import add_machine
+from lab.namespaces.systemd_node import PATH, SystemdNode, unavailable
 from tests.lab.conftest import KEYS, TestCluster, ha_cf
+from tests.run import ROOT
 
 pytestmark = pytest.mark.lab
 
@@ -138,3 +141,144 @@ def test_where_nothing_fences_a_machine_that_is_cut_off_stops_its_services_first
     site.machine.node.unplug()
     site.placed(web=("node1", "node2"))
     assert site.story()[:2] == ["db7 start", "db7 stop"]
+
+
+def test_tools_on_a_machine_have_the_rights_of_agents_and_no_others(make_site):
+    site = make_site()
+    site.configure(
+        "primitive db ocf:pacemaker:Stateful op monitor interval=2s role=Promoted op monitor interval=3s\n"
+        "clone dbs db meta promotable=true\nlocation lead dbs rule role=Promoted 1000: #uname eq db7\n"
+        "primitive other Dummy params fake=shown meta target-role=Stopped db_password=hunter2\n"
+    )
+    site.lab.wait_for("db7 is promoted", lambda: "Promoted: [ db7 ]" in site.there("crm_mon -1").stdout, WAIT_S)
+    for line, said in {
+        "crm_node -n": "db7",
+        "crm_attribute -l reboot -n mood -v good && crm_attribute -N db7 -l reboot -n mood -Gq": "good",
+        "crm_attribute -l forever -n rack -v 7 && crm_attribute -N db7 -l forever -n rack -Gq": "7",
+        "crm_attribute -N node1 -l reboot -n lag -v 3 && crm_attribute -N node1 -l reboot -n lag -Gq": "3",
+        "attrd_updater -p -n lsn -U 12 && attrd_updater -Q -n lsn": 'name="lsn" host="db7" value="12"',
+        "crm_resource -r web --locate": "resource web is running on: db7",
+        "crm_resource -r other -g fake": "shown",
+        "crm_resource -r other --meta -g db_password": "******",
+        "crm_resource -r web --cleanup >/dev/null && crm_resource -r web --refresh -N db7 >/dev/null": "",
+        "cibadmin -Q | grep -c hunter2; cibadmin -Q --xpath '//*[@value=\"hunter2\"]' 2>/dev/null; true": "0",
+    }.items():
+        assert site.there(line).stdout.strip() == said, line
+    before = site.here("cibadmin -Q -o configuration")
+    for line in (
+        "crm_attribute -l forever -n certificate -v 00",
+        "crm_attribute -N node1 -l forever -n standby -v on",
+        "crm_attribute -N node1 -l reboot -n terminate -v true",
+        "crm_attribute -n stonith-enabled -v false",
+        "crm_resource -r web --meta -p target-role -v Stopped",
+        "crm_resource -r web --refresh -N node1",
+        "crm configure primitive more Dummy",
+        "stonith_admin --reboot node1",
+        "stonith_admin --confirm node1",
+    ):
+        refused = site.there(line, check=False)
+        assert refused.returncode, line
+        assert "tools on the remote node db7 may not" in refused.stderr, line
+    assert (site.here("cibadmin -Q -o configuration"), site.fenced()) == (before, [])
+
+    asking = site.machine.node.spawn(["sh", "-ec", "until [ -e /run/enough ]; do attrd_updater -n busy -U 1; done"])
+    site.lab.power_cut("node2")
+    site.placed(web="db7", db7="node1")
+    site.there("touch /run/enough")
+    assert (asking.communicate(timeout=WAIT_S)[1], asking.returncode) == ("", 0)
+
+
+def test_a_secret_is_on_a_machine_only_while_its_resource_runs_there(make_site):
+    site = make_site()
+    site.here("crm -w resource stop web")
+    site.here(f"crm resource secret web set lab {site.lab.directory}")
+    assert 'value="lrm://"' in site.here("cibadmin -Q -o resources")
+    site.here("crm -w resource start web")
+    assert site.story() == ["db7 start", "db7 stop", "db7 start"]
+    assert site.there("stat -c %a /run/pacekeeper/secrets/web/lab; ls /var/lib/pacekeeper").stdout == "600\n"
+
+    site.here("crm -w node standby db7")
+    site.placed(web=("node1", "node2"))
+    assert site.there("ls -A /run/pacekeeper/secrets").stdout == ""
+
+
+def test_a_machine_with_another_certificate_is_named_and_not_fenced(make_site):
+    site = make_site()
+    other = add_machine(site.lab, "db8")
+    other.boot()
+    other.start()
+    site.configure(other.lines().replace(other.fingerprint, "0" * 64))
+    site.lab.wait_for("it is said", lambda: "another certificate than that of db8" in site.here("crm status"), WAIT_S)
+    assert "is the owner" not in other.log()
+
+    site.here(f"crm node attribute db8 set certificate {other.fingerprint}")
+    site.placed(db8=("node1", "node2"))
+    assert site.fenced() == []
+
+
+def test_a_guest_is_restarted_in_the_place_of_fencing_and_follows_its_host(make_site):
+    site = make_site()
+    lab, guest = site.lab, add_machine(site.lab, "guest1")
+    for name in site.members:
+        shutil.copy(ROOT / "lab/namespaces/agents/Guest", f"/proc/{lab[name].pid}/root/usr/lib/ocf/resource.d/lab")
+    site.configure(
+        f"{guest.entry()}\n"
+        f"primitive vm ocf:lab:Guest params lab={lab.directory} guest=guest1 python={guest.node.commands}/python "
+        "meta remote-node=guest1 remote-addr=10.99.0.2 op monitor interval=30s\n"
+        "location vm-there vm 100: node2\nlocation vm-not vm -inf: db7\n"
+    )
+    site.placed(vm="node2", guest1="node2")
+    site.configure(
+        "primitive inner Stateful\nclone inners inner meta promotable=true\n"
+        "location only inners rule -inf: #uname ne guest1\n"
+    )
+    site.configure(f"primitive app ocf:lab:Logged params lab={lab.directory} meta target-role=Stopped")
+    site.configure("location app-there app rule -inf: #uname ne guest1")
+    site.here("crm -w resource start app")
+    site.placed(app="guest1")
+    lab.wait_for("it is promoted", lambda: "Promoted: [ guest1 ]" in site.here("crm_mon -1"), WAIT_S)
+
+    lab["node2"].run(["ip", "link", "set", "host0", "down"])
+    lab.wait_for("it runs again", lambda: len(site.story("app")) == 3, WAIT_S)
+    assert (site.story("app"), site.fenced()) == (["guest1 start", "guest1 power-off", "guest1 start"], [])
+    site.placed(vm="node2", app="guest1")
+
+    lab.power_cut("node2")
+    lab.note("0 guest1 - power-off")
+    site.placed(vm="node1", guest1="node1", app="guest1")
+    assert (site.story("app")[-1], site.fenced()) == ("guest1 start", ["node2"])
+
+
+@pytest.mark.skipif(bool(unavailable()), reason=unavailable() or "-")
+def test_a_unit_runs_on_a_machine_with_systemd_which_leaves_in_good_order_at_its_shutdown(make_site):
+    site = make_site()
+    machine = add_machine(site.lab, "db8", SystemdNode)
+    node, unit = machine.node, "pacekeeper-remoted.service"
+    node.install_units(
+        {
+            "heartbeat.service": None,
+            "multi-user.target": f"[Unit]\nRequires=basic.target\nAfter=basic.target\nWants={unit}\n",
+            unit: (ROOT / "remoted" / unit).read_text(),
+            f"{unit}.d/path.conf": f"[Service]\nEnvironment=PATH={PATH}\n",
+            "shop.service": "[Service]\nExecStart=/bin/sleep infinity\n"
+            "ExecStopPost=/bin/sh -c 'echo 0 db8 shop stop-end >>/lab/journal'\n",
+        }
+    )
+    machine.boot()
+    site.lab.wait_for("it listens", lambda: "waiting for the cluster" in machine.log(), WAIT_S)
+    site.configure(
+        f"{machine.lines()}primitive shop systemd:shop op monitor interval=1s\n"
+        "location shop-there shop rule resource-discovery=never -inf: #uname ne db8\n"
+    )
+    site.placed(shop="db8")
+    assert node.runs("shop")
+
+    node.run(["systemctl", "kill", "shop"])
+    site.lab.wait_for(
+        "it is recovered", lambda: "shop monitor" in site.here("crm status") and node.runs("shop"), WAIT_S
+    )
+    site.placed(shop="db8")
+    node.run(["systemctl", "poweroff"], check=False)
+    site.lab.wait_for("it is off", lambda: not node.is_on, WAIT_S)
+    site.placed(shop=None, db8=None)
+    assert ("has left the cluster" in machine.log(), site.fenced()) == (True, [])
