@@ -268,6 +268,7 @@ class ConfiguredRemote(msgspec.Struct, frozen=True):
     address: MachineAddress
     launcher: str = ""
     """The resource in which a guest runs."""
+    has_reconnect_interval: bool = False
 
 
 def machine_address(node: str, parameters: Mapping[str, str]) -> MachineAddress:
@@ -288,7 +289,8 @@ def remote_nodes(document: Document) -> dict[str, ConfiguredRemote]:
     for element in _MAY_BE_REMOTE(section) if section is not None else ():
         resource = _resource(document, element)
         if (resource.provider, resource.type) == ("pacemaker", "remote"):
-            found[resource.id] = ConfiguredRemote(machine_address(resource.id, resource.parameters))
+            waits = bool(leading_integer(resource.parameters.get("reconnect_interval")))
+            found[resource.id] = ConfiguredRemote(machine_address(resource.id, resource.parameters), "", waits)
         elif name := resource.meta.get("remote-node"):
             said = {key: resource.meta.get(f"remote-{key}", "") for key in ("addr", "port")}
             found[name] = ConfiguredRemote(machine_address(name, said), resource.id)

@@ -625,7 +625,7 @@ class Controller:
                 if dc is not None:
                     dc.heard(sender, message, self.state, now)
             case Reached(node) if dc is not None:
-                dc.coordinator.remotes.reached(node, now)
+                dc.coordinator.remotes.reached(sender, node, now)
                 member.heard(sender, message, now)
             case _:
                 member.heard(sender, message, now)

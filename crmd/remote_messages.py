@@ -22,9 +22,14 @@ def silence_ms(deadtime_ms: int) -> int:
     return max(deadtime_ms, SILENCE_MIN_MS)
 
 
+def takeover_ms(deadtime_ms: int) -> int:
+    """How long after a split the half with quorum may need to take a machine from the other."""
+    return silence_ms(deadtime_ms) + _TAKEOVER_MS
+
+
 def lease_ms(deadtime_ms: int) -> int:
     """Where nothing fences: how long a machine goes on without an owner. Enough for another member to come."""
-    return 2 * silence_ms(deadtime_ms) + _TAKEOVER_MS
+    return silence_ms(deadtime_ms) + takeover_ms(deadtime_ms)
 
 
 class Rank(IntEnum):

@@ -504,7 +504,7 @@ class Coordinator:
         self._dirty = max(self._dirty, self.execution.take_recompute())
         if state is not State.POLICY_ENGINE or self._dirty or self._writes or not self.execution.is_as_told:
             return
-        graph = self.remotes.decided(graph, now)
+        graph = self.remotes.decided(graph, now, quorate=self._quorum.quorate)
         # On a member that is given nothing yet nobody looks what runs.
         probed = self.register.probed()
         absent = tuple(mark for mark in self._cib.left_running() if mark.node not in probed)

@@ -85,8 +85,19 @@ def _waits(action: Action, doubts: Mapping[str, Doubt]) -> bool:
 
 
 def _needed_by_connections(graph: Graph) -> set[int]:
+    return _with_inputs(graph, [each.id for each in _actions(graph) if each.task in CONNECTS and connection_of(each)])
+
+
+def without_stops(graph: Graph, machines: Collection[str]) -> Graph:
+    """The graph without the stops and demotions on these machines, but for those that a member's own wait for."""
+    operations = [each for each in _actions(graph) if each.kind == RSC_OP and each.task in ("stop", "demote")]
+    there = {each.id for each in operations if each.node_name in machines or connection_of(each) in machines}
+    gone = there - _with_inputs(graph, [each.id for each in operations if each.id not in there])
+    return without(graph, gone) if gone else graph
+
+
+def _with_inputs(graph: Graph, waiting: list[int]) -> set[int]:
     inputs = {action.id: synapse.inputs for synapse in graph.synapses for action in synapse.actions}
-    waiting = [action.id for action in _actions(graph) if action.task in CONNECTS and connection_of(action)]
     found = set(waiting)
     while waiting:
         new = [each for each in inputs.get(waiting.pop(), ()) if each not in found]

@@ -10,6 +10,7 @@ from cib.configuration import ConfiguredRemote
 from cib.requests import Request
 from cib.typed.status_view import RemoteStateView, remote_states_with
 from cib.typed.status_view import remote_states as recorded_states
+from cib.values.attribute_names import fail_count_name
 from crmd.dc import containers, remote_doubts
 from crmd.dc.execution import Execution
 from crmd.dc.join import Join
@@ -34,7 +35,7 @@ from crmd.recorded import remote_states
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.connection_results import CONNECTION
 from crmd.recorded.remote_states import STOPPED_THERE, state_of
-from crmd.remote_messages import lease_ms, silence_ms
+from crmd.remote_messages import lease_ms, silence_ms, takeover_ms
 from crmd.timers import Timer, Whose
 from heartbeat.messages import ClusterSettings
 from ipc.units import Milliseconds
@@ -47,7 +48,8 @@ OWN_STOP_MS = 20_000
 """What a machine has for its own stops where nothing fences, unless `stop-grace` is longer."""
 STOPPED_PAUSE_MS = 3000
 STRANGER_PAUSE_MS = 30_000
-"""Between two questions whether an absent machine is there."""
+"""Between two questions whether an absent machine is there. The shorter one also holds for one without an owner that
+members are kept from by a failed start of its connection, the longer one where it has an owner."""
 _NOT_ALL = "not all members are of a version that runs remote nodes"
 
 
@@ -82,6 +84,8 @@ class RemoteNodes:
         self._rivals: dict[str, str] = {}
         self._knock_at: dict[str, int] = {}
         self._knocks = 0
+        self._spared_until: int | None = None
+        """Without quorum: until when the machines are left to a half that has it; 0: that is over."""
         self._due = 0
         self.advice: tuple[str, ...] = ()
 
@@ -184,7 +188,7 @@ class RemoteNodes:
 
     # what waits
 
-    def decided(self, graph: Graph, now: Milliseconds) -> Graph:
+    def decided(self, graph: Graph, now: Milliseconds, *, quorate: bool) -> Graph:
         """What may be done of a graph."""
         remotes = self._cib.remote_nodes()
         states = {each.name: each for each in recorded_states(self._cib.document)}
@@ -208,8 +212,23 @@ class RemoteNodes:
         if lighter is not graph:
             self._waited_for = {node: self._how_it_stands(node) for node in doubts}
         self.advice = self._advice(states, doubts)
+        lighter = self._spare(lighter, now, quorate=quorate)
         self._set_timer(now)
         return lighter
+
+    def _spare(self, graph: Graph, now: Milliseconds, *, quorate: bool) -> Graph:
+        """What runs on a machine need not stop because its owner is split off, if the other half reaches it too.
+
+        That half starts it nowhere else before it has taken the machine, has fenced it, or the lease is over.
+        """
+        if quorate or self._cib.options().no_quorum_policy in ("ignore", "freeze"):
+            self._spared_until = None
+        elif self._spared_until is None:
+            self._spared_until = now + takeover_ms(self._settings.deadtime_ms)
+        if not self._spared_until:
+            return graph
+        machines = {node for node, remote in self._cib.remote_nodes().items() if not remote.launcher}
+        return remote_doubts.without_stops(graph, machines)
 
     def _doubt(
         self, state: RemoteStateView, remote: ConfiguredRemote | None, now: int, *, connecting: bool, fenced: bool
@@ -278,8 +297,11 @@ class RemoteNodes:
             *(f"{_of_rival(node, other)}." for node, other in self._rivals.items()),
             *(f"{node} answers, but {machines[node].owned}." for node in doubts if machines.get(node, Machine()).owned),
             *([f"What may run on {', '.join(unknown)} is not started elsewhere before more is known."] * bool(unknown)),
-            *(_of_unleased(node) for node in unknown if node in states and states[node].unleased),
+            *(_of_unleased(node) for node in doubts if node in states and self._stops_nothing(states[node])),
         )
+
+    def _stops_nothing(self, state: RemoteStateView) -> bool:
+        return state.unleased and not state.in_maintenance and not self._cib.options().stonith_enabled
 
     # absent ones, and time
 
@@ -304,8 +326,29 @@ class RemoteNodes:
         knowing = (each for each in self._join.members if each.request and REMOTE_NODES in each.request.knows)
         return [each.member.name for each in knowing if self._join.joined(each.member.name)]
 
-    def reached(self, node: str, now: Milliseconds) -> None:
+    def _barred(self) -> dict[str, list[str]]:
+        """By machine, the members that get its connection no more because they once did not reach it.
+
+        They ask now and then: else a passing fault of the network would leave it without one for good, or have it
+        fenced with the loss of its owner. With `reconnect_interval` the administrator has said when to try again.
+        """
+        remotes = self._cib.remote_nodes().items()
+        counts = {
+            fail_count_name(node, "start", 0): node
+            for node, each in remotes
+            if not (each.launcher or each.has_reconnect_interval)
+        }
+        found: dict[str, list[str]] = {}
+        for member in self._helpers() if counts else ():
+            for name in filter(counts.__contains__, self._cib.transient(member)):
+                found.setdefault(counts[name], []).append(member)
+        return found
+
+    def reached(self, member: str, node: str, now: Milliseconds) -> None:
         """A member has reached a machine."""
+        if member in self._barred().get(node, ()):
+            self._outbox.write(Upkeep("that a remote node is reached"), self._cib.clear_failures(member, node))
+            self._execution.abort(f"{member} reaches {node} again", now)
         if state_of(self._cib, node).absent not in ("", _NOT_ALL):
             self._outbox.write(Upkeep("that a remote node is back"), remote_states.back(self._cib, node))
             self._execution.abort(f"{node} answers again", now)
@@ -323,13 +366,17 @@ class RemoteNodes:
             if 0 < machine.empty_at <= now:
                 machine.empty_at = 0
                 self._has_stopped(node, now)
-        remotes, helpers = self._cib.remote_nodes(), self._helpers()
+        if self._spared_until and self._spared_until <= now:
+            self._spared_until = 0
+            self._execution.look_again(now)
+        remotes, helpers, barred = self._cib.remote_nodes(), self._helpers(), self._barred()
         for node in [node for node, at in self._knock_at.items() if at <= now]:
             del self._knock_at[node]
             if node in remotes and helpers:
                 self._knocks += 1
                 question = TryToReach(node, remotes[node].address, self._me, 0)
-                self._outbox.say(helpers[self._knocks % len(helpers)], question)
+                for member in barred.get(node) or (helpers[self._knocks % len(helpers)],):
+                    self._outbox.say(member, question)
         self._set_timer(now)
 
     def _has_stopped(self, node: str, now: Milliseconds) -> None:
@@ -340,13 +387,12 @@ class RemoteNodes:
             self._execution.abort(text, now)
 
     def _set_timer(self, now: Milliseconds) -> None:
-        self._knock_at = {
-            each.name: self._knock_at.get(each.name)
-            or now + (STOPPED_PAUSE_MS if each.absent == STOPPED_THERE else STRANGER_PAUSE_MS)
-            for each in self._absent()
-            if each.absent != _NOT_ALL
-        }
-        times = [*self._knock_at.values(), *(each.empty_at for each in self._routes.machines.values() if each.empty_at)]
+        soon = {node: not self._routes.machine(node).owner for node in self._barred()}
+        soon |= {each.name: each.absent == STOPPED_THERE for each in self._absent() if each.absent != _NOT_ALL}
+        latest = {node: now + (STOPPED_PAUSE_MS if is_soon else STRANGER_PAUSE_MS) for node, is_soon in soon.items()}
+        self._knock_at = {node: min(at, self._knock_at.get(node, at)) for node, at in latest.items()}
+        ends = (self._spared_until, *(each.empty_at for each in self._routes.machines.values()))
+        times = [*self._knock_at.values(), *filter(None, ends)]
         if times and min(times) != self._due:
             self._due = min(times)
             self._outbox.timer(REMOTE_TIMER, self._due)

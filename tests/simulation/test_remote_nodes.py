@@ -1,9 +1,15 @@
 """Remote and guest nodes in histories that are played."""
 
+from dataclasses import replace
+
 import pytest
 
-from lab.simulator.scenario import connection, primitive
+from lab.simulator.cluster import SimulatedCluster
+from lab.simulator.earlier_members import earlier_members
+from lab.simulator.many_remotes import lose_a_member, started
+from lab.simulator.scenario import WITH_REMOTES, connection, make, primitive
 from lab.simulator.stage import DEVICE, Stage
+from lab.simulator.world import World
 
 pytestmark = pytest.mark.simulation
 
@@ -81,3 +87,104 @@ def test_without_fencing_a_machine_stops_its_service_before_it_is_started_elsewh
     stage.run_until(lambda: stage.where("db") == ["r2"], 120_000)
 
     assert stage.violations == []
+
+
+def test_a_machine_that_left_its_service_running_in_maintenance_is_not_taken_for_empty():
+    stage = running(fencing=False)
+    stage.clients.set_maintenance(on=True)
+    stage.run(3_000)
+    stage.remotes["r1"].stop_messaging()
+    stage.run(3_000)
+
+    stage.clients.set_maintenance(on=False)
+    stage.run(120_000)
+
+    assert stage.where("db") == ["r1"]
+    assert any("stonith_admin --confirm=r1" in line for line in stage.state(stage.acting_dc()).advice)
+
+
+def test_after_maintenance_the_lease_is_counted_on_again():
+    stage = running(fencing=False)
+    for on in (True, False):
+        stage.clients.set_maintenance(on=on)
+        stage.run(3_000)
+
+    stage.cut_links("r1")
+    stage.run_until(lambda: stage.where("db") == ["r2"], 120_000)
+
+    assert stage.violations == []
+
+
+@pytest.mark.parametrize("earlier", ["n1", "n2"])
+def test_remote_nodes_wait_until_all_members_know_them(earlier):
+    world = World(1)
+    cluster = SimulatedCluster(world, replace(make(WITH_REMOTES[0]), fencing=True, faults=(), spares_remotes=False))
+    with earlier_members(earlier):
+        cluster.start()
+        world.run(15_000)
+    assert [(each.owner, each.boots) for each in cluster.remotes.values()] == [("", 1), ("", 1)]
+
+    cluster.machines[earlier].controller.die("updated")
+    world.run(25_000)
+
+    assert cluster.unsettled() == ""
+    assert [each.boots for each in cluster.remotes.values()] == [1, 1]
+
+
+@pytest.mark.parametrize("count", [30, pytest.param(300, marks=pytest.mark.long(seconds=20, watches=("remoted/",)))])
+def test_the_connections_of_a_lost_member_are_taken_up_at_once(count):
+    loss = lose_a_member(started(count), dc=True)
+
+    assert (loss.connections, loss.disturbed) == (count // 3, 0)
+    assert loss.to_owned_ms < 2000
+
+
+def test_a_machine_that_no_member_could_connect_to_is_used_again_when_it_answers():
+    stage = running(fencing=False)
+    stage.cut_links("r1")
+    stage.run(20_000)
+
+    stage.network.heal()
+
+    assert stage.run_until(lambda: stage.where("db") == ["r1"]) < 10_000
+
+
+@pytest.mark.parametrize("fencing", [True, False])
+def test_members_that_once_missed_a_machine_take_it_when_its_owner_is_lost(fencing):
+    stage = running(fencing=fencing)
+    owner = stage.remotes["r1"].owner
+    last = next(name for name in MEMBERS if name != owner)
+    stage.cut_links("r1", *(name for name in MEMBERS if name != last))
+    stage.clients.ban("r1", owner)
+    stage.run_until(lambda: stage.remotes["r1"].owner == last)
+    stage.run(5_000)
+    stage.network.heal()
+    stage.clients.end_ban("r1")
+    stage.clients.prefer("r1", last)
+    stage.run(1_000)
+
+    stage.crash_and_view(stage.remotes["r1"].owner)
+    stage.run(20_000)
+
+    assert (stage.where("db"), stage.started("db"), "r1" in fenced(stage)) == (["r1"], 1, False)
+
+
+def test_an_owner_without_quorum_leaves_the_majority_time_to_take_the_machine():
+    stage = running(fencing=False)
+    owner = stage.remotes["r1"].owner
+
+    stage.install(owner)
+    stage.run(1_000)
+    stage.install(*(name for name in MEMBERS if name != owner))
+    stage.run(40_000)
+
+    assert stage.remotes["r1"].owner not in ("", owner)
+    assert (stage.where("db"), stage.started("db")) == (["r1"], 1)
+
+
+def test_an_owner_without_quorum_stops_what_nobody_takes():
+    stage = running()
+
+    stage.install(stage.remotes["r1"].owner)
+
+    assert stage.run_until(lambda: not stage.where("db")) < 10_000
