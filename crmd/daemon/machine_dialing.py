@@ -69,5 +69,9 @@ class MachineDialing:
 
 
 def _is_other_program(error: ssl.SSLError) -> bool:
-    """Ours never refuses a handshake before it has shown its certificate, and speaks nothing but TLS 1.3."""
-    return any(word in (error.reason or "") for word in ("ALERT", "VERSION", "PROTOCOL"))
+    """Ours never refuses a handshake before it has shown its certificate, and speaks nothing but TLS 1.3.
+
+    Pacemaker's knows only pre-shared keys, and ends the handshake with TLS's own goodbye.
+    """
+    reason = getattr(error, "reason", None) or ""
+    return isinstance(error, ssl.SSLZeroReturnError) or any(word in reason for word in ("ALERT", "VERSION", "PROTOCOL"))

@@ -1,0 +1,142 @@
+"""Both ends of a link, over real TLS on loopback; and the relay of tools, over a real socket."""
+
+import asyncio
+import socket
+from contextlib import asynccontextmanager, closing
+
+import pytest
+
+from cib.configuration import MachineAddress
+from crmd.daemon import link_stream
+from crmd.daemon.machine_dialing import MachineDialing, Stranger
+from crmd.messages import Done, UpdateAttribute
+from crmd.remote_access.machines import DIRECTORY, machine_context
+from crmd.remote_messages import Here, Knock, Owned, ToolBytes
+from crmd.wire import decode_reply, encode
+from ipc import exit_codes, unix
+from manage.actions.remote_machines import issue_for, provide_authority
+from remoted import listener, tool_relay
+
+WAIT_S = 30
+GOODBYE = bytes((21, 3, 3, 0, 2, 1, 0))
+"""The alert close_notify, with which Pacemaker's daemon answers. Source: RFC 8446, 6.1."""
+
+
+def run(work):
+    asyncio.run(asyncio.wait_for(work, WAIT_S))
+
+
+@asynccontextmanager
+async def machine(config):
+    """Its address, its fingerprint, and its ends of links."""
+    provide_authority(config)
+    files, fingerprint = issue_for(config, "db7")
+    for name, content in files.items():
+        (config / DIRECTORY / name).touch(mode=0o600)
+        (config / DIRECTORY / name).write_bytes(content)
+    links = asyncio.Queue()
+    with socket.create_server(("127.0.0.1", 0)) as bound:
+        bound.setblocking(False)
+        taking = listener.MemberListener(machine_context(config), links.put_nowait, lambda _: None)
+        task = asyncio.create_task(taking.run(bound))
+        yield MachineAddress("localhost", bound.getsockname()[1]), fingerprint, links
+        task.cancel()
+        await asyncio.sleep(2 * link_stream.LINGER_S)
+
+
+def begun(stream):
+    heard = asyncio.Queue()
+    stream.begin(heard.put_nowait, heard.put_nowait)
+    return heard
+
+
+def test_silent_strangers_keep_no_member_out_and_last_words_arrive(tmp_path, monkeypatch):
+    monkeypatch.setattr(listener, "HANDSHAKES_MAX", 4)
+
+    async def scene():
+        async with machine(tmp_path) as (address, fingerprint, links):
+            strangers = [await asyncio.open_connection("127.0.0.1", address.port) for _ in range(10)]
+            here = await MachineDialing(tmp_path).dial("db7", address, fingerprint)
+            here.send(Knock())
+            there = await links.get()
+            assert await begun(there).get() == Knock()
+            there.send(Owned("no"))
+            there.close()
+            heard = begun(here)
+            assert [await heard.get(), await heard.get()] == [Owned("no"), "the other end has closed the link"]
+            assert await strangers[0][0].read() == b""
+            for _, writer in strangers:
+                writer.close()
+
+    run(scene())
+
+
+def test_a_machine_that_floods_waits_and_one_that_talks_nonsense_loses_its_link(tmp_path, monkeypatch):
+    monkeypatch.setattr(link_stream, "BURST", 100)
+
+    async def scene():
+        async with machine(tmp_path) as (address, fingerprint, links):
+            here = await MachineDialing(tmp_path).dial("db7", address, fingerprint)
+            with closing(await links.get()) as there:
+                heard, began = begun(here), asyncio.get_running_loop().time()
+                for message in (*[Here()] * 300, Knock(), Here()):
+                    there.send(message)
+                assert [await heard.get() for _ in range(300)] == [Here()] * 300
+                assert asyncio.get_running_loop().time() - began > 190 / link_stream.EACH_SECOND
+                assert "not understood" in await heard.get()
+
+    run(scene())
+
+
+def test_whoever_is_not_the_node_is_named_with_what_to_do(tmp_path):
+    async def goodbye(reader, writer):
+        await reader.read(4096)
+        writer.write(GOODBYE)
+        await reader.read()
+        writer.close()
+
+    async def scene():
+        provide_authority(tmp_path / "other")
+        async with (
+            machine(tmp_path) as (address, fingerprint, links),
+            await asyncio.start_server(goodbye, "127.0.0.1") as other,
+        ):
+            pacemaker = MachineAddress(*other.sockets[0].getsockname())
+            for config, where, certificate, said in (
+                (tmp_path, address, "", "knows no certificate of db7"),
+                (tmp_path / "none", address, fingerprint, "member.pem"),
+                (tmp_path, address, "00", "another certificate than that of db7"),
+                (tmp_path / "other", address, fingerprint, "not valid in this cluster"),
+                (tmp_path, pacemaker, fingerprint, "pacemaker_remoted"),
+            ):
+                with pytest.raises(Stranger, match=f"{said}.*crm cluster add --remote"):
+                    await MachineDialing(config).dial("db7", where, certificate)
+            while not links.empty():
+                links.get_nowait().close()
+
+    run(scene())
+
+
+def test_the_next_owner_is_asked_again_but_never_to_count_twice(tmp_path, monkeypatch):
+    monkeypatch.setattr(tool_relay, "HOLD_S", 0.05)
+
+    async def scene():
+        relay, first, second = tool_relay.ToolRelay(), asyncio.Queue(), asyncio.Queue()
+        requests = [UpdateAttribute(n, "", "a", value, "reboot") for n, value in enumerate(("1", "value++", "3"), 1)]
+        async with await unix.serve(tmp_path / "crmd.socket", relay.serve):
+            with closing(await unix.connect(tmp_path / "crmd.socket")) as tool:
+                relay.owner_changed(first.put_nowait)
+                for request in requests:
+                    tool.send(encode(request))
+                    await first.get()
+                relay.owner_changed(None)
+                relay.owner_changed(second.put_nowait)
+                again = [second.get_nowait() for _ in range(second.qsize())]
+                assert [each.payload for each in again] == [encode(requests[0]), encode(requests[2])]
+                relay.answered(ToolBytes(again[0].channel, encode(Done(1))))
+                relay.owner_changed(None)
+                answers = [decode_reply(await tool.receive()) for _ in requests]
+        told = [(each.id, getattr(each, "rc", 0)) for each in answers]
+        assert told == [(2, exit_codes.TIMEOUT), (1, 0), (3, exit_codes.DISCONNECT)]
+
+    run(scene())
