@@ -56,6 +56,7 @@ done
 mount -t proc proc "$R/proc"; mount -t sysfs sysfs "$R/sys" -o ro
 [ ! -e "$R/proc/sysrq-trigger" ] || mount --bind /dev/null "$R/proc/sysrq-trigger"
 for d in run tmp dev sys/fs/cgroup; do mount -t tmpfs tmpfs "$R/$d"; done
+chmod 755 "$R/dev"  # in a sticky directory not even root can redirect into a device that somebody else owns
 cat /proc/sys/kernel/random/uuid >"$R/run/boot_id"; mount --bind "$R/run/boot_id" "$R/proc/sys/kernel/random/boot_id"
 for d in "$PYTHON" "$VENV"; do [ -d "$R$d/bin" ] || { mkdir -p "$R$d"; mount --bind -o ro "$d" "$R$d"; }; done
 for d in "$CHECKOUT" "$LAB"; do [ -d "$R$d" ] || mkdir -p "$R$d"; mount --bind "$d" "$R$d"; done  # they may lie in /tmp

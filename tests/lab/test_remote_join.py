@@ -49,7 +49,7 @@ def test_a_machine_becomes_a_remote_node_by_one_line_on_each_side() -> None:
 
         assert "this machine is the remote node db7" in site.do(f"{line} 2>&1", MACHINE)
         assert site.do("ls /etc/ha.d/machines", MACHINE).split() == ["ca.pem", "machine.pem"]
-        assert not site.ask("ls /etc/ha.d/ha.cf /etc/ha.d/authkeys /var/lib/pacekeeper/cib 2>/dev/null", MACHINE)
+        assert not site.do("find /etc/ha.d /var/lib/pacekeeper -name ha.cf -o -name authkeys -o -name cib.xml", MACHINE)
         site.configure(SERVICE)
         wait_web(site, "db7")
         assert site.do("crm_node -n", MACHINE).strip() == "db7"
