@@ -51,7 +51,7 @@ class Standing(msgspec.Struct, frozen=True):
 
 
 class Knock(msgspec.Struct, frozen=True, tag=True):
-    """Are you there? Answered with Here, except by a machine that is stopping. It changes nothing."""
+    """Are you there? Answered with Here, except by a machine whose software is at its end. It changes nothing."""
 
 
 class Claim(msgspec.Struct, frozen=True, tag=True):

@@ -138,7 +138,8 @@ class RemoteMachine:
     def _heard(self, event: FromMember) -> None:
         owner, message = self._owner, event.message
         if isinstance(message, Knock):
-            self._out += [*([] if self._stopping else [ToMember(event.link, Here())]), EndLink(event.link)]
+            ends = self._stopping and self._emptying
+            self._out += [*([] if ends else [ToMember(event.link, Here())]), EndLink(event.link)]
         elif isinstance(message, Claim):
             self._claimed(event.link, message)
         elif owner is not None and owner.link == event.link:

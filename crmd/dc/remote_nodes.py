@@ -245,6 +245,8 @@ class RemoteNodes:
             return Doubt(self._suspects(state, machine, remote), fencing=True, connection=len(holders) > 1)
         if machine.owned and not machine.owner:
             return Doubt(None, fencing=True)
+        if fenced and not machine.owner and self._is_asked_for(node, machine, now):
+            return Doubt(self._suspects(state, machine, remote), fencing=True)
         is_new = state.in_ccm is None and remote is not None and not remote.launcher and options.startup_fencing
         if machine.owner or fenced or not (state.in_ccm or (is_new and connecting)):
             return None
@@ -257,6 +259,12 @@ class RemoteNodes:
         if options.stonith_enabled and not connecting:
             return Doubt(())
         return Doubt(self._suspects(state, machine, remote), there=not is_new)
+
+    def _is_asked_for(self, node: str, machine: Machine, now: int) -> bool:
+        """Its connection may have no place only because of what was long ago: those members try once more."""
+        if machine.asked_until is None and node in self._barred():
+            machine.asked_until, self._knock_at[node] = now + silence_ms(self._settings.deadtime_ms), now
+        return bool(machine.asked_until)
 
     def _suspects(
         self, state: RemoteStateView, machine: Machine, remote: ConfiguredRemote | None
@@ -366,6 +374,9 @@ class RemoteNodes:
             if 0 < machine.empty_at <= now:
                 machine.empty_at = 0
                 self._has_stopped(node, now)
+            if machine.asked_until and machine.asked_until <= now:
+                machine.asked_until = 0
+                self._execution.abort(f"no member has an answer of {node}", now)
         if self._spared_until and self._spared_until <= now:
             self._spared_until = 0
             self._execution.look_again(now)
@@ -391,7 +402,8 @@ class RemoteNodes:
         soon |= {each.name: each.absent == STOPPED_THERE for each in self._absent() if each.absent != _NOT_ALL}
         latest = {node: now + (STOPPED_PAUSE_MS if is_soon else STRANGER_PAUSE_MS) for node, is_soon in soon.items()}
         self._knock_at = {node: min(at, self._knock_at.get(node, at)) for node, at in latest.items()}
-        ends = (self._spared_until, *(each.empty_at for each in self._routes.machines.values()))
+        machines = self._routes.machines.values()
+        ends = (self._spared_until, *(at for each in machines for at in (each.empty_at, each.asked_until)))
         times = [*self._knock_at.values(), *filter(None, ends)]
         if times and min(times) != self._due:
             self._due = min(times)

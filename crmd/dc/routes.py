@@ -38,6 +38,8 @@ class Machine:
     """Its own word that it has another owner."""
     empty_at: int = 0
     """Where nothing fences: when it has stopped everything by itself; 0: that is not counted on."""
+    asked_until: int | None = None
+    """Until when its fencing waits for members that once did not reach it; 0: it waits no more."""
 
 
 class Routes:
@@ -133,7 +135,7 @@ class Routes:
             case News.OWNED:
                 machine.owned, machine.was_in_flight, machine.empty_at = result.exit_reason, None, 0
             case News.UNREACHED:
-                machine.owned = ""
+                machine.owned, machine.asked_until = "", 0
         return requests
 
     def _placed_by(self, member: str, node: str, reached_by: tuple[str, ...]) -> list[Request]:

@@ -155,15 +155,13 @@ def test_members_that_once_missed_a_machine_take_it_when_its_owner_is_lost(fenci
     owner = stage.remotes["r1"].owner
     last = next(name for name in MEMBERS if name != owner)
     stage.cut_links("r1", *(name for name in MEMBERS if name != last))
-    stage.clients.ban("r1", owner)
-    stage.run_until(lambda: stage.remotes["r1"].owner == last)
-    stage.run(5_000)
+    stage.run(15_000)
+    stage.clients.prefer("r1", next(name for name in MEMBERS if name not in (owner, last)))
+    stage.run(10_000)
+    assert stage.remotes["r1"].owner == last
     stage.network.heal()
-    stage.clients.end_ban("r1")
-    stage.clients.prefer("r1", last)
-    stage.run(1_000)
 
-    stage.crash_and_view(stage.remotes["r1"].owner)
+    stage.crash_and_view(last)
     stage.run(20_000)
 
     assert (stage.where("db"), stage.started("db"), "r1" in fenced(stage)) == (["r1"], 1, False)

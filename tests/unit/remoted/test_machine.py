@@ -148,11 +148,12 @@ def test_a_stop_waits_until_the_cluster_lets_go():
     machine = Played()
     machine.give(StopAsked())
     assert (machine.told(1), machine.of(EmptyExecutor)) == ([Stopping()], [])
-    assert machine.say(2, Knock()) == []
+    assert machine.say(2, Knock()) == [Here()]
 
     machine.say(1, Release())
 
     assert [each.ends for each in machine.of(EmptyExecutor)] == [True]
+    assert machine.say(3, Knock()) == []
 
 
 def test_a_stop_in_maintenance_leaves_the_services_and_one_without_a_cluster_does_not():
