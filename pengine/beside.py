@@ -12,9 +12,9 @@ from collections.abc import Collection
 import msgspec
 
 from pengine.graph import CRM_EVENT, PSEUDO_EVENT, Action, Busy, Graph, Synapse
-from pengine.resting.components import Components
+from pengine.resting.components import Component, Components
 from pengine.resting.resources import may_rest
-from pengine.run.working import Cluster
+from pengine.run.working import Cluster, Node
 
 _OF_NODES = ("stonith", "do_shutdown")
 
@@ -25,32 +25,54 @@ def beside(graph: Graph, cluster: Cluster, components: Components, busy: Collect
         return graph
     held: set[str] = set()
     for one in busy:
-        component = components.of(one.resource)
+        component = _component_of(one.resource, cluster, components)
         if component is None or components.ambiguous or not may_rest(cluster):
             return msgspec.structs.replace(graph, synapses=())
         held.add(component.name)
     nodes = {one.node for one in busy}
-    # With its connection a remote node is in flight itself.
+    # With its connection, or what it runs in, a remote node is in flight itself.
     remotes = {node.name for node in cluster.nodes if node.is_remote_kind}
-    connecting = remotes & {one.resource for one in busy}
+    resources = {one.resource for one in busy}
+    launching = {node.name for node in cluster.nodes if _launcher_of(node) in resources}
+    connecting = remotes & resources | launching
     in_use = remotes & nodes
     waiting = [
         action.id
         for synapse in graph.synapses
         for action in synapse.actions
         if action.kind != PSEUDO_EVENT
-        and (action.node_name in connecting or _disconnects(action, in_use) or _waits(action, components, held, nodes))
+        and (
+            action.node_name in connecting
+            or _disconnects(action, in_use)
+            or _waits(action, cluster, components, held, nodes)
+        )
     ]
     return msgspec.structs.replace(graph, synapses=_without(graph.synapses, waiting))
+
+
+def _component_of(name: str, cluster: Cluster, components: Components) -> Component | None:
+    """What the policy engine makes for a bundle or a guest belongs to that of which it is made."""
+    found = components.of(name)
+    resource = cluster.by_id.get(name)
+    if found is not None or resource is None or resource.removed:
+        return found
+    return components.of((resource.launcher or resource).outermost().id)
+
+
+def _launcher_of(node: Node) -> str | None:
+    launcher = node.connection.launcher if node.connection is not None else None
+    return launcher.id if launcher is not None else None
 
 
 def _disconnects(action: Action, nodes: Collection[str]) -> bool:
     return action.resource is not None and action.resource.id in nodes and action.task in ("stop", "migrate_to")
 
 
-def _waits(action: Action, components: Components, held: Collection[str], nodes: Collection[str]) -> bool:
+def _waits(
+    action: Action, cluster: Cluster, components: Components, held: Collection[str], nodes: Collection[str]
+) -> bool:
     if action.resource is not None:
-        component = components.of(action.resource.id)
+        component = _component_of(action.resource.id, cluster, components)
         return component is None or component.name in held
     return action.kind != CRM_EVENT or action.task not in _OF_NODES or action.node_name in nodes
 

@@ -87,3 +87,24 @@ def test_a_connection_does_not_end_beside_an_operation_on_its_node() -> None:
     text = REMOTE.format(meta=" meta target-role=Stopped") + "history far a monitor 7\n"
     assert touched(text, Busy("a", "n1")) == {"far", "b"}
     assert touched(text, Busy("a", "far")) == {"b"}
+
+
+MADE = """option stonith-enabled=false
+node n1
+primitive a ocf:heartbeat:Dummy
+primitive vm ocf:heartbeat:Dummy meta remote-node=guest
+primitive inside ocf:heartbeat:Dummy
+bundle b image 1 192.0.2.1 inside
+location a-near a INFINITY n1
+location b-near b INFINITY n1
+history n1 vm monitor 7
+"""
+OF_BUNDLE = {"b-ip-192.0.2.1", "b-podman-0", "b-0", "inside"}
+
+
+@pytest.mark.parametrize(
+    ("busy", "left"),
+    [("b-podman-0", {"a", "vm", "guest"}), ("guest", {"a", *OF_BUNDLE}), ("a", {"vm", "guest", *OF_BUNDLE})],
+)
+def test_what_is_made_for_a_bundle_or_a_guest_holds_up_nothing_else(busy: str, left: set[str]) -> None:
+    assert touched(MADE, Busy(busy, "n1")) == left
