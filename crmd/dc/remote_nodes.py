@@ -283,7 +283,8 @@ class RemoteNodes:
 
     def _how_it_stands(self, node: str) -> tuple[bool, ...]:
         machine = self._routes.machines.get(node) or Machine()
-        return (self._routes.takes_orders(node), bool(machine.awaited), self._resets.under_way(node))
+        is_inside = self._routes.container(node) is not None
+        return (self._routes.takes_orders(node), bool(machine.awaited), self._resets.under_way(node), is_inside)
 
     def go_on(self, now: Milliseconds) -> None:
         """After each event: decide again when what was waited for has come."""

@@ -105,7 +105,9 @@ class Routes:
         elif (machine := self.machines.get(node)) is not None:
             self.say(node, WasFenced())
             self.machines[node] = Machine(join=machine.join, awaited=machine.awaited)
-        return remote_states.empty(self._cib, node, fenced=fenced)
+        # The connections to containers there have no link that could have failed with it.
+        inside = [request for each in self.inside(node) for request in self.is_down(each, fenced=fenced)]
+        return [*remote_states.empty(self._cib, node, fenced=fenced), *inside]
 
     def after_result(self, member: str, result: Finished) -> list[Request]:
         """What is written with the result of a connection."""
