@@ -1,0 +1,132 @@
+"""The scheduler's cases with remote nodes, guests and bundles, carried out by real controllers in the simulator.
+
+Each configuration starts on empty machines. The member that holds most connections has its controller restarted, and is
+in standby for a while; a remote machine and then a member lose their power; all is stopped. At each rest what is active
+in truth is what the policy engine has placed, and it has nothing more to do.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+from cib.configuration import node_id
+from cib.requests import Request
+from crmd.messages import ApplyCib
+from pengine.scheduler import Outcome
+from tests.conformance.staged_case import LIMIT_MS, POWER, StagedCase, configuration, placed, primitives
+from tests.conformance.test_scheduler import DATA
+
+CASES = DATA / "scheduler" / "xml"
+ALWAYS = ("remote-move", "whitebox-move", "bundle-promoted-location-3", "container-is-remote-node")
+SHARES = 3
+STANDBY = (
+    '<node id="{}"><instance_attributes id="staged-standby" score="INFINITY">'
+    '<nvpair id="staged-standby-on" name="standby" value="on"/></instance_attributes></node>'
+)
+STOP_ALL = (
+    '<cluster_property_set id="staged" score="INFINITY">'
+    '<nvpair id="staged-stop" name="stop-all-resources" value="true"/></cluster_property_set>'
+)
+_REMOTE = re.compile(r'<bundle |"remote-node"|type="remote"')
+
+pytestmark = [
+    pytest.mark.conformance,
+    pytest.mark.skipif(not CASES.is_dir(), reason="the records are not beside the project"),
+]
+
+
+def holders(outcome: Outcome) -> dict[str, str]:
+    """By node the member that has its connection."""
+    connections = (each for each in primitives(outcome.cluster) if each.is_connection)
+    return {each.id: each.placement.assigned.name for each in connections if each.placement.assigned}
+
+
+def busiest(stage: StagedCase) -> str:
+    return max(stage.names, key=Counter(holders(stage.decision()).values()).__getitem__)
+
+
+def check_rest(stage: StagedCase, when: str, lost: str = "", *, failures: bool = False) -> None:
+    """Nobody is fenced but who is lost, and remote nodes whose connection may be nowhere."""
+    stage.fence_log.clear()
+    stage.come_to_rest()
+    outcome = stage.decision()
+    held = {node: member for node, member in holders(outcome).items() if node in stage.remotes}
+    actions = [action for synapse in outcome.graph.synapses for action in synapse.actions]
+    assert [f"{each.task_key} {each.node_name}" for each in actions if each.kind != "pseudo_event"] == [], when
+    assert stage.violations == [], when
+    assert {target for _, target in stage.fence_log} <= {lost, *(stage.remotes.keys() - held.keys())}, when
+    assert stage.active() == placed(outcome), when
+    assert {node: stage.remotes[node].owner for node in held} == held, when
+    if not (lost or failures):
+        assert [node.name for node in outcome.cluster.nodes if node.has_failures()] == [], when
+
+
+def change(stage: StagedCase, action: str, section: str, xml: str) -> None:
+    stage.ask(stage.acting_dc(), ApplyCib(1, (Request(action, section=section, xml=xml.encode()),)))
+
+
+def carry_out(stage: StagedCase) -> None:
+    stage.boot(*stage.all_machines)
+    stage.run(10)
+    stage.install(*stage.names)
+    check_rest(stage, "started")
+
+    member, active, before = busiest(stage), stage.active(), len(stage.trace)
+    stage.kill_controller(member)
+    stage.run(1000)
+    check_rest(stage, f"with a new controller on {member}")
+    assert stage.active() == active
+    assert [line for line in stage.trace[before:] if " agent stop " in line and POWER not in line] == []
+
+    identifier = node_id(stage.controller(member).document, member)
+    change(stage, "modify", "nodes", STANDBY.format(identifier))
+    check_rest(stage, f"with {member} in standby")
+    assert member not in {node for _, node, _ in stage.active()}
+    change(stage, "delete", "nodes", '<instance_attributes id="staged-standby"/>')
+    check_rest(stage, f"with {member} back")
+
+    remote = next((each for each in stage.remotes.values() if each.owner and not each.launcher), None)
+    if remote is not None and stage.decision().cluster.options.fencing_enabled:
+        stage.power_cut(remote.name)
+        stage.run_until(lambda: remote.name in {target for _, target in stage.fence_log}, LIMIT_MS)
+        stage.at(1000, remote.power_on)
+        check_rest(stage, f"after the loss of {remote.name}", remote.name)
+
+    if len(stage.names) > 1:
+        member = busiest(stage)
+        stage.crash_and_view(member)
+        stage.run(1100)
+        check_rest(stage, f"without {member}", member)
+
+    change(stage, "create", "crm_config", STOP_ALL)
+    check_rest(stage, "stopped", failures=True)
+    assert stage.active() == set()
+
+
+@pytest.mark.parametrize("name", ALWAYS)
+def test_a_case_of_each_kind(name: str) -> None:
+    carry_out(StagedCase(configuration(CASES / f"{name}.xml")))
+
+
+def others() -> list[Path]:
+    return [
+        path for path in sorted(CASES.glob("*.xml")) if path.stem not in ALWAYS and _REMOTE.search(path.read_text())
+    ]
+
+
+@pytest.mark.long(
+    seconds=25, watches=("crmd/dc/remote_", "crmd/dc/routes.py", "crmd/dc/containers.py", "remoted/machine.py")
+)
+@pytest.mark.parametrize("share", range(SHARES))
+def test_all_other_cases(share: int) -> None:
+    wrong = {}
+    for path in others()[share::SHARES]:
+        try:
+            carry_out(StagedCase(configuration(path)))
+        except AssertionError as error:
+            wrong[path.stem] = str(error)
+    assert wrong == {}
