@@ -248,10 +248,12 @@ class ExecutorDaemon:
     def _waits_for_container(self, event: AgentExited, operation: Operation) -> bool:
         """Let the death of a container be told before the failures that it causes: else the DC would try to start
         something in there, and count that against it."""
-        self._containers.watch(operation.container)
+        if self._containers.watch(operation.container):
+            return False
+        self._take(ContainerDied(operation.container))  # again: its last monitor may have begun just before
         runs = (each for each in self._noted.values() if each.operation.resource == operation.container)
         monitor = next((each.run_id for each in runs if each.operation.interval_ms), None)
-        if monitor is None or self._containers.is_watched(operation.container):
+        if monitor is None:
             return False
         self._groups.pop(event.run_id, None)
         self._behind.setdefault(monitor, []).append(_at_the_latest(event, operation, lambda: self._take(event)))

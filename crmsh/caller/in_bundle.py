@@ -17,7 +17,7 @@ _ATTRIBUTES = (
     "--name --pattern --promotion --query --update --delete --node --type --lifetime --set-name --id --default "
     "--utilization --score --wait --resource --operation --interval"
 )
-_ALLOWED = {
+PERMITTED = {
     "crm_attribute": _ATTRIBUTES,
     "crm_master": _ATTRIBUTES,
     "crm_failcount": _ATTRIBUTES,
@@ -42,7 +42,7 @@ _OF_NODES = ("nodes", "status", "reboot", "forever")
 
 def confine(tool: str, options: tuple[Option, ...], given: Parsed, node: str) -> None:
     """Let `node` be the one that is meant where none is named. Raises Failure for what a container may not ask."""
-    allowed = {*_EVERYWHERE.split(), *_ALLOWED.get(tool, "").split()}
+    allowed = {*_EVERYWHERE.split(), *PERMITTED.get(tool, "").split()}
     for option in options:
         if given.has(option.key) and allowed.isdisjoint(option.names):
             raise _refused(max(option.names, key=len))

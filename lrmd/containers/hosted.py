@@ -93,17 +93,14 @@ class HostedContainers:
         environment = {**for_runtime, **ocf_environment(replace(operation, resource=resource))}
         return Launch((container, *words, operation.action), environment, module=_ENTERING)
 
-    def watch(self, container: str) -> None:
-        """Look at the first process now, and from now on if an operation has found it."""
+    def watch(self, container: str) -> bool:
+        """Whether the first process that an operation has found still runs; if so, its end will be told."""
         first = self._watched.get(container)
         if first is not None and not first.lives():
-            self._ended(container)
+            self._unwatch(container)
         if container not in self._watched and (first := first_process.remembered(self._notes / container)):
             self._watched[container] = first
             asyncio.get_running_loop().add_reader(first.ends, self._ended, container)
-
-    def is_watched(self, container: str) -> bool:
-        """Whether it ran at the last look."""
         return container in self._watched
 
     def keep(self, active: Collection[str]) -> None:

@@ -92,9 +92,11 @@ def _check_agent(copy: WorkingCopy, element: Element, executor: AgentSource | No
     if not standard or not kind:
         return []
     metadata = _asking(executor)(standard, provider, kind)
+    in_bundle = next(element.iterancestors("bundle"), None) is not None
     if metadata is None:
-        return [_missing(element, standard, provider, kind)]
-    reports = units.about(element.get("id", ""), standard, kind)
+        missing = [_missing(element, standard, provider, kind)]
+        return as_warnings(missing) if in_bundle else missing  # its image may have it
+    reports = [] if in_bundle else units.about(element.get("id", ""), standard, kind)
     if standard in WITH_PARAMETERS:
         reports += _parameters(element, [element] if template is None else [element, template], standard, metadata)
     return [*reports, *_hasty_stop(copy, source, element, metadata)]

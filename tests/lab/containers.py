@@ -1,6 +1,7 @@
 """Podman on the nodes of a lab, and images that need no registry."""
 
 import io
+import re
 import shutil
 import subprocess
 import tarfile
@@ -36,12 +37,20 @@ def set_up(node: Node) -> None:
         node.run(["sh", "-c", f"mkdir -p /etc/containers && cat >/etc/containers/{name}"], stdin=text)
 
 
-def busybox(*, without: tuple[str, ...] = (), scripts: dict[str, str] | None = None) -> bytes:
+def busybox(scripts: dict[str, str]) -> bytes:
     """The files of an image."""
     applets = subprocess.run(["busybox", "--list"], capture_output=True, text=True, check=True).stdout.split()
-    links = {f"bin/{name}": "busybox" for name in applets if name not in ("busybox", *without)}
+    links = {f"bin/{name}": "busybox" for name in applets if name != "busybox"}
     program = Path(shutil.which("busybox") or "").read_bytes()
-    return files({"bin/busybox": program, **{name: text.encode() for name, text in (scripts or {}).items()}}, links)
+    return files({"bin/busybox": program, **{name: text.encode() for name, text in scripts.items()}}, links)
+
+
+def with_libraries(*commands: str) -> bytes:
+    """The files of an image that has only these of the machine's programs; the shell of busybox has all of its own."""
+    found = {f"bin/{name}": shutil.which(name) or "" for name in commands}
+    linked = subprocess.run(["ldd", *found.values()], capture_output=True, text=True, check=True).stdout
+    found.update((path[1:], path) for path in re.findall(r"(/\S+) \(0x", linked))
+    return files({name: Path(path).read_bytes() for name, path in found.items()}, {})
 
 
 def files(programs: dict[str, bytes], links: dict[str, str]) -> bytes:
