@@ -102,7 +102,8 @@ class RemoteDaemon:
         finally:
             server.close()
             self._directories.crmd_socket.unlink(missing_ok=True)
-            for task in (executor, *others):
+            executor.cancel()
+            for task in others:
                 task.cancel()
 
     def _post(self, event: Event) -> None:
@@ -139,6 +140,7 @@ class RemoteDaemon:
                 self._relay.owner_changed(self._links[link].send if link in self._links else None)
                 notify(self._systemd, f"STATUS={self._status}")
             case EmptyExecutor():
+                self._relay.give_up()  # others count on the time of these stops, which no agent may spend waiting
                 self._executor.empty(effect)
             case ToExecutor(message):
                 self._secrets.ordering(message)

@@ -48,10 +48,19 @@ class ToolRelay:
         if self._holding is not None:
             self._holding.cancel()
         self._owner = owner
-        self._holding = None if owner else asyncio.get_running_loop().call_later(HOLD_S, self._give_up)
+        self._holding = None if owner else asyncio.get_running_loop().call_later(HOLD_S, self.give_up)
         for channel, tool in self._tools.items():
             for request in tool.unanswered.values():
                 self._pass_on(channel, tool, request)
+
+    def give_up(self) -> None:
+        """No owner will come soon."""
+        if self._holding is not None:
+            self._holding.cancel()
+        self._holding = None
+        for tool in self._tools.values():
+            for number in list(tool.unanswered):
+                _fail(tool, number, exit_codes.DISCONNECT, _NO_OWNER)
 
     def answered(self, said: ToolBytes) -> None:
         """The owner says something to a tool."""
@@ -111,12 +120,6 @@ class ToolRelay:
         if tool.watches:
             tool.unanswered.clear()
             tool.connection.close()
-
-    def _give_up(self) -> None:
-        self._holding = None
-        for tool in self._tools.values():
-            for number in list(tool.unanswered):
-                _fail(tool, number, exit_codes.DISCONNECT, _NO_OWNER)
 
 
 _NO_OWNER = "no node of the cluster is connected to this machine; 'crm status' on one of them says why"

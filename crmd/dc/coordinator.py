@@ -447,6 +447,7 @@ class Coordinator:
         if requests := self._cib.stray_states():
             self._outbox.write(Upkeep("what is known of a node under its new id"), requests)
             return
+        self.private.end_with_machines()
         if requests := self.remotes.upkeep():
             self._outbox.write(Upkeep("which remote nodes are used"), requests)
             return

@@ -23,6 +23,7 @@ from crmd.messages import Done, Failed, UpdateAttribute
 from crmd.outbox import Say
 from crmd.peer_messages import PRIVATE_ATTRIBUTES, ForwardAnswer, PrivateChanged, PrivateSet, Term
 from crmd.recorded.cib_view import CibView
+from crmd.recorded.remote_states import state_of
 from ipc import exit_codes
 
 
@@ -39,6 +40,8 @@ class PrivateChanges:
         """Where they are; None before the members are recorded."""
         self._waiting: deque[tuple[str, int, UpdateAttribute]] = deque()
         self._writes = 0
+        self._lives: dict[str, int] = {}
+        """Of remote nodes: that in which each got its attributes, as far as this term knows."""
 
     # members
 
@@ -60,6 +63,15 @@ class PrivateChanges:
         else:
             self._move_out_of_cib()
         self._go_on()
+
+    def end_with_machines(self) -> None:
+        """No view tells when a remote node has gone or begun anew: the CIB does."""
+        for node in (node for node in self._kept.nodes if self._cib.is_remote(node)):
+            state = state_of(self._cib, node)
+            is_over = not state.in_ccm or self._lives.get(node, state.life) != state.life
+            self._lives[node] = state.life
+            if is_over and not state.in_maintenance:
+                self._tell((self._kept.put(node, {}, self._term),))
 
     def _move_into_cib(self) -> None:
         requests: list[Request] = []
@@ -106,6 +118,9 @@ class PrivateChanges:
     def _change(self, origin: str, number: int, request: UpdateAttribute) -> Done | Failed | None:
         """None: it is answered when it is written."""
         node, name, value = request.node, request.name, request.value
+        if self._cib.is_remote(node):
+            self.end_with_machines()
+            self._lives[node] = state_of(self._cib, node).life
         values = self._cib.private(node) if self._in_cib else self._kept.of(node)
         if value is not None:
             value = incremented("value", values.get(name, "0"), value)

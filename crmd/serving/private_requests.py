@@ -144,7 +144,7 @@ class PrivateRequests:
 
     def _refusal(self, request: UpdateAttribute, user: str) -> Failed | None:
         node, name = request.node, request.name
-        if node not in (*self._membership.names, *self._cib.node_names()):
+        if node not in (*self._membership.names, *self._cib.node_names()) and not self._cib.is_remote(node):
             return Failed(0, exit_codes.NO_SUCH, f"node '{node}' is not known")
         attribute = (self._cib.id_of(node), name, request.value or "")
         try:

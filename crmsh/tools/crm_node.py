@@ -82,7 +82,8 @@ def _from_nodes(command: str, call: ToolCall, client: Client) -> int:
     state = client.state()
     if command == "list":
         listed = call.root.add("nodes") if call.as_xml else None
-        for identifier, name in nodes:
+        remote = {node.get("uname") for node in listed_nodes if node.get("type") == "remote"}
+        for identifier, name in (node for node in nodes if node[1] not in remote):
             condition = "member" if name in state.members else "lost"
             if listed is not None:
                 listed.add("node", id=identifier, name=name, state=condition)

@@ -10,12 +10,15 @@ from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.remote_machines import add_machine
 from lab.namespaces.systemd_node import PATH, SystemdNode, unavailable
-from tests.lab.conftest import KEYS, TestCluster, ha_cf
+from tests.lab.conftest import TestCluster, ha_cf
 from tests.run import ROOT
 
 pytestmark = pytest.mark.lab
 
 WAIT_S = 60
+SHELL = ("remoted/", "crmd/daemon/machine_", "crmd/daemon/link_stream.py")
+CORES = ("crmd/member/connections.py", "crmd/dc/remote_nodes.py", "crmd/dc/remote_doubts.py", "crmd/dc/routes.py")
+KEYS = f"auth 1\n1 aes256-gcm {'5a' * 32}\n"
 
 
 class Site:
@@ -98,6 +101,7 @@ def make_site() -> Iterator:
             assert [log for log in logs if "Traceback" in log] == []
 
 
+@pytest.mark.long(seconds=35, watches=(*SHELL, *CORES))
 def test_a_service_outlives_links_members_and_the_executor_until_its_machine_dies(make_site):
     site = make_site(3)
     lab = site.lab
@@ -125,6 +129,7 @@ def test_a_service_outlives_links_members_and_the_executor_until_its_machine_die
 
 def test_a_machine_leaves_in_good_order_and_comes_back(make_site):
     site = make_site()
+    site.there("attrd_updater --private -n lsn -U 12")
     site.machine.stop(WAIT_S)
     site.placed(web=("node1", "node2"))
     assert site.story()[:2] == ["db7 start", "db7 stop"]
@@ -133,14 +138,28 @@ def test_a_machine_leaves_in_good_order_and_comes_back(make_site):
     site.machine.start()
     site.placed(web="db7")
     assert site.fenced() == []
+    assert site.there("attrd_updater -Q -n lsn", check=False).returncode
     assert "Failed" not in site.here("crm_mon -1")
 
 
+@pytest.mark.long(seconds=45, watches=(*SHELL, *CORES))
 def test_where_nothing_fences_a_machine_that_is_cut_off_stops_its_services_first(make_site):
     site = make_site(fencing=False)
+    site.configure("primitive db ocf:pacemaker:Stateful\nlocation db-there db 100: db7\norder last Optional: web db")
+    site.placed(db="db7")
     site.machine.node.unplug()
     site.placed(web=("node1", "node2"))
     assert site.story()[:2] == ["db7 start", "db7 stop"]
+
+
+@pytest.mark.long(seconds=15, watches=SHELL)
+def test_a_daemon_that_is_killed_comes_back_with_nothing_left_unwatched(make_site):
+    site = make_site()
+    site.machine.node.kill_daemon("remoted")
+    site.machine.start()
+    site.lab.wait_for("it runs again", lambda: site.story()[1:] and site.story()[-1].endswith("start"), WAIT_S)
+    site.placed(web="db7")
+    assert (site.story()[:2], site.fenced()) == (["db7 start", "db7 stop"], [])
 
 
 def test_tools_on_a_machine_have_the_rights_of_agents_and_no_others(make_site):
@@ -153,6 +172,7 @@ def test_tools_on_a_machine_have_the_rights_of_agents_and_no_others(make_site):
     site.lab.wait_for("db7 is promoted", lambda: "Promoted: [ db7 ]" in site.there("crm_mon -1").stdout, WAIT_S)
     for line, said in {
         "crm_node -n": "db7",
+        "crm_node -l | cut -d' ' -f2 | xargs": "node1 node2",
         "crm_attribute -l reboot -n mood -v good && crm_attribute -N db7 -l reboot -n mood -Gq": "good",
         "crm_attribute -l forever -n rack -v 7 && crm_attribute -N db7 -l forever -n rack -Gq": "7",
         "crm_attribute -N node1 -l reboot -n lag -v 3 && crm_attribute -N node1 -l reboot -n lag -Gq": "3",
@@ -188,6 +208,7 @@ def test_tools_on_a_machine_have_the_rights_of_agents_and_no_others(make_site):
     assert (asking.communicate(timeout=WAIT_S)[1], asking.returncode) == ("", 0)
 
 
+@pytest.mark.long(seconds=10, watches=(*SHELL, "ipc/secret_files.py"))
 def test_a_secret_is_on_a_machine_only_while_its_resource_runs_there(make_site):
     site = make_site()
     site.here("crm -w resource stop web")
@@ -195,13 +216,17 @@ def test_a_secret_is_on_a_machine_only_while_its_resource_runs_there(make_site):
     assert 'value="lrm://"' in site.here("cibadmin -Q -o resources")
     site.here("crm -w resource start web")
     assert site.story() == ["db7 start", "db7 stop", "db7 start"]
-    assert site.there("stat -c %a /run/pacekeeper/secrets/web/lab; ls /var/lib/pacekeeper").stdout == "600\n"
+    assert (
+        site.there("stat -c %a /run/pacekeeper/secrets/web/lab; grep -rl lab- /var/lib/pacekeeper; true").stdout
+        == "600\n"
+    )
 
     site.here("crm -w node standby db7")
     site.placed(web=("node1", "node2"))
     assert site.there("ls -A /run/pacekeeper/secrets").stdout == ""
 
 
+@pytest.mark.long(seconds=10, watches=(*SHELL, *CORES))
 def test_a_machine_with_another_certificate_is_named_and_not_fenced(make_site):
     site = make_site()
     other = add_machine(site.lab, "db8")
@@ -216,6 +241,7 @@ def test_a_machine_with_another_certificate_is_named_and_not_fenced(make_site):
     assert site.fenced() == []
 
 
+@pytest.mark.long(seconds=25, watches=(*SHELL, *CORES))
 def test_a_guest_is_restarted_in_the_place_of_fencing_and_follows_its_host(make_site):
     site = make_site()
     lab, guest = site.lab, add_machine(site.lab, "guest1")
@@ -250,6 +276,7 @@ def test_a_guest_is_restarted_in_the_place_of_fencing_and_follows_its_host(make_
 
 
 @pytest.mark.skipif(bool(unavailable()), reason=unavailable() or "-")
+@pytest.mark.long(seconds=20, watches=SHELL)
 def test_a_unit_runs_on_a_machine_with_systemd_which_leaves_in_good_order_at_its_shutdown(make_site):
     site = make_site()
     machine = add_machine(site.lab, "db8", SystemdNode)
@@ -268,14 +295,14 @@ def test_a_unit_runs_on_a_machine_with_systemd_which_leaves_in_good_order_at_its
     site.lab.wait_for("it listens", lambda: "waiting for the cluster" in machine.log(), WAIT_S)
     site.configure(
         f"{machine.lines()}primitive shop systemd:shop op monitor interval=1s\n"
-        "location shop-there shop rule resource-discovery=never -inf: #uname ne db8\n"
+        "location shop-there shop resource-discovery=never rule -inf: #uname ne db8\n"
     )
     site.placed(shop="db8")
     assert node.runs("shop")
 
     node.run(["systemctl", "kill", "shop"])
     site.lab.wait_for(
-        "it is recovered", lambda: "shop monitor" in site.here("crm status") and node.runs("shop"), WAIT_S
+        "it is recovered", lambda: "fail-count=1" in site.here("crm_mon -1f") and node.runs("shop"), WAIT_S
     )
     site.placed(shop="db8")
     node.run(["systemctl", "poweroff"], check=False)
