@@ -137,9 +137,10 @@ class RemoteMachine:
 
     def _heard(self, event: FromMember) -> None:
         owner, message = self._owner, event.message
-        if isinstance(message, Knock):
-            ends = self._stopping and self._emptying
-            self._out += [*([] if ends else [ToMember(event.link, Here())]), EndLink(event.link)]
+        if self._stopping and self._emptying:
+            self._out.append(EndLink(event.link))  # as a moment later, when the software has ended
+        elif isinstance(message, Knock):
+            self._out += [ToMember(event.link, Here()), EndLink(event.link)]
         elif isinstance(message, Claim):
             self._claimed(event.link, message)
         elif owner is not None and owner.link == event.link:

@@ -243,7 +243,7 @@ class RemoteNodes:
         if machine.awaited:
             holders = {*machine.awaited, machine.owner} - {""}
             return Doubt(self._suspects(state, machine, remote), fencing=True, connection=len(holders) > 1)
-        if machine.owned and not machine.owner:
+        if machine.owned and not machine.owner and remote is not None:
             return Doubt(None, fencing=True)
         if fenced and not machine.owner and self._is_asked_for(node, machine, now):
             return Doubt(self._suspects(state, machine, remote), fencing=True)

@@ -186,3 +186,31 @@ def test_an_owner_without_quorum_stops_what_nobody_takes():
     stage.install(stage.remotes["r1"].owner)
 
     assert stage.run_until(lambda: not stage.where("db")) < 10_000
+
+
+def test_a_machine_that_loses_its_owner_amid_its_stop_is_stopped_by_another():
+    stage = running()
+    stage.results["r1", "db", "stop"] = (-1, 2_000)
+    stage.remotes["r1"].stop_messaging()
+    stage.run(500)
+
+    stage.kill_controller(stage.remotes["r1"].owner)
+    stage.run_until(lambda: stage.where("db") == ["r2"] and stage.remotes["r1"].daemon is None)
+
+    assert (fenced(stage), stage.violations) == ([], [])
+
+
+def test_a_restart_of_its_software_in_maintenance_stops_nothing_on_a_machine():
+    stage = running()
+    stage.clients.set_maintenance(on=True)
+    stage.run(3_000)
+    stage.remotes["r1"].stop_messaging()
+    stage.run(10_000)
+    stage.remotes["r1"].start_messaging()
+    stage.run(2_000)
+
+    stage.clients.set_maintenance(on=False)
+    stage.run(10_000)
+
+    assert stage.remotes["r1"].owner
+    assert (stage.where("db"), stage.started("db"), fenced(stage)) == (["r1"], 1, [])
