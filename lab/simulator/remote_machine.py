@@ -77,7 +77,7 @@ class SimulatedRemote(SimulatedMachine):
 
     def power_on(self) -> None:
         """No guest boots without its resource."""
-        if self.host is not None or not self.launcher:
+        if not self.powered and (self.host is not None or not self.launcher):
             super().power_on()
 
 
