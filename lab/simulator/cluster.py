@@ -141,6 +141,11 @@ class SimulatedCluster:
         if resource in self._guests:
             self._guests[resource].follow_launcher(machine)
 
+    def guest_moved(self, resource: str, host: SimulatedMachine) -> None:
+        """A resource has migrated live: what runs in it notices nothing."""
+        if resource in self._guests:
+            self._guests[resource].host = host
+
     def _check_rest(self) -> None:
         self.invariants.rest.check(self)
         for machine in self.machines.values():

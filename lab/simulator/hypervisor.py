@@ -36,6 +36,7 @@ class Transfer:
             return OcfExit.GENERIC
         target.resources.active[guest] = "dirty" if failure == ON_BOTH else "started"
         if failure != ON_BOTH:
+            source.cluster.guest_moved(guest, target)
             source.resources.crash(guest)
         self._watch.arrived(target.name, guest)
         source.world.trace(target.name, f"{guest} arrives from {source.name} {failure}")

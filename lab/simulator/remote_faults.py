@@ -185,6 +185,12 @@ class RemoteFaults:
         """What a guest runs in ends by itself."""
         return " ".join(name for name, each in self._cluster.machines.items() if each.resources.crash(LAUNCHER))
 
+    def launcher_moves(self, rng: random.Random) -> str:
+        """An administrator prefers another host for it."""
+        member = rng.choice(self._cluster.scenario.nodes)
+        self._cluster.clients.prefer(LAUNCHER, member)
+        return member
+
     def _standby(self, rng: random.Random, name: str) -> str:
         clients = self._cluster.clients
         clients.set_standby(name, on=True)

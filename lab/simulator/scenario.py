@@ -297,7 +297,7 @@ def _with_remotes(seed: int) -> Scenario:
     nodes = names(rng.choice((3, 3, 5) if spared else (2, 3, 3, 5)))
     policy = "stop" if spared else rng.choice(("stop", "stop", "stop", "freeze", "ignore"))
     guests = (GUEST,) if fencing and seed % 4 == 1 else ()
-    kinds = [*OF_OWNERS, *OF_REMOTES, *(("launcher_crashes",) if guests else ())]
+    kinds = [*OF_OWNERS, *OF_REMOTES, *(("launcher_crashes", "launcher_moves") * 2 if guests else ())]
     # No lease helps where a machine stands still, or where a half that may go on can't ask it who owns it.
     if fencing or (policy == "stop" and len(nodes) > 2):
         kinds += OF_LINKS * 2
@@ -422,8 +422,16 @@ def _of_remotes(scenario: Scenario) -> str:
     if not scenario.remotes:
         return ""
     found = "".join((*map(connection, REMOTES), *map(primitive, REMOTE_SERVICES)))
-    meta = f'<meta_attributes id="vm-meta"><nvpair id="vm-node" name="remote-node" value="{GUEST}"/></meta_attributes>'
-    return found + primitive(LAUNCHER, meta) if GUEST in scenario.remotes else found
+    return found + launcher(live=scenario.seed % 8 == 5) if GUEST in scenario.remotes else found
+
+
+def launcher(*, live: bool) -> str:
+    """What the guest runs in; `live`: it migrates."""
+    return primitive(
+        LAUNCHER,
+        f'<meta_attributes id="vm-meta"><nvpair id="vm-node" name="remote-node" value="{GUEST}"/>'
+        f'<nvpair id="vm-live" name="allow-migrate" value="{str(live).lower()}"/></meta_attributes>',
+    )
 
 
 def _places_of_remote_services(scenario: Scenario) -> str:

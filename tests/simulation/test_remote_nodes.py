@@ -7,7 +7,7 @@ import pytest
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.earlier_members import earlier_members
 from lab.simulator.many_remotes import lose_a_member, started
-from lab.simulator.scenario import WITH_REMOTES, connection, make, primitive
+from lab.simulator.scenario import GUEST, LAUNCHER, WITH_REMOTES, connection, launcher, make, primitive
 from lab.simulator.stage import DEVICE, Stage
 from lab.simulator.world import World
 
@@ -17,15 +17,15 @@ MEMBERS = ("a", "b", "c")
 REMOTES = ("r1", "r2")
 
 
-def cib(*, fencing=True):
-    """`db` prefers r1, then r2, and runs on no member."""
-    connections = "".join(map(connection, REMOTES))
+def cib(remotes, *, fencing=True, live=False):
+    """`db` prefers the first of them, and runs on no member."""
+    connections = "".join(launcher(live=live) if name == GUEST else connection(name) for name in remotes)
     device = (
         f'<primitive id="{DEVICE}" class="stonith" type="fence_sim"><instance_attributes id="fence-ia">'
         '<nvpair id="hosts" name="pcmk_host_list" value="a b c r1 r2"/><nvpair id="outlet" name="outlet" value="1"/>'
         "</instance_attributes></primitive>"
     )
-    scores = {"r1": "100", "r2": "50", **dict.fromkeys(MEMBERS, "-INFINITY")}
+    scores = {remotes[0]: "100", **dict.fromkeys(MEMBERS, "-INFINITY")}
     places = "".join(f'<rsc_location id="db-{n}" rsc="db" node="{n}" score="{s}"/>' for n, s in scores.items())
     return f"""<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
 <crm_config><cluster_property_set id="options">
@@ -35,12 +35,12 @@ def cib(*, fencing=True):
 </configuration><status/></cib>"""
 
 
-def running(**options):
-    stage = Stage(*MEMBERS, cib=cib(**options), remotes=REMOTES)
-    stage.boot(*MEMBERS, *REMOTES)
+def running(remotes=REMOTES, **options):
+    stage = Stage(*MEMBERS, cib=cib(remotes, **options), remotes=remotes)
+    stage.boot(*MEMBERS, *remotes)
     stage.run(10)
     stage.install(*MEMBERS)
-    stage.run_until(lambda: stage.where("db") == ["r1"])
+    stage.run_until(lambda: stage.where("db") == [remotes[0]])
     stage.settle()
     return stage
 
@@ -214,3 +214,66 @@ def test_a_restart_of_its_software_in_maintenance_stops_nothing_on_a_machine():
 
     assert stage.remotes["r1"].owner
     assert (stage.where("db"), stage.started("db"), fenced(stage)) == (["r1"], 1, [])
+
+
+def another(name):
+    return next(each for each in MEMBERS if each != name)
+
+
+@pytest.mark.parametrize("how", ["prefer", "standby", "stop"])
+def test_a_planned_move_of_a_connection_restarts_nothing(how):
+    stage = running()
+    owner = stage.remotes["r1"].owner
+
+    {
+        "prefer": lambda: stage.clients.prefer("r1", another(owner)),
+        "standby": lambda: stage.clients.set_standby(owner, on=True),
+        "stop": lambda: stage.stop_node(owner),
+    }[how]()
+    stage.run(5_000)
+
+    assert stage.remotes["r1"].owner not in ("", owner)
+    assert (stage.where("db"), stage.started("db"), fenced(stage)) == (["r1"], 1, [])
+
+
+@pytest.mark.parametrize(("live", "starts"), [(True, 1), (False, 2)])
+def test_a_guest_moves_with_what_runs_in_it(live, starts):
+    stage = running((GUEST,), live=live)
+    target = another(stage.where(LAUNCHER)[0])
+
+    stage.clients.prefer(LAUNCHER, target)
+    stage.run(5_000)
+
+    assert (stage.where(LAUNCHER), stage.remotes[GUEST].owner) == ([target], target)
+    assert (stage.where("db"), stage.started("db"), stage.violations) == ([GUEST], starts, [])
+
+
+def test_a_guest_is_started_elsewhere_when_its_host_is_fenced():
+    stage = running((GUEST,))
+    (host,) = stage.where(LAUNCHER)
+
+    stage.crash_and_view(host)
+    stage.run_until(lambda: stage.where("db") == [GUEST])
+
+    assert fenced(stage) == [host]
+
+
+def test_a_guest_that_is_not_reached_is_restarted_and_no_device_is_asked():
+    stage = running((GUEST,))
+
+    stage.cut_links(GUEST)
+    stage.run_until(lambda: not stage.where("db"))
+    stage.network.heal()
+    stage.run_until(lambda: stage.where("db") == [GUEST])
+
+    assert (stage.started(LAUNCHER), fenced(stage)) == (2, [])
+
+
+def test_the_death_of_its_hosts_controller_stops_nothing_in_a_guest():
+    stage = running((GUEST,))
+
+    stage.kill_controller(stage.where(LAUNCHER)[0])
+    stage.run(10_000)
+
+    assert stage.remotes[GUEST].owner
+    assert (stage.where("db"), stage.started("db"), stage.started(LAUNCHER)) == ([GUEST], 1, 1)

@@ -16,6 +16,7 @@ from lab.simulator.scenario import (
     FIRST_WITH_HABITS,
     FIRST_WITH_ROUTINES,
     FIRST_WITH_WATCHDOGS,
+    WITH_REMOTES,
     make,
 )
 from tests.seeds import FULL
@@ -49,6 +50,14 @@ def test_seeds_hold_all_promises_and_reach_everything() -> None:
         seeds = fresh(FULL_SEEDS)
     results = run_many(seeds, os.cpu_count() or 2, None)
     sys.stderr.write(summary(results))
+    assert not failures(results), summary(failures(results))
+    assert not unreached(results)
+
+
+@pytest.mark.timeout(0)
+def test_seeds_with_remote_nodes_hold_all_promises_and_reach_everything() -> None:
+    seeds = fresh(FULL_SEEDS // 20, WITH_REMOTES) if FULL else [WITH_REMOTES[each] for each in (101, 105, 113)]
+    results = run_many(seeds, os.cpu_count() or 2, None)
     assert not failures(results), summary(failures(results))
     assert not unreached(results)
 
