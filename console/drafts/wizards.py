@@ -8,6 +8,7 @@ from itertools import groupby
 from msgspec import Struct
 
 from cib.catalogue.setting import Setting
+from cib.configuration import fenceable_nodes
 from cib.tree.xml import descendants
 from console.drafts.fields import Field, FieldGroup, field_of
 from ipc import exit_codes
@@ -122,7 +123,7 @@ def fencing_parts(metadata: AgentMetadata, nodes: Sequence[str], given: Mapping[
 
 def place_fencing(copy: WorkingCopy, agent: str, metadata: AgentMetadata, given: Mapping[str, str]) -> None:
     """Add devices that fence all nodes, and switch fencing on. Raises Failure, LanguageError."""
-    nodes, told = copy.node_names(), Given({}, {})
+    nodes, told = fenceable_nodes(copy.document), Given({}, {})
     for question in questions(metadata, nodes, Given({}, {})):
         name = f"{question.node}:{question.name}" if question.node else question.name
         value = given.get(name, "").strip()

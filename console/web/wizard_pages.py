@@ -9,6 +9,7 @@ from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 from starlette.routing import Route
 
+from cib.configuration import fenceable_nodes
 from console.drafts.draft import Draft
 from console.drafts.fields import FieldGroup
 from console.drafts.wizards import (
@@ -101,7 +102,7 @@ class WizardPages:
             f"Fencing with {agent}",
             "A node that is lost is switched off, so that its services can start elsewhere. This is for all nodes. "
             "Once it is applied, the page 'Fencing' tests it.",
-            lambda copy, given: fencing_parts(known, copy.node_names(), given),
+            lambda copy, given: fencing_parts(known, fenceable_nodes(copy.document), given),
             lambda copy, given: place_fencing(copy, agent, known, given),
         )
 

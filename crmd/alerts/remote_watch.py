@@ -15,6 +15,7 @@ from cib.typed.status_view import RemoteStateView, remote_state, remote_states
 from crmd.events import CibPatched, CibReplaced, Effect
 from lrmd.messages import OcfExit
 
+FENCED = "it was fenced"
 _HISTORY = re.compile(r"/lrm_resource\[@id='([^']*)'\]")
 
 
@@ -75,7 +76,7 @@ class RemoteWatch:
         name, before = state.name, self._there.pop(state.name, None)
         if not state.in_ccm:
             if before is not None:
-                yield RemoteNews(name, "lost", "it was fenced") if is_fenced else RemoteNews(name, "left")
+                yield RemoteNews(name, "lost", FENCED) if is_fenced else RemoteNews(name, "left")
             return
         self._there[name] = state.life
         if before not in (None, state.life):

@@ -6,11 +6,11 @@ from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 
-from cib.configuration import bundle_nodes
+from cib.configuration import bundle_nodes, fenceable_nodes
 from cib.document import Document
 from cib.typed.status_view import remote_states
 from cib.values.attribute_names import base_name
-from crmd.alerts.remote_watch import RemoteNews, RemoteWatch
+from crmd.alerts.remote_watch import FENCED, RemoteNews, RemoteWatch
 from crmd.events import CibPatched, Effect, Event, FencingRecorded, FromHeartbeat, Paused
 from crmd.incidents.records import SILENT
 from crmd.remote_messages import silence_ms
@@ -143,6 +143,8 @@ class FactCollector:
             return  # what happens to its container or its host is told
         if news.what == "came":
             yield Came(at, node)
+        if news.why == FENCED and node in fenceable_nodes(document):
+            return  # the record of its fencing tells it
         if news.what == "lost":
             # It was silent for so long, and then sought as long again.
             yield NodeLost(at, node, at - 2 * silence_ms(self._deadtime_ms), news.why, _inside(document, node))

@@ -16,6 +16,7 @@ from cib.configuration import (
     ClusterOptions,
     ConfiguredRemote,
     attribute_places,
+    bundle_nodes,
     cluster_options,
     node_name,
     nodes,
@@ -373,7 +374,8 @@ class CibView:
         present = entry is not None and attribute in entry.attributes
         requests = []
         if entry is None:
-            requests.append(add_remote_node(name) if self.is_remote(name) else add_node(node_id, name))
+            is_voteless = self.is_remote(name) or name in bundle_nodes(self.document)
+            requests.append(add_remote_node(name) if is_voteless else add_node(node_id, name))
         # A tool of another program may have set it in a set of its own: one of two values would not count.
         places = [] if set_name else attribute_places(self.document, node_id, attribute)
         if places:

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 import msgspec
 
 from cib.access.lists import Subject, may_change_status
+from cib.configuration import known_node_id, voteless_nodes
 from cib.errors import CibError
 from cib.operations import read
 from cib.replica_messages import Outcome
@@ -232,6 +233,10 @@ class ToolRequests:
 
     def _update_attribute(self, number: int, request: UpdateAttribute, user: str, program: str) -> None:
         node, permanent = request.node or self._me, request.lifetime == "forever"
+        if permanent and request.value is not None and not self._is_node(node):
+            # An entry for a mistyped name would have a vote, and be fenced.
+            self._close(number, Failed(request.id, exit_codes.NO_SUCH, f"node '{node}' is not known"))
+            return
         # The DC has to hear of what overtakes a value that waits there, or it would write that one afterwards.
         if (request.dampen_ms or self._waits(node, request.name)) and self._may_wait(request, user):
             passed = msgspec.structs.replace(request, node=node, private=False)
@@ -247,6 +252,10 @@ class ToolRequests:
             self._outbox.put(ToolWrite(number, tuple(requests), user, program, False))
         else:
             self._close(number, Done(request.id, changed=False))
+
+    def _is_node(self, name: str) -> bool:
+        document = self._cib.document
+        return name == self._me or known_node_id(document, name) is not None or name in voteless_nodes(document)
 
     def _waits(self, node: str, name: str) -> bool:
         waiting = (forward.request for forward in self._dampened.values())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from getpass import getpass
 
+from cib.configuration import fenceable_nodes
 from crmsh.levels.configure_commit import report_problems, write_copy
 from crmsh.levels.confirmations import has_person
 from crmsh.levels.framework import CommandError, ShellSession
@@ -30,7 +31,7 @@ from stonith.messages import DeviceAnswer
 def set_up(session: ShellSession, arguments: list[str]) -> None:
     """Find an agent, ask for what it needs, try it out, and configure it."""
     session.drop_copy()
-    nodes = session.copy.node_names()
+    nodes = fenceable_nodes(session.copy.document)
     if not nodes:
         raise CommandError("the configuration has no nodes yet: start the cluster on all of them first")
     found = choices()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from cib.configuration import fenceable_nodes
 from cib.tree.xml import Element, children, descendants
 from crmsh.levels.framework import Completion, ShellSession
 from crmsh.shell.candidates import source
@@ -141,7 +142,8 @@ def fencing_parameter(session: ShellSession, before: list[str], text: str) -> li
         for parameter in metadata.parameters
         if not parameter.deprecated and f"{node}{colon}{parameter.name}" not in given
     ]
-    return names if colon else [*names, *(Completion(f"{each}:", is_begun=True) for each in session.copy.node_names())]
+    nodes = fenceable_nodes(session.copy.document)
+    return names if colon else [*names, *(Completion(f"{each}:", is_begun=True) for each in nodes)]
 
 
 def new_cluster(_session: ShellSession, before: list[str], _text: str) -> list[Completion]:

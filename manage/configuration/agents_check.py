@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection
 from functools import cache
 from typing import Protocol
 
+from cib.configuration import remote_nodes
 from cib.tree.name_values import values_of
 from cib.tree.xml import Element, MalformedXml, children, descendants, find_by_id, to_line
 from cib.values.reports import Report
@@ -95,7 +96,9 @@ def _check_agent(copy: WorkingCopy, element: Element, executor: AgentSource | No
     in_bundle = next(element.iterancestors("bundle"), None) is not None
     if metadata is None:
         missing = [_missing(element, standard, provider, kind)]
-        return as_warnings(missing) if in_bundle else missing  # its image may have it
+        # Its image may have it, or a remote machine, whose software members need not have.
+        is_elsewhere = in_bundle or (standard in standards() and standard != "stonith" and remote_nodes(copy.document))
+        return as_warnings(missing) if is_elsewhere else missing
     reports = [] if in_bundle else units.about(element.get("id", ""), standard, kind)
     if standard in WITH_PARAMETERS:
         reports += _parameters(element, [element] if template is None else [element, template], standard, metadata)

@@ -95,8 +95,10 @@ def live_source(directories: NodeDirectories) -> HistorySource:
 
 
 def log_of(directories: NodeDirectories) -> Path:
-    """The log of this node: that of ha.cf, else that in its own directory."""
+    """The log of this node: that of ha.cf, else that in its own directory, where a remote node has its too."""
     config = read_ha_cf(directories.config / "ha.cf", os.uname().nodename).config
+    if config is None and (of_machine := directories.log / "remoted.log").exists():
+        return of_machine
     return Path(config.logfile) if config is not None and config.logfile else directories.log / "ha-log"
 
 

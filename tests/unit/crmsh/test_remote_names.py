@@ -11,7 +11,9 @@ from crmsh.levels.root import LEVEL
 from crmsh.shell.completion import complete_line
 from crmsh.tools import crm_attribute, crm_resource
 from manage.backend import FileBackend
+from manage.configuration.agents_check import check_agents
 from manage.configuration.verify import verify_cib
+from manage.configuration.working_copy import WorkingCopy
 from manage.simulation.node_loss import loss_of
 from tests.unit.console.browsing import Browser
 from tests.unit.console.test_pages import words
@@ -91,6 +93,12 @@ def test_their_names_and_the_parts_of_a_bundle_are_completed(cib: Path) -> None:
     assert candidates(f"{line}network add-host=") == ["add-host=false", "add-host=true"]
     assert "port=" in candidates(f"{line}network port-mapping port=80 port-mapping ")
     assert "target-role=" in candidates(f"{line}meta ")
+
+
+def test_an_agent_that_only_a_remote_machine_may_have_is_no_error(cib: Path) -> None:
+    copy = WorkingCopy.from_bytes(cib.read_bytes())
+    copy.enter("primitive nova ocf:heartbeat:OnlyThere")
+    assert [(report.code, report.severity) for report in check_agents(copy, None)] == [("agent.missing", "warning")]
 
 
 def doubts(text: str) -> list[tuple[str, str]]:

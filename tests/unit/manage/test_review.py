@@ -39,7 +39,7 @@ def test_only_what_the_changes_brought_is_an_error(copy: WorkingCopy) -> None:
     ("line", "name"),
     [
         ("property load-threshold=50%", "load-threshold"),
-        ("primitive x ocf:pacekeeper:Dummy meta remote-port=3122", "remote-port"),
+        ("primitive x ocf:pacekeeper:Dummy meta description=text", "description"),
         ("op_defaults enabled=false", "enabled"),
     ],
 )
