@@ -15,7 +15,7 @@ from manage.actions.parameters import found_resource
 from manage.backend import Backend
 from manage.configuration.nesting import Nesting
 from manage.configuration.working_copy import WorkingCopy
-from manage.status.activity import active_nodes
+from manage.status.activity import placed_on
 
 
 def _end(call: ToolCall) -> str:
@@ -43,7 +43,7 @@ def _subject(call: ToolCall, backend: Backend) -> tuple[str, list[str]]:
     name = found_resource(copy, call.given.get("resource")).get("id", "")
     if node and copy.find_node(node) is None and node not in copy.all_node_names():
         raise ActionError(exit_codes.NO_SUCH, f"Node '{node}' not found")
-    return name, active_nodes(copy.cib, name)
+    return name, placed_on(copy.cib, name)
 
 
 def move(call: ToolCall, backend: Backend) -> int:

@@ -14,7 +14,7 @@ from manage.backend import Backend
 from manage.configuration.plan import destinations_of, explanation_of, interruptions, plan_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.remedy import Remedy, remedy
-from manage.status.activity import active_nodes
+from manage.status.activity import placed_on
 
 
 class Constrained(Struct, frozen=True):
@@ -63,7 +63,7 @@ def move(copy: WorkingCopy, resource: str, node: str = "", end: str = "", *, for
     With `force` also where it runs there already, so that it stays.
     """
     name = find_resource(copy, resource).get("id", "")
-    here = active_nodes(copy.cib, name)
+    here = placed_on(copy.cib, name)
     whole = for_the_whole(copy, name)
     if not node:
         return Constrained(name, ban(copy, name, _only(name, here, "to move it to"), end=end), here[0], end, whole)
@@ -95,7 +95,7 @@ CLEARING = "crm resource clear"
 def keep_from(copy: WorkingCopy, resource: str, node: str = "", end: str = "") -> Constrained:
     """Keep a resource from a node, or from where it is. Raises ActionError."""
     name = find_resource(copy, resource).get("id", "")
-    node = node or _only(name, active_nodes(copy.cib, name), "to ban it from")
+    node = node or _only(name, placed_on(copy.cib, name), "to ban it from")
     return Constrained(name, ban(copy, name, node, end=end), end=end, whole=for_the_whole(copy, name))
 
 
@@ -123,7 +123,7 @@ def settle(
     wait_until_idle(backend, tell)
     copy = read_copy(backend)
     name = find_resource(copy, resource).get("id", "")
-    nodes = tuple(active_nodes(copy.cib, name))
+    nodes = tuple(placed_on(copy.cib, name))
     if (node and node not in nodes) or not nodes or left in nodes:
         edit(backend, lambda copy: clear(copy, name), force)
         return Relocated(name, nodes, is_held=False, is_there=False)

@@ -104,10 +104,17 @@ def active_nodes(cib: Element, resource: str) -> list[str]:
     while pending:
         view = pending.pop(0)
         if resource in (view.id, view.full_id):
-            found += [node.name for node in view.running_on() if node.name not in found]
+            found += [node.name for node in view.places() if node.name not in found]
         else:
             pending += view.children
     return found
+
+
+def placed_on(cib: Element, resource: str) -> list[str]:
+    """The same for a move or ban, which of what is in a bundle is about its containers."""
+    bundles = cib.iterfind("configuration/resources/bundle")
+    around = (each.get("id", "") for each in bundles for inner in each.iter("primitive") if inner.get("id") == resource)
+    return active_nodes(cib, next(around, resource))
 
 
 def running_on(cib: Element, node: str) -> list[str]:

@@ -22,9 +22,11 @@ def places_of(data: Document | bytes, name: str) -> list[tuple[str, bool]]:
     """Node and whether it is promoted there, for every active instance."""
     places = []
     for view in find_views(status_about(Document.of(data), [name]).resources, name):
-        for primitive in view.primitives():
-            for node in primitive.nodes:
-                place = (node.name, primitive.role == "Promoted")
+        # A container is as promoted as what runs inside of it.
+        replicas = [(each.container, each.inside or each.container) for each in view.children]
+        for primitive, acting in replicas if view.kind == "bundle" else ((each, each) for each in view.primitives()):
+            for node in primitive.nodes if primitive is not None else ():
+                place = (node.name, acting is not None and acting.role == "Promoted")
                 if place not in places:
                     places.append(place)
     return places

@@ -225,6 +225,11 @@ class ResourceView(Struct, eq=False):
             found += [node for node in primitive.nodes if node not in found]
         return found
 
+    def places(self) -> list[NodeView]:
+        """The same as constraints mean it: a bundle is on the hosts of its containers."""
+        own = {each.connection.id for each in self.children if each.connection is not None}
+        return [node for node in self.running_on() if node.name not in own]
+
 
 class OperationView(Struct):
     """One operation of the history. Durations are in milliseconds, `last_change` in seconds since the epoch."""

@@ -79,6 +79,13 @@ def test_resources_are_moved_there_and_their_failures_counted(cib: Path) -> None
     assert "did you mean 'db7'" in run(cib, "resource move web db77").err
 
 
+@pytest.mark.parametrize("command", ["move box", "ban box", "move mail", "ban mail"])
+def test_a_bundle_is_where_its_containers_are(cib: Path, command: str) -> None:
+    ran = run(cib, "resource locate box", f"resource {command}")
+    assert ran.out == "resource box is running on: n2 \n"
+    assert Document.from_bytes(cib.read_bytes()).root.xpath("//rsc_location[@rsc='box']/@node") == ["n2"], ran.err
+
+
 def test_their_names_and_the_parts_of_a_bundle_are_completed(cib: Path) -> None:
     session = ShellSession(FileBackend(str(cib)), path=[LEVEL])
 
