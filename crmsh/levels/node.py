@@ -68,7 +68,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
 def _names(session: ShellSession, words: list[str]) -> tuple[list[str], Lifetime]:
     """Nodes (all with --all, this one when none is named) and the lifetime."""
     lifetime: Lifetime = "forever"
-    names = []
+    names: list[str] = []
     for word in words:
         if word == "--all":
             copy = read_copy(session.backend)
