@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from crmd.client_errors import ClientError
 from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
 from crmsh.levels.waiting import wait_until_idle
 from ipc.on_demand import on_demand
@@ -186,7 +187,7 @@ def status(session: ShellSession, arguments: list[str]) -> None:
     """The service, the view, the quorum and the DC."""
     try:
         state = session.backend.client().state()
-    except BackendError as error:
+    except (BackendError, ClientError) as error:
         session.out(f"the cluster is not running on this node: {error.text}")
         raise CommandError("not connected", rc=error.rc) from None
     session.out(f"node {state.node}: {state.fsa_state}, view {state.view}")

@@ -11,6 +11,7 @@ from cib.configuration import cluster_options
 from cib.document import Document
 from crmsh.levels import console_service
 from crmsh.levels.cluster_join import clear_up, ending_in_order, finish, has_cluster, refuse_findings, refuse_running
+from crmsh.levels.cluster_remote_nodes import refuse_here
 from crmsh.levels.confirmations import has_person, refuse_file, with_answers
 from crmsh.levels.framework import TRY_OUT, CommandError, ShellSession
 from heartbeat.packets import Heartbeat
@@ -32,6 +33,7 @@ _LOOK_S = 0.2
 @with_answers
 def backup(session: ShellSession, arguments: list[str]) -> None:
     """Write all that the cluster needs to come back into one file."""
+    refuse_here("backup")
     path, more, is_trial = _read(session, arguments, "backup FILE")
     if more:
         raise CommandError(f"backup: '{more[0]}' is too much: usage: backup FILE")

@@ -9,7 +9,7 @@ from ipaddress import ip_address
 
 from crmd.client import ClientError
 from crmd.remote_access.authority_fetch import is_in_use
-from crmd.remote_access.machines import is_remote_machine
+from crmsh.levels.cluster_remote_nodes import refuse_here
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.addresses import is_link_local, on_device
 from heartbeat.file_changes import NodeNow
@@ -29,8 +29,7 @@ from manage.status.finding import Finding as Line
 def check(session: ShellSession, arguments: list[str]) -> None:
     """One line for each thing that is not as it should be, with what puts it right."""
     config = NodeDirectories.from_environment().config
-    if is_remote_machine(config):
-        raise CommandError("check is about the members, and this machine is a remote node: enter it on a member")
+    refuse_here("check")
     begun = time.monotonic()
     try:
         told = session.backend.client().change_files(None, trial=True)

@@ -8,9 +8,10 @@ import signal
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
+from cib.configuration import nodes
 from crmd.remote_access.authority_fetch import is_in_use
-from crmd.remote_access.machines import DIRECTORY, MEMBER, is_remote_machine
-from crmsh.levels.cluster_remote_nodes import tell_joined
+from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE, DIRECTORY, MEMBER, is_remote_machine
+from crmsh.levels.cluster_remote_nodes import refuse_here, tell_joined
 from crmsh.levels.confirmations import has_person, refuse_file, with_answers
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.addresses import on_device
@@ -26,7 +27,7 @@ from host.joining.joining_remote import join_as_remote
 from host.joining.machine import in_the_way_of_remote, other_software
 from host.joining.messages import Finding, RemoteOffer
 from host.joining.node_files import HA_CF, JoinFiles
-from host.joining.remote_side import refuse_earlier_versions, refuse_name, remote_names
+from host.joining.remote_side import refuse_earlier_versions, refuse_name
 from host.joining.token import JoinToken, NoToken
 from host.placing.errors import PlacingError
 from host.placing.machine import claim
@@ -60,8 +61,7 @@ def add(session: ShellSession, arguments: list[str]) -> None:
             names.append(_name(word))
     if kind != "member" and not names:
         raise CommandError(f"add: --{kind} needs the name that the node is to have, as in 'add --{kind} db7'")
-    if is_remote_machine(NodeDirectories.from_environment().config):
-        raise CommandError("this machine is a remote node, and can't invite: enter it on a member")
+    refuse_here("add")
     session.backend.client()  # an invitation to a cluster that does not run would be of no use
     links = ClusterSide(NodeDirectories.from_environment()).links()
     if not links:
@@ -81,8 +81,8 @@ def _prepare_for_remote(session: ShellSession, name: str, kind: Kind) -> None:
     refuse_findings(session, found, f"{name} is not invited, as not every member could connect to it")
     if found:  # it is forced, and the authority may be lost
         shared_authority.share(config, members, in_use=(config / DIRECTORY / MEMBER).exists())
-    if name in remote_names(document):
-        session.info(f"the cluster knows {name} already: a certificate that it has counts until the machine joins")
+    if any(node.uname == name and CERTIFICATE_ATTRIBUTE in node.attributes for node in nodes(document)):
+        session.info(f"{name} has a certificate already, which counts until a machine joins with this token")
 
 
 def _name(word: str) -> str:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import partial
 
 from cib.configuration import remote_nodes
-from cib.tree.xml import descendants
+from cib.tree.xml import children, descendants
 from cib.typed.status_view import remote_state
 from crmd.client import ClientError
 from crmd.remote_access.machines import is_remote_machine
@@ -34,6 +34,12 @@ _OF_GUESTS = ("remote-node", "remote-addr", "remote-port", "remote-connect-timeo
 def is_this_machine() -> bool:
     """Whether this machine is a remote node."""
     return is_remote_machine(NodeDirectories.from_environment().config)
+
+
+def refuse_here(command: str) -> None:
+    """Raise CommandError on a remote machine."""
+    if is_this_machine():
+        raise CommandError(f"{command}: this machine is a remote node: enter it on a member of the cluster")
 
 
 def among(session: ShellSession, names: list[str]) -> list[str]:
@@ -123,6 +129,8 @@ def _disconnect(copy: WorkingCopy, name: str, launcher: str) -> None:
         parent = pair.getparent()
         if pair.get("name") in _OF_GUESTS and parent is not None and parent.tag == "meta_attributes":
             copy.document.remove(pair)
+            if not children(parent):
+                copy.document.remove(parent)
 
 
 def _remove_entry(copy: WorkingCopy, name: str) -> None:

@@ -14,6 +14,7 @@ from functools import partial
 
 from cib.configuration import voters
 from crmd.client import ClientError
+from crmd.remote_access.machines import DIRECTORY
 from crmsh.levels import cluster_remote_nodes
 from crmsh.levels.cluster_leave import change_files, empty
 from crmsh.levels.confirmations import has_person
@@ -37,7 +38,10 @@ FORCE = ("-F", "--force")
 _NAMES_FOLLOW = ("-c", "--cluster-node")
 """How crmsh's scripts say which node is meant."""
 STOP_S_MAX, FILE_S_MAX = 3600.0, 60.0
-_PUT_AWAY = 'mv "$1" "$1$2" && ! command -v pacekeeper >/dev/null || pacekeeper take-back >/dev/null'
+_PUT_AWAY = (
+    f'rm -rf -- "${{1%/*}}/{DIRECTORY}"; '
+    'mv "$1" "$1$2" && ! command -v pacekeeper >/dev/null || pacekeeper take-back >/dev/null'
+)
 """As `host.joining.node_removal` does it there."""
 GOODBYE_S_MAX = 60.0
 """A node that has stopped is seen to be gone long before."""
@@ -45,6 +49,7 @@ GOODBYE_S_MAX = 60.0
 
 def remove(session: ShellSession, arguments: list[str]) -> None:
     """Take nodes out of the cluster for good."""
+    cluster_remote_nodes.refuse_here("remove")
     options = [word for word in arguments if word.startswith("-")]
     for option in options:
         if option not in (*FORCE, *YES, *_NAMES_FOLLOW):

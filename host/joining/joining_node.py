@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 
 from msgspec import Struct
 
+from crmd.client import ClientError
 from crmd.remote_access.machines import is_remote_machine
 from heartbeat.addresses import is_link_local, without_zone, zone_of
 from heartbeat.network.interfaces import own_address_to
@@ -124,7 +125,7 @@ def has_joined(backend: Backend, name: str) -> bool:
     """Whether this machine is a member with a vote."""
     try:
         return name in backend.client().state().members and name in read_copy(backend).node_names()
-    except BackendError:
+    except (BackendError, ClientError):
         return False
 
 

@@ -19,6 +19,8 @@ def put_away(directories: NodeDirectories) -> None:
     ha_cf = directories.config / HA_CF
     if ha_cf.exists():
         ha_cf.rename(ha_cf.with_name(HA_CF + REMOVED))
+    if (directories.config / DIRECTORY).exists():  # with these it could still give orders to remote nodes
+        shutil.rmtree(directories.config / DIRECTORY)
     service.enable(wanted=False)
     release()
 

@@ -16,7 +16,7 @@ from cib.configuration import nodes, remote_nodes, voters
 from crmd.peer_messages import ABILITIES
 from crmd.remote_access.files import UnusableFile
 from crmd.remote_access.machines import machine_context, member_context
-from host.joining import remote_side
+from host.joining import node_removal, remote_side
 from host.joining.invitation import Invitation
 from host.joining.machine import in_the_way_of_remote
 from host.joining.messages import Admitted, Joined, LetIn, Machine, Running, Welcome
@@ -221,3 +221,18 @@ def test_the_resource_of_a_removed_guest_stays(site: Site) -> None:
     ran = run(site.cib, "cluster remove -y inside")
     assert 'name="priority"' in ran.cib
     assert "remote-" not in ran.cib
+
+
+@pytest.mark.parametrize("line", ["add", "backup file", "check", "remove -y beta"])
+def test_what_is_for_members_is_refused_on_the_machine(site: Site, monkeypatch: pytest.MonkeyPatch, line: str) -> None:
+    site.join()
+    monkeypatch.setenv("PACEKEEPER_CONFIG_DIR", str(site.machine.config))
+    assert "this machine is a remote node: enter it on a member" in run(site.cib, f"cluster {line}").err
+
+
+def test_a_member_that_goes_can_give_no_more_orders(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(node_removal.service, "enable", lambda wanted: True)
+    monkeypatch.setattr(node_removal, "release", list)
+    node_removal.put_away(site.member)
+    with pytest.raises(UnusableFile):
+        member_context(site.member.config)
