@@ -38,8 +38,8 @@ class RemoteFaults:
         return rng.randint(300, longest)
 
     def _cut(self, rng: random.Random, pairs: Iterable[tuple[str, str]]) -> str:
-        directions, duration = rng.choice(((1, -1), (1, -1), (1,), (-1,))), self._lasts(rng)
-        ways = [pair[::direction] for pair in pairs for direction in directions]
+        senders, duration = rng.choice(((0, 1), (0, 1), (0,), (1,))), self._lasts(rng)
+        ways = [(pair[first], pair[1 - first]) for pair in pairs for first in senders]
         for way in ways:
             self._cluster.network.cut(*way)
         self._world.after(duration, lambda: self._cluster.network.mend(ways))
