@@ -16,6 +16,7 @@ from cib.values.attribute_names import base_name
 from lab.simulator.agents import AgentFault
 from lab.simulator.machine import SimulatedMachine
 from lab.simulator.stage import Stage
+from lrmd.events import ContainerDied
 from lrmd.messages import OcfExit, Operation, inner_name
 from pengine.run.working import Cluster, Resource
 from pengine.scheduler import Outcome, schedule
@@ -140,6 +141,11 @@ class StagedCase(Stage):
         for inside in list(machine.resources.active) if machine.powered else ():
             if self._containers.get(inner_name(inside)[1]) == resource:
                 machine.resources.crash(inside)
+
+    def process_dies(self, node: str, resource: str) -> None:
+        super().process_dies(node, resource)
+        if resource in self._containers.values():
+            self.all_machines[node].executor.post(ContainerDied(resource))
 
     def _look_for_violations(self) -> None:
         """They are looked for where something starts."""

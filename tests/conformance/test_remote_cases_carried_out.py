@@ -1,8 +1,8 @@
 """The scheduler's cases with remote nodes, guests and bundles, carried out by real controllers in the simulator.
 
 Each configuration starts on empty machines. The member that holds most connections has its controller restarted, and is
-in standby for a while; a remote machine and then a member lose their power; all is stopped. At each rest what is active
-in truth is what the policy engine has placed, and it has nothing more to do.
+in standby for a while; a container or guest ends; a remote machine and then a member lose their power; all is stopped.
+At each rest what is active in truth is what the policy engine has placed, and it has nothing more to do.
 """
 
 from __future__ import annotations
@@ -15,14 +15,17 @@ import pytest
 
 from cib.configuration import node_id
 from cib.requests import Request
+from cib.typed.status_view import remote_state
 from crmd.messages import ApplyCib
 from pengine.scheduler import Outcome
 from tests.conformance.staged_case import LIMIT_MS, POWER, StagedCase, configuration, placed, primitives
 from tests.conformance.test_scheduler import DATA
 
 CASES = DATA / "scheduler" / "xml"
-ALWAYS = ("remote-move", "whitebox-move", "bundle-promoted-location-3", "container-is-remote-node")
-SHARES = 3
+ALWAYS = ("remote-move", "whitebox-move", "bundle-promoted-location-3", "bundle-order-stop-on-remote")
+SHARES = 4
+LOSS_MS = 5000
+"""A guest is sought before it is given up."""
 STANDBY = (
     '<node id="{}"><instance_attributes id="staged-standby" score="INFINITY">'
     '<nvpair id="staged-standby-on" name="standby" value="on"/></instance_attributes></node>'
@@ -69,6 +72,29 @@ def change(stage: StagedCase, action: str, section: str, xml: str) -> None:
     stage.ask(stage.acting_dc(), ApplyCib(1, (Request(action, section=section, xml=xml.encode()),)))
 
 
+def end_a_launcher(stage: StagedCase) -> None:
+    """A container or a virtual machine ends by itself."""
+    launchers = (node.connection.launcher for node in stage.decision().cluster.nodes if node.is_guest and node.online)
+    watched = (each for each in launchers if any(op.interval_ms for op in each.definition.operations))
+    if (launcher := next(watched, None)) is not None:
+        before = len(stage.graphs)
+        stage.process_dies(launcher.placement.assigned.name, launcher.id)
+        stage.run_until(lambda: len(stage.graphs) > before, LIMIT_MS)
+        stage.run(LOSS_MS)
+        check_rest(stage, f"after the end of {launcher.id}", failures=True)
+
+
+def cut_a_remote_machine(stage: StagedCase) -> None:
+    """It is off until the cluster has given it up."""
+    remote = next((each for each in stage.remotes.values() if each.owner and not each.launcher), None)
+    if remote is not None:
+        dc = stage.acting_dc()
+        stage.power_cut(remote.name)
+        stage.run_until(lambda: remote_state(stage.controller(dc).document, remote.name).in_ccm == 0, LIMIT_MS)
+        stage.at(1000, remote.power_on)
+        check_rest(stage, f"after the loss of {remote.name}", remote.name)
+
+
 def carry_out(stage: StagedCase) -> None:
     stage.boot(*stage.all_machines)
     stage.run(10)
@@ -89,12 +115,8 @@ def carry_out(stage: StagedCase) -> None:
     change(stage, "delete", "nodes", '<instance_attributes id="staged-standby"/>')
     check_rest(stage, f"with {member} back")
 
-    remote = next((each for each in stage.remotes.values() if each.owner and not each.launcher), None)
-    if remote is not None and stage.decision().cluster.options.fencing_enabled:
-        stage.power_cut(remote.name)
-        stage.run_until(lambda: remote.name in {target for _, target in stage.fence_log}, LIMIT_MS)
-        stage.at(1000, remote.power_on)
-        check_rest(stage, f"after the loss of {remote.name}", remote.name)
+    end_a_launcher(stage)
+    cut_a_remote_machine(stage)
 
     if len(stage.names) > 1:
         member = busiest(stage)
