@@ -145,9 +145,9 @@ class HostedContainers:
         argv = (f"{self._base['HA_SBIN_DIR']}/{request.tool}", *request.words)
         run_id = next(self._run_ids)
         self._processes.spawn(run_id, Launch(argv, environment, standard_input=request.standard_input), ANSWER_BYTES)
-        answer = self._answers[run_id] = asyncio.get_running_loop().create_future()
+        self._answers[run_id] = asyncio.get_running_loop().create_future()
         try:
-            return await asyncio.wait_for(answer, TOOL_LIMIT_S)
+            return await asyncio.wait_for(self._answers[run_id], TOOL_LIMIT_S)
         except TimeoutError:
             return _failure(f"it did not end within {TOOL_LIMIT_S:g} s")
         finally:
