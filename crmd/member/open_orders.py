@@ -17,6 +17,7 @@ from crmd.outbox import Outbox, TellDc
 from crmd.peer_messages import CancelOrder, ForgetOrder, Order, OrderDone
 from crmd.recorded.result_places import NOT_KEPT
 from lrmd.messages import (
+    Acknowledge,
     Cancel,
     Execute,
     Finished,
@@ -106,6 +107,7 @@ class OpenOrders:
             return Ending.ANSWERED
         if operation.action in NOT_KEPT:
             self._answer(operation.transition_key, "done" if result.succeeded else "failed")
+            self._outbox.put(ToExecutor(Acknowledge(result.call_id)))  # no DC will ever say that it is recorded
             return Ending.ANSWERED
         return Ending.OWN if own and not operation.interval_ms else Ending.HISTORY
 

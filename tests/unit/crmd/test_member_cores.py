@@ -116,7 +116,7 @@ class TestOpenOrders:
         self.order(operation(action="notify"))
 
         assert self.orders.finished(finished(1, operation(action="notify"), request=1)) is Ending.ANSWERED
-        assert take(self.outbox) == [TellDc(OrderDone("1:3:0:u", "done"))]
+        assert take(self.outbox) == [TellDc(OrderDone("1:3:0:u", "done")), ToExecutor(Acknowledge(1))]
 
     def test_forgetting_is_answered_with_its_error(self) -> None:
         self.orders.forget(ForgetOrder(STAMP, "6:3:0:u", "a"))

@@ -8,7 +8,6 @@ from crmd.dc.outbox import DcOutbox, Write
 from crmd.dc.result_verdict import Judgement
 from crmd.dc.results import ResultIntake
 from crmd.outbox import take
-from crmd.peer_messages import Results
 from lrmd.messages import Finished, ResourceState, ResourceTable
 from tests.unit.crmd.test_cib_view import AGENT, held, result
 from tests.unit.crmd.without_remotes import no_routes
