@@ -18,7 +18,7 @@ from lrmd.messages import AgentTraits
 LEGACY_RELOAD = "reload"
 RELOAD = "reload-agent"
 
-NEED_TRAITS = RELOADS | {"start", "monitor", "promote", "notify", "migrate_to", "migrate_from"}
+NEED_TRAITS = RELOADS | {"start", "monitor", "promote", "demote", "notify", "migrate_to", "migrate_from"}
 """Actions whose result is of interest when parameters change."""
 
 _SECRETS_BY_CUSTOM = ("password", "passwd", "user")

@@ -130,7 +130,7 @@ def given(operation: Operation, step: ExecutionStep, started: AsStarted | None) 
 
 
 def as_found(operation: Operation, started: AsStarted) -> Operation:
-    """A probe that found what was started: its history says with what, so that a change since then is noticed.
+    """A probe or a demote of what was started: its history says with what, so that a change since then is noticed.
 
     A parameter that is not ordered any more may have been one of the start alone; it is no reason for a restart.
     """

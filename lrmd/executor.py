@@ -315,7 +315,8 @@ class Executor:
             self._settle(resource, job, outcome.reason, unknown=True)
             return
         self._registry.track(resource, job, outcome)
-        if is_probe(job.operation) and job.step is ExecutionStep.STARTED and resource.started is not None:
+        tells_with_what = is_probe(job.operation) or job.operation.action == "demote"
+        if tells_with_what and job.step is ExecutionStep.STARTED and resource.started is not None:
             job.operation = as_started.as_found(job.operation, resource.started)
         if found_stopped(job.operation, outcome.exit_code, outcome.status):
             self._timetable.end_all(resource, but_expecting=OcfExit.NOT_RUNNING)

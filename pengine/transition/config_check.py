@@ -151,7 +151,9 @@ def _check_entries(cluster: Cluster, resource: Resource, node: Node, entries: li
         if entry.interval_ms and (resource.maintenance or node.maintenance):
             _cancel(cluster, resource, node, entry, "maintenance mode")
             continue
-        if not entry.interval_ms and entry.task not in _CHECKED_ONCE:
+        # A restart may be interrupted after its demote, whose result then says with what the resource still runs.
+        is_checked = entry.task in _CHECKED_ONCE or (entry.task == "demote" and cluster.state.as_run)
+        if not entry.interval_ms and not is_checked:
             continue
         if _check_entry(cluster, resource, node, entry):
             counted = failcount(cluster, resource, node, effective=True)
@@ -205,7 +207,7 @@ def _reschedule(cluster: Cluster, resource: Resource, node: Node, entry: History
 def _force_restart(cluster: Cluster, resource: Resource, node: Node, entry: HistoryEntry) -> None:
     cluster.ledger.changed.add(resource.id)
     task = entry.task
-    if not entry.interval_ms and task in ("monitor", "migrate_from", "promote"):
+    if not entry.interval_ms and task in ("monitor", "migrate_from", "promote", "demote"):
         task = "start"
     key = operation_key(resource.id, task, entry.interval_ms)
     action = request(cluster, resource, key, task, None, False, entry.interval_ms)
