@@ -176,6 +176,8 @@ class RemoteNodes:
         self._execution.take_over(parts, state.table, now)
         if histories or had_orders or state.in_flight or state.stopping or (marks and before.in_ccm):
             self._execution.abort(f"{node} has joined", now)
+        elif marks:
+            self._execution.look_again(now)
 
     def _lost(self, node: str, now: Milliseconds) -> None:
         machine = self._routes.machine(node)

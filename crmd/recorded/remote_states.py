@@ -56,7 +56,7 @@ def in_container(cib: CibView, name: str, container: Container) -> list[Request]
 
 
 def _up(cib: CibView, name: str, **values: str) -> Request:
-    return status.update_remote_state(name, in_ccm=str(cib.wall), node_fenced="0", absent="", **values)
+    return status.update_remote_state(name, in_ccm=str(cib.wall), node_fenced="0", emptied="0", absent="", **values)
 
 
 def history(cib: CibView, name: str, table: ResourceTable) -> list[Request]:
@@ -106,7 +106,9 @@ def released(cib: CibView, name: str) -> list[Request]:
 def empty(cib: CibView, name: str, *, fenced: bool) -> list[Request]:
     """Nothing runs there: nothing that was recorded of it holds any more."""
     return [
-        status.update_remote_state(name, in_ccm="0", host="", node_fenced=str(cib.wall) if fenced else "0"),
+        status.update_remote_state(
+            name, in_ccm="0", emptied="1", host="", node_fenced=str(cib.wall) if fenced else "0"
+        ),
         *live_migrations.lost_with(cib, name),
         status.delete_history(name),
         status.delete_transient_attributes(name),

@@ -76,7 +76,7 @@ def assign_primitive(
             prefer = prefer if prefer is not None else most_capable
         choose_node(cluster, resource, prefer, stop_if_fail)
     resource.placement.assigning = False
-    if resource.is_connection:
+    if resource.is_connection and not _is_awaited(cluster, resource):
         _update_remote_node(cluster, resource)
     return resource.placement.assigned
 
@@ -206,6 +206,11 @@ def record(cluster: Cluster, resource: Resource, node: Node | None, *, forced: b
         # What a node does not say that it has can't be used up, so that it never owes anything.
         node.utilization[name] = node.utilization[name] - value if name in node.utilization else 0
     say(cluster, Use(resource.id, node.name, resource.utilization))
+
+
+def _is_awaited(cluster: Cluster, connection: Resource) -> bool:
+    node = cluster.node_by_id.get(connection.id.lower())
+    return cluster.state.as_run and node is not None and node.is_awaited
 
 
 def _update_remote_node(cluster: Cluster, connection: Resource) -> None:

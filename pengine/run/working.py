@@ -166,6 +166,11 @@ class Node:
         return self.status_attributes.get("in_ccm") == "0"
 
     @property
+    def is_awaited(self) -> bool:
+        """Of a remote node: it was lost and is empty. When it comes back nobody knows, so nothing waits for that."""
+        return self.kind == "remote" and self.status_attributes.get("emptied") == "1"
+
+    @property
     def is_guest(self) -> bool:
         """True for guest and bundle nodes: their connection has a launcher."""
         return self.connection is not None and self.connection.launcher is not None

@@ -104,6 +104,8 @@ def _finish_remote_nodes(cluster: Cluster) -> None:
             connection.placement.next_role = STOPPED
         if not node.history_unpacked:
             update_remote_state(cluster, node)
+        if cluster.state.as_run and node.is_awaited:
+            node.online = False
 
 
 def _heed_controller(cluster: Cluster, node: Node, connection: Resource) -> None:

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from crmd.messages import Fence
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.earlier_members import earlier_members
 from lab.simulator.many_remotes import lose_a_member, started
@@ -66,6 +67,19 @@ def test_a_machine_that_nobody_reaches_is_fenced_before_its_service_moves():
     stage.cut_links("r1")
     stage.run_until(lambda: stage.where("db") == ["r2"])
 
+    assert (fenced(stage), stage.violations) == (["r1"], [])
+
+
+def test_nothing_waits_for_a_machine_that_somebody_had_fenced():
+    stage = running()
+
+    stage.ask("a", Fence(1, "r1", "off"))
+    took_ms = stage.run_until(lambda: stage.where("db") == ["r2"])
+    assert took_ms < 2000
+
+    stage.run(8000)
+    stage.boot("r1")
+    stage.run_until(lambda: stage.where("db") == ["r1"])
     assert (fenced(stage), stage.violations) == (["r1"], [])
 
 
