@@ -163,7 +163,8 @@ class RemoteNodes:
         had_orders = bool(self._in_flight(node))
         self._execution.node_away(node, now)
         machine.awaited.pop(member, None)
-        self._routes.machines[node] = Machine(member, (state.life, state.number), machine.awaited)
+        unknown = frozenset(each.resource for each in state.table.resources if each.unknown)
+        self._routes.machines[node] = Machine(member, (state.life, state.number), machine.awaited, unknown=unknown)
         if (before.life, bool(before.in_ccm)) != (state.life, True):
             self._outbox.note("notice", "remote.joined", f"{node} has joined by {member}", node=node)
         parts = containers.by_node(node, state.table, state.unrecorded, state.in_flight)
@@ -277,7 +278,9 @@ class RemoteNodes:
             return frozenset()
         if machine.owner or machine.was_in_flight is not None or state.in_maintenance:
             running = (name for name in self._recorded(node) if may_run(self._cib.history(node, name)))
-            return frozenset(running) | (machine.was_in_flight or frozenset())
+            return (
+                frozenset(running) | (machine.was_in_flight or frozenset()) | (machine.unknown - self._recorded(node))
+            )
         return self._recorded(node) if remote is None or remote.launcher else None
 
     def _recorded(self, node: str) -> frozenset[str]:

@@ -34,6 +34,8 @@ class Machine:
     """Members that hold its connection, and by which it has not joined."""
     was_in_flight: frozenset[str] | None = None
     """The resources that had an operation there when it was lost; None: this DC can't know what was ordered there."""
+    unknown: frozenset[str] = frozenset()
+    """What its executor was not sure of in the join: that has no history until it is probed, and may run."""
     owned: str = ""
     """Its own word that it has another owner."""
     empty_at: int = 0
