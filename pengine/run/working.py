@@ -163,7 +163,7 @@ class Node:
     @property
     def is_known_down(self) -> bool:
         """Of these: it has been stopped or fenced, and has not joined since."""
-        return self.status_attributes.get("in_ccm") == "0"
+        return self.status_attributes.get("in_ccm") in ("0", "false")
 
     @property
     def is_awaited(self) -> bool:

@@ -181,6 +181,10 @@ def _order_instead_of_stop(wish: OrderingRequest) -> None:
 def _is_exempt(resource: Resource, probe: Action, then: Action) -> bool:
     if resource.launcher is not None and resource.launcher is then.resource and then.task == "stop":
         return True
+    connection = probe.node.connection if probe.node is not None else None
+    if connection is not None and connection is then.resource and then.task == "stop":
+        # Where the probe waits for the start of its connection, which waits for this stop, nothing would ever be done.
+        return any(edge.action.resource is connection and edge.action.task == "start" for edge in probe.before)
     if then.task == "stonith" and then.meta.get("stonith_action") == "on" and then.node is probe.node:
         return True
     return then.task == "do_shutdown" and then.node is not probe.node

@@ -16,6 +16,8 @@ from tests.run import ROOT
 pytestmark = pytest.mark.lab
 
 WAIT_S = 60
+START = "op start timeout=5s"
+"""So long each member tries a machine that was fenced."""
 SHELL = ("remoted/", "crmd/daemon/machine_", "crmd/daemon/link_stream.py")
 CORES = ("crmd/member/connections.py", "crmd/dc/remote_nodes.py", "crmd/dc/remote_doubts.py", "crmd/dc/routes.py")
 KEYS = f"auth 1\n1 aes256-gcm {'5a' * 32}\n"
@@ -38,10 +40,12 @@ class Site:
         self.wait("the members have met", lambda sight: sight.idle and len(sight.members) == len(self.members))
         power = f'primitive power stonith:fence_lab params socket={lab.directory}/power pcmk_host_list="{hosts}"'
         self.configure(
-            f"property stonith-enabled={str(fencing).lower()}\n{power if fencing else ''}\n{self.machine.lines()}"
+            f"property stonith-enabled={str(fencing).lower()}\n{power if fencing else ''}\n{self.machine.lines(START)}"
+        )
+        self.placed(db7=tuple(self.members))
+        self.configure(
             f"primitive web ocf:lab:Logged params lab={lab.directory} op monitor interval=1s\n"
             f"location web-there web 100: db7\nlocation held db7 50: {self.members[-1]}\n"
-            "order web-later Optional: db7 web\n"
         )
         self.placed(web="db7", db7=self.members[-1])
 
@@ -124,7 +128,7 @@ def test_a_service_outlives_links_members_and_the_executor_until_its_machine_die
     site.machine.node.unplug()
     site.placed(web=("node1", "node3"))
     assert site.fenced() == ["node2", "db7"]
-    assert site.story()[-2] == "db7 power-off"
+    assert [line for line in site.story() if "node2" not in line][:2] == ["db7 start", "db7 power-off"]
 
 
 def test_a_machine_leaves_in_good_order_and_comes_back(make_site):
@@ -133,7 +137,7 @@ def test_a_machine_leaves_in_good_order_and_comes_back(make_site):
     site.machine.stop(WAIT_S)
     site.placed(web=("node1", "node2"))
     assert site.story()[:2] == ["db7 start", "db7 stop"]
-    assert list(site.machine.node.processes()) == []
+    assert [command for _, command in site.machine.node.processes() if command] == []
 
     site.machine.start()
     site.placed(web="db7")

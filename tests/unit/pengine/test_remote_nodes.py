@@ -104,3 +104,18 @@ def test_the_parts_of_a_bundle_name_it_and_its_connection_names_the_host() -> No
         "a": (None, None),
     }
     assert not any(BUNDLE_PART in (each.attributes or {}) for each in actions(text, as_run=False))
+
+
+def test_a_connection_is_made_anew_though_what_is_ordered_after_it_has_to_be_probed_there() -> None:
+    text = f"{REMOTE}history n1 far start 1\nstate far in_ccm=false node_fenced={NOW}\norder later Optional far a\n"
+    text += "attribute n1 fail-count-far#start_0=INFINITY\n"
+    graph = schedule(unpack_element(build(text)[0], as_run=True), NOW).graph
+    named = {
+        (each.resource.id, each.task): synapse
+        for synapse in graph.synapses
+        for each in synapse.actions
+        if each.resource
+    }
+    assert {("far", "start"), ("a", "start")} <= named.keys()
+    assert named["a", "start"].actions[0].node_name == "far"
+    assert not named["far", "stop"].inputs
