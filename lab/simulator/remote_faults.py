@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from crmd.remote_messages import takeover_ms
 from lab.simulator.scenario import LAUNCHER
 
 if TYPE_CHECKING:
@@ -71,6 +72,9 @@ class RemoteFaults:
     def owners_controller_stalls(self, rng: random.Random) -> str:
         """Its links stand, and are silent."""
         owner, duration = self._owner(rng), rng.randint(200, SPARING_MS)
+        scenario = self._cluster.scenario
+        if scenario.spares_remotes and not scenario.fencing:
+            duration = min(duration, takeover_ms(scenario.deadtime_ms))  # the cluster waits longer than a lease lasts
         if owner.controller is not None:
             owner.controller.stall()
             self._world.after(duration, owner.controller.go_on)
