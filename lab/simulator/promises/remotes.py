@@ -81,4 +81,5 @@ def _may_connect(dc: SimulatedMachine, member: str) -> bool:
     """One that leaves, or is in standby, is given no connection."""
     assert dc.controller is not None
     standby = f"configuration/nodes/node[@uname='{member}']/*/nvpair[@name='standby'][@value='on']"
-    return dc.cluster.machines[member].wanted and dc.controller.core.document.root.find(standby) is None
+    leaves = f"status/node_state[@uname='{member}']/transient_attributes/*/nvpair[@name='shutdown'][@value!='0']"
+    return not dc.controller.core.document.root.xpath(f"{standby} | {leaves}")
