@@ -21,7 +21,7 @@ OF_THE_CALLER = {
     "contextlib": {"redirect_stdout", "redirect_stderr"},
 }
 BUILT_IN = {"print", "input", "exit", "quit"}
-GIVEN_ON = {"manage/agents/agent_process.py: os.environ"}
+GIVEN_ON = {"manage/agents/agent_process.py: os.environ", "host/joining/remote_service.py: os.environ"}
 """A program that is started inherits the environment; nothing else of ours reads this one."""
 
 
