@@ -114,7 +114,9 @@ def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: His
         return
     resource.found.orig_role = STARTED
     if target is None or not target.online or journey.answered:
-        if not journey.since:
+        if not journey.since and cluster.state.as_run and resource.is_connection and resource.launcher is None:
+            _dangle(resource, node)  # it is made anew; a failure would say that no member reaches the machine
+        elif not journey.since:
             _fail_stuck(resource)
             _note_lost_target(cluster, resource, journey)
     elif arrival is not None and arrival.status != _PENDING:

@@ -291,3 +291,19 @@ def test_the_death_of_its_hosts_controller_stops_nothing_in_a_guest():
 
     assert stage.remotes[GUEST].owner
     assert (stage.where("db"), stage.started("db"), stage.started(LAUNCHER)) == ([GUEST], 1, 1)
+
+
+@pytest.mark.parametrize("claimed", [False, True])
+def test_the_loss_of_the_member_to_which_a_connection_moves_stops_nothing(claimed):
+    stage = running()
+    owner = stage.remotes["r1"].owner
+    target = next(name for name in MEMBERS if name not in (owner, stage.acting_dc()))
+    stage.clients.prefer("r1", target)
+    stage.run_until(lambda: any("r1_migrate_from_0" in each for each in stage.told("order")))
+    stage.run_until(lambda: not claimed or stage.remotes["r1"].owner == target)
+
+    stage.crash_and_view(target)
+    stage.run(15_000)
+
+    assert stage.remotes["r1"].owner not in ("", target)
+    assert (stage.where("db"), stage.started("db"), fenced(stage)) == (["r1"], 1, [target])
