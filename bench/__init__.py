@@ -12,6 +12,7 @@
     .venv/bin/python -m bench.console       what the web console costs its node, ours alone
     .venv/bin/python -m bench.nodes         many nodes: their start, their rest, the loss of one
     .venv/bin/python -m bench.remote_nodes  remote nodes: connected, their services started, their member lost
+    .venv/bin/python -m bench.bundle_monitor  a monitor of a small shell agent inside a podman bundle
     .venv/bin/python -m bench.memory        what the daemons of a node hold
 
 The peer is Pacemaker with Corosync as Debian packages them (pacemaker, pacemaker-cli-utils, corosync,

@@ -1,77 +1,12 @@
-"""Podman on the nodes of a lab, and images that need no registry."""
-
-import io
-import re
-import shutil
-import subprocess
-import tarfile
-from pathlib import Path
+"""Podman for the tests of the lab."""
 
 import pytest
 
-from lab.namespaces.node import Node
+from lab.namespaces.containers import IMAGE, add_image, busybox, files, missing, set_up, with_libraries
 
-IMAGE = "localhost/small:1"
-SETTINGS = {
-    "containers.conf": '[containers]\ncgroups = "disabled"\n'
-    'default_ulimits = ["nofile=1024:1024", "nproc=1000:1000"]\n'
-    '[engine]\ncgroup_manager = "cgroupfs"\nevents_logger = "none"\n',
-    "storage.conf": '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\n'
-    'graphroot = "/var/lib/lab-containers"\n',
-}
-"""No control groups are made, since the nodes have the machine's, and no overlay can be put on the node's."""
+__all__ = ["IMAGE", "add_image", "busybox", "files", "require_podman", "set_up", "with_libraries"]
 
 
 def require_podman() -> None:
-    for command in ("podman", "crun", "catatonit", "busybox"):
-        if shutil.which(command) is None:
-            pytest.skip(f"{command} is not installed")
-    if not Path("/usr/lib/ocf/resource.d/heartbeat/podman").exists():
-        pytest.skip("resource-agents is not installed")
-
-
-def set_up(node: Node) -> None:
-    """After each boot."""
-    node.run(["mount", "-t", "cgroup2", "none", "/sys/fs/cgroup"])
-    for name, text in SETTINGS.items():
-        node.run(["sh", "-c", f"mkdir -p /etc/containers && cat >/etc/containers/{name}"], stdin=text)
-
-
-def busybox(scripts: dict[str, str]) -> bytes:
-    """The files of an image."""
-    applets = subprocess.run(["busybox", "--list"], capture_output=True, text=True, check=True).stdout.split()
-    links = {f"bin/{name}": "busybox" for name in applets if name != "busybox"}
-    program = Path(shutil.which("busybox") or "").read_bytes()
-    return files({"bin/busybox": program, **{name: text.encode() for name, text in scripts.items()}}, links)
-
-
-def with_libraries(*commands: str) -> bytes:
-    """The files of an image that has only these of the machine's programs; the shell of busybox has all of its own."""
-    found = {f"bin/{name}": shutil.which(name) or "" for name in commands}
-    linked = subprocess.run(["ldd", *found.values()], capture_output=True, text=True, check=True).stdout
-    found.update((path[1:], path) for path in re.findall(r"(/\S+) \(0x", linked))
-    return files({name: Path(path).read_bytes() for name, path in found.items()}, {})
-
-
-def files(programs: dict[str, bytes], links: dict[str, str]) -> bytes:
-    """An archive of these, with /tmp and /var/run."""
-    packed = io.BytesIO()
-    with tarfile.open(fileobj=packed, mode="w") as archive:
-        entry = tarfile.TarInfo("tmp")
-        entry.type, entry.mode = tarfile.DIRTYPE, 0o1777
-        archive.addfile(entry)
-        for name, content in programs.items():
-            entry = tarfile.TarInfo(name)
-            entry.size, entry.mode = len(content), 0o755
-            archive.addfile(entry, io.BytesIO(content))
-        for name, target in {"var/run": "/run", **links}.items():
-            entry = tarfile.TarInfo(name)
-            entry.type, entry.linkname = tarfile.SYMTYPE, target
-            archive.addfile(entry)
-    return packed.getvalue()
-
-
-def add_image(node: Node, name: str, archive: bytes) -> None:
-    path = node.directory / "image.tar"
-    path.write_bytes(archive)
-    node.run(["podman", "import", "--quiet", "--change", "ENV FROM_IMAGE=yes", str(path), name])
+    if reason := missing():
+        pytest.skip(reason)

@@ -1,0 +1,134 @@
+"""The time of a monitor of a small shell agent inside a podman bundle.
+
+usage: python -m bench.bundle_monitor [--monitors N] [--only ours|peer] [--peer-remoted FILE]
+
+One node; both get the same image, which has pacemaker-remoted, and the same configuration. The figure is the
+`exec-time` that each records in the CIB: from its executor's launch of the agent until its end. Ours includes entering
+the container; Pacemaker's executor is inside already, and the way from there to the controller is not counted.
+Only a monitor's first result is recorded, so each measurement is of a monitor with another interval.
+
+Debian's pacemaker-remote can't be installed beside pacemaker. Unpack it (`apt-get download pacemaker-remote`,
+`dpkg -x`) and name its daemon with --peer-remoted. Without it ours is measured alone, in an image that lacks it.
+"""
+
+import argparse
+import os
+import sys
+import time
+from pathlib import Path
+
+from lxml import etree
+
+from bench import service
+from bench.figures import cell, clean_up_on_sigterm, machine, ratio, say, table
+from bench.ours import Ours
+from bench.peer import TOOLS, Peer, missing, versions
+from lab.namespaces import containers
+from lab.namespaces.lab import Lab, available
+from lab.namespaces.node import LabError
+
+NODE = "node1"
+FIRST_INTERVAL_S = 600
+LOOK_S = 0.5
+"""Long enough for a monitor to be over before a tool takes part of the processor."""
+LIMIT_S = 40
+AGENT = """#!/bin/sh
+case $1 in
+meta-data) echo '<resource-agent name="Small"><parameters/><actions/></resource-agent>' ;;
+start) touch /tmp/runs ;;
+stop) rm -f /tmp/runs ;;
+monitor) [ -e /tmp/runs ] || exit 7 ;;
+esac
+"""
+
+
+def main() -> int:
+    """Measure and print; 1 when a cluster does not do what it should."""
+    parser = argparse.ArgumentParser(
+        prog="python -m bench.bundle_monitor", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("--monitors", type=int, default=20)
+    parser.add_argument("--only", choices=("ours", "peer"))
+    parser.add_argument("--peer-remoted", type=Path, default=Path(TOOLS, "pacemaker-remoted"), metavar="FILE")
+    options = parser.parse_args()
+    clean_up_on_sigterm()
+    if reason := available() or containers.missing():
+        say(f"left out: {reason}")
+        return 0
+    say(f"{machine()}\n{options.monitors} monitors")
+    reason = missing() or ("" if options.peer_remoted.is_file() else f"{options.peer_remoted} not found (see --help)")
+    if options.only != "ours":
+        say(f"left out: Pacemaker and Corosync: {reason}" if reason else versions())
+    image = _image(None if reason else options.peer_remoted)
+    ours: list[int] = []
+    peer: list[int] = []
+    try:
+        if options.only != "peer":
+            with Lab.create([NODE]) as lab:
+                ours = _measure(Ours(lab), image, options.monitors)
+        if options.only != "ours" and not reason:
+            with Lab.create([NODE]) as lab:
+                lab[NODE].file("/etc/pacemaker").mkdir(parents=True, exist_ok=True)
+                lab[NODE].file("/etc/pacemaker/authkey").write_bytes(os.urandom(256))
+                peer = _measure(Peer(lab), image, options.monitors)
+    except KeyboardInterrupt:
+        return 130
+    except LabError as error:
+        sys.stderr.write(f"bundle_monitor: {error}\n")
+        return 1
+    row = ("exec-time of a monitor, ms", cell(ours), cell(peer), ratio(ours, peer))
+    say("\n" + table([("", "Pacekeeper", "Pacemaker", "Pacemaker takes"), row]))
+    return 0
+
+
+def _image(remoted: Path | None) -> bytes:
+    more = {name[1:]: Path(name).read_bytes() for name in ("/etc/passwd", "/etc/group")}
+    if remoted is not None:
+        more |= {"usr/sbin/pacemaker-remoted": remoted.read_bytes(), **containers.libraries(str(remoted))}
+    return containers.busybox({"usr/lib/ocf/resource.d/lab/Small": AGENT}, more)
+
+
+def _measure(cluster: Ours | Peer, image: bytes, count: int) -> list[int]:
+    node = cluster.lab[NODE]
+    cluster.boot(NODE, service.document(ids={"1": NODE}))
+    containers.set_up(node)
+    containers.add_image(node, containers.IMAGE, image)
+    cluster.start([NODE])
+    cluster.settle(NODE, online=1)
+    times = []
+    for interval_s in range(FIRST_INTERVAL_S, FIRST_INTERVAL_S + count + 1):
+        _cibadmin(cluster, "--replace", "--scope", "resources", "--xml-text", _resources(interval_s))
+        times.append(_exec_time(cluster, interval_s))
+    return times[1:]  # The first shares the processor with the container's start.
+
+
+def _exec_time(cluster: Ours | Peer, interval_s: int) -> int:
+    path = f".//lrm_resource[@id='small']/lrm_rsc_op[@interval='{interval_s * 1000}'][@rc-code='0'][@op-status='0']"
+    deadline = time.monotonic() + LIMIT_S
+    while time.monotonic() < deadline:
+        time.sleep(LOOK_S)
+        entry = etree.fromstring(_cibadmin(cluster, "--query").encode()).find(path)
+        if entry is not None:
+            return int(entry.attrib["exec-time"])
+    status = ("crm_mon", "-1", "--inactive")
+    seen = cluster.tool(NODE, *status) if isinstance(cluster, Peer) else cluster.lab[NODE].run(status).stdout
+    raise LabError(f"no monitor succeeds in the bundle:\n{seen}")
+
+
+def _cibadmin(cluster: Ours | Peer, *arguments: str) -> str:
+    if isinstance(cluster, Peer):
+        return cluster.tool(NODE, "cibadmin", *arguments)
+    return cluster.lab[NODE].run(["cibadmin", *arguments]).stdout
+
+
+def _resources(interval_s: int) -> str:
+    inside = service.primitive("small", 'class="ocf" provider="lab" type="Small"', f"{interval_s}s")
+    return (
+        f'<resources><bundle id="b"><podman image="{containers.IMAGE}"/>'
+        f'<network ip-range-start="{service.ADDRESS}" host-netmask="16" host-interface="eth0"/>'
+        f"{inside}</bundle></resources>"
+    )
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,84 @@
+"""Podman on the nodes of a lab, and images that need no registry."""
+
+import io
+import re
+import shutil
+import subprocess
+import tarfile
+from pathlib import Path
+
+from lab.namespaces.node import Node
+
+IMAGE = "localhost/small:1"
+SETTINGS = {
+    "containers.conf": '[containers]\ncgroups = "disabled"\n'
+    'default_ulimits = ["nofile=1024:1024", "nproc=1000:1000"]\n'
+    '[engine]\ncgroup_manager = "cgroupfs"\nevents_logger = "none"\n',
+    "storage.conf": '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\n'
+    'graphroot = "/var/lib/lab-containers"\n',
+}
+"""No control groups are made, since the nodes have the machine's, and no overlay can be put on the node's."""
+
+
+def missing() -> str:
+    """Why no bundle can run on this machine; empty when one can."""
+    for command in ("podman", "crun", "catatonit", "busybox"):
+        if shutil.which(command) is None:
+            return f"{command} is not installed"
+    if not Path("/usr/lib/ocf/resource.d/heartbeat/podman").exists():
+        return "resource-agents is not installed"
+    return ""
+
+
+def set_up(node: Node) -> None:
+    """After each boot."""
+    node.run(["mount", "-t", "cgroup2", "none", "/sys/fs/cgroup"])
+    for name, text in SETTINGS.items():
+        node.run(["sh", "-c", f"mkdir -p /etc/containers && cat >/etc/containers/{name}"], stdin=text)
+
+
+def busybox(scripts: dict[str, str], more: dict[str, bytes] | None = None) -> bytes:
+    """The files of an image."""
+    applets = subprocess.run(["busybox", "--list"], capture_output=True, text=True, check=True).stdout.split()
+    links = {f"bin/{name}": "busybox" for name in applets if name != "busybox"}
+    program = Path(shutil.which("busybox") or "").read_bytes()
+    return files(
+        {"bin/busybox": program, **{name: text.encode() for name, text in scripts.items()}, **(more or {})}, links
+    )
+
+
+def libraries(*programs: str) -> dict[str, bytes]:
+    """What these programs are linked with, by its name in an image."""
+    linked = subprocess.run(["ldd", *programs], capture_output=True, text=True, check=True).stdout
+    return {path[1:]: Path(path).read_bytes() for path in re.findall(r"(/\S+) \(0x", linked)}
+
+
+def with_libraries(*commands: str) -> bytes:
+    """The files of an image that has only these of the machine's programs; the shell of busybox has all of its own."""
+    found = {f"bin/{name}": shutil.which(name) or "" for name in commands}
+    return files({name: Path(path).read_bytes() for name, path in found.items()} | libraries(*found.values()), {})
+
+
+def files(programs: dict[str, bytes], links: dict[str, str]) -> bytes:
+    """An archive of these, with /tmp and /var/run."""
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w") as archive:
+        entry = tarfile.TarInfo("tmp")
+        entry.type, entry.mode = tarfile.DIRTYPE, 0o1777
+        archive.addfile(entry)
+        for name, content in programs.items():
+            entry = tarfile.TarInfo(name)
+            entry.size, entry.mode = len(content), 0o755
+            archive.addfile(entry, io.BytesIO(content))
+        for name, target in {"var/run": "/run", **links}.items():
+            entry = tarfile.TarInfo(name)
+            entry.type, entry.linkname = tarfile.SYMTYPE, target
+            archive.addfile(entry)
+    return packed.getvalue()
+
+
+def add_image(node: Node, name: str, archive: bytes) -> None:
+    """Give the node an image of these files."""
+    path = node.directory / "image.tar"
+    path.write_bytes(archive)
+    node.run(["podman", "import", "--quiet", "--change", "ENV FROM_IMAGE=yes", str(path), name])
