@@ -24,12 +24,14 @@ from crmd.peer_messages import (
     Leased,
     OfRemote,
     OrderDone,
+    Recorded,
     RemoteState,
     Results,
     Rival,
     Sought,
     Stopping,
     TryToReach,
+    result_key,
 )
 from crmd.recorded import remote_states
 from crmd.recorded.cib_view import CibView
@@ -168,6 +170,10 @@ class RemoteNodes:
         if (before.life, bool(before.in_ccm)) != (state.life, True):
             self._outbox.note("notice", "remote.joined", f"{node} has joined by {member}", node=node)
         parts = containers.by_node(node, state.table, state.unrecorded, state.in_flight)
+        # A machine may be captured: it speaks only for the bundles that the cluster has put there. Others are probed.
+        foreign = [parts.pop(name) for name in sorted(parts.keys() - {node, *self._routes.inside(node)})]
+        if keys := tuple(result_key(result) for part in foreign for result in part.results):
+            self._routes.say(node, Recorded(keys))
         own = parts[node].table(state.table)
         assert own is not None
         marks = remote_states.joined(self._cib, node, state.life, stopping=state.stopping)

@@ -33,7 +33,7 @@ def decode_from_machine(payload: bytes) -> Said:
     match message:
         case RemoteState(table=table):
             _check_numbers(message.life, message.number)
-            _check_names(*table.active_order)
+            _check_resource_names(*table.active_order)
             for result in message.unrecorded:
                 _check_result(result)
             for operation in message.in_flight:
@@ -56,7 +56,7 @@ def decode_from_machine(payload: bytes) -> Said:
 
 
 def _check_resource(state: ResourceState) -> None:
-    _check_names(state.resource)
+    _check_resource_names(state.resource)
     _check_agent(state.agent)
     _check_numbers(*(each.call_id for each in state.recurring), *(each.last_exit_code for each in state.recurring))
     for result in state.history:
@@ -83,12 +83,18 @@ def _check_result(result: Finished) -> None:
 
 def _check_operation(operation: Operation) -> None:
     _check_agent(operation.agent)
-    _check_names(operation.resource, operation.action)
+    _check_resource_names(operation.resource)
+    _check_names(operation.action)
     _check_numbers(operation.interval_ms, operation.timeout_ms, operation.start_delay_ms)
     _check_texts(operation.transition_key, operation.container)
     for values in (operation.parameters, operation.meta):
         if not all(map(_PARAMETER.fullmatch, values)) or any(map(_NOT_IN_XML.search, values.values())):
             raise ValueError("a parameter is none of a configuration")
+
+
+def _check_resource_names(*names: str) -> None:
+    """What runs in a bundle on the machine is named RESOURCE@NODE."""
+    _check_names(*(part for name in names for part in name.split("@", 1)))
 
 
 def _check_names(*names: str) -> None:

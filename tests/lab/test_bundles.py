@@ -7,9 +7,11 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
+from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import Node
+from lab.namespaces.remote_machines import add_machine
 from tests.lab import containers
-from tests.lab.conftest import ClusterMaker, TestCluster
+from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 from tests.lab.containers import IMAGE
 
 pytestmark = pytest.mark.lab
@@ -270,3 +272,38 @@ storage-mapping id=data source-dir={shared}/data target-dir=/data primitive pg
     assert replicas(other) == [("Started", other.name)]
     rows = lab.client.run([f"{programs}/psql", "-h", DATABASE, "-U", "postgres", "-Atc", "select n from rows"]).stdout
     assert set(noted.read_text().split()) <= set(rows.split())
+
+
+@pytest.mark.long(seconds=20, watches=(*WATCHES, "remoted/"))
+def test_a_bundle_runs_on_a_remote_node() -> None:
+    containers.require_podman()
+    if reason := available():
+        pytest.skip(reason)
+    with Lab.create(["node1"]) as lab:
+        cluster, node = TestCluster(lab, ["node1"]), lab["node1"]
+        lab.write_cluster_files(ha_cf(["node1"]), f"auth 1\n1 aes256-gcm {'5a' * 32}\n")
+        machine = add_machine(lab, "db7")
+        lab.boot()
+        for each in lab.nodes.values():
+            containers.set_up(each)
+            containers.add_image(each, IMAGE, containers.busybox(scripts={AGENT[1:]: INSIDE}))
+        lab.start(["node1"])
+        machine.start()
+        lines = f"property stonith-enabled=false\n{machine.lines()}{PLAIN}location b-there b -inf: node1\n"
+        node.run(["crm", "-F", "configure", "load", "update", "-"], stdin=lines)
+        assert wait_for_roles(cluster, node, "Started") == ["db7"]
+        assert node.run(["attrd_updater", "-Q", "-q", "-N", "b-0", "-n", "started"]).stdout == "in\n"
+        assert "node=b-0\n" in machine.node.run(["podman", "exec", "b-podman-0", "cat", "/tmp/environment"]).stdout
+        assert failures(node) == []
+
+        before, joins = identity(machine.node), machine.log().count("is the owner")
+        node.kill_daemon("crmd")
+        lab.wait_for("the machine joins again", lambda: machine.log().count("is the owner") > joins, 30)
+        assert wait_for_roles(cluster, node, "Started") == ["db7"]
+        assert identity(machine.node) == before
+
+        machine.node.run(["podman", "kill", "b-podman-0"])
+        lab.wait_for("another container runs", lambda: identity(machine.node) not in ("", before), 30)
+        assert wait_for_roles(cluster, node, "Started") == ["db7"]
+        node.run(["crm", "--wait", "resource", "stop", "b"])
+        assert identity(machine.node) == ""

@@ -96,13 +96,15 @@ def said(**changes):
 
 def test_what_an_executor_says_is_taken():
     assert decode_from_machine(msgspec.msgpack.encode(said())) == said()
+    assert decode_from_machine(msgspec.msgpack.encode(said(resource="web@b-0"))) == said(resource="web@b-0")
     assert decode_from_machine(msgspec.msgpack.encode(Owned("a\nb\x00"))) == Owned("a b?")
 
 
 @pytest.mark.parametrize(
     "changes",
     [
-        {"resource": "web@bundle-0"},
+        {"resource": "web@bundle-0@db7"},
+        {"resource": "web@"},
         {"resource": "a'b"},
         {"transition_key": "\x00"},
         {"interval_ms": 1 << 63},
