@@ -4,13 +4,16 @@ from dataclasses import replace
 
 import pytest
 
+from crmd.dc.execution import Execution
 from crmd.messages import Fence
+from crmd.peer_messages import RemoteState
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.earlier_members import earlier_members
 from lab.simulator.many_remotes import lose_a_member, started
 from lab.simulator.scenario import GUEST, LAUNCHER, WITH_REMOTES, connection, launcher, make, primitive
 from lab.simulator.stage import DEVICE, Stage
 from lab.simulator.world import World
+from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 
 pytestmark = pytest.mark.simulation
 
@@ -307,3 +310,27 @@ def test_the_loss_of_the_member_to_which_a_connection_moves_stops_nothing(claime
 
     assert stage.remotes["r1"].owner not in ("", target)
     assert (stage.where("db"), stage.started("db"), fenced(stage)) == (["r1"], 1, [target])
+
+
+@pytest.mark.parametrize("node", ["r2", "nowhere-0"])
+def test_a_machine_is_not_believed_about_a_bundle_that_was_not_put_there(monkeypatch, node):
+    agent = AgentName("ocf", "heartbeat", "Dummy")
+    start = Operation(f"invented@{node}", agent, "start", 0, 1000, {}, container="box")
+    done = Finished(1, 1, start, None, 0, OperationStatus.DONE, "", "", 0, 0, 0, 0)
+    taken_over = []
+    take_over = Execution.take_over
+
+    def invents(life, number, table, unrecorded, *more):
+        return RemoteState(life, number, table, (*unrecorded, done), *more)
+
+    def notes(self, parts, *more):
+        taken_over.append(set(parts))
+        take_over(self, parts, *more)
+
+    monkeypatch.setattr("remoted.machine.RemoteState", invents)
+    monkeypatch.setattr(Execution, "take_over", notes)
+
+    stage = running()
+
+    assert [nodes for nodes in taken_over if "r1" in nodes] == [{"r1"}]
+    assert (stage.where("db"), fenced(stage)) == (["r1"], [])
