@@ -115,5 +115,5 @@ def _heed_controller(cluster: Cluster, node: Node, connection: Resource) -> None
     elif connection.found.failed and not (node.is_guest or node.is_known_down) and cluster.options.fencing_enabled:
         node.seen = True
         fence_node(cluster, node, "no member reaches it")
-    elif node.may_run_something and not connection.found.running_on:
+    elif node.may_run_something and not any(holder.online for holder in connection.found.running_on):
         node.shutdown = False  # what it runs can be moved away only over a connection; it asks again in its join
