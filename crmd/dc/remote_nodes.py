@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from cib.configuration import ConfiguredRemote
 from cib.requests import Request
-from cib.typed.status_view import RemoteStateView, remote_states_with
+from cib.typed.status_view import HistoryEntryView, RemoteStateView, remote_states_with
 from cib.typed.status_view import remote_states as recorded_states
 from cib.values.attribute_names import fail_count_name
 from crmd.dc import containers, remote_doubts
@@ -41,6 +41,7 @@ from crmd.remote_messages import lease_ms, silence_ms, takeover_ms
 from crmd.timers import Timer, Whose
 from heartbeat.messages import ClusterSettings
 from ipc.units import Milliseconds
+from lrmd.messages import OcfExit
 from pengine.graph import Graph
 
 REMOTE_TIMER = Timer(Whose.DC, "remote")
@@ -240,7 +241,13 @@ class RemoteNodes:
         return remote_doubts.without_stops(graph, machines)
 
     def _doubt(
-        self, state: RemoteStateView, remote: ConfiguredRemote | None, now: int, *, connecting: bool, fenced: bool
+        self,
+        state: RemoteStateView,
+        remote: ConfiguredRemote | None,
+        now: Milliseconds,
+        *,
+        connecting: bool,
+        fenced: bool,
     ) -> Doubt | None:
         node, options = state.name, self._cib.options()
         if state.host:
@@ -254,6 +261,10 @@ class RemoteNodes:
             return Doubt(self._suspects(state, machine, remote), fencing=True, connection=len(holders) > 1)
         if machine.owned and not machine.owner and remote is not None:
             return Doubt(None, fencing=True)
+        if fenced and machine.owner and (requests := self._failures_elsewhere(node, machine.owner)):
+            self._outbox.write(Upkeep("that a remote node is reached"), requests)
+            self._execution.look_again(now)
+            return Doubt(None, fencing=True, connection=True)
         if fenced and not machine.owner and self._is_asked_for(node, machine, now):
             return Doubt(self._suspects(state, machine, remote), fencing=True)
         is_new = state.in_ccm is None and remote is not None and not remote.launcher and options.startup_fencing
@@ -268,6 +279,12 @@ class RemoteNodes:
         if options.stonith_enabled and not connecting:
             return Doubt(())
         return Doubt(self._suspects(state, machine, remote), there=not is_new)
+
+    def _failures_elsewhere(self, node: str, owner: str) -> list[Request]:
+        """Forget that its connection has failed on other members, as in a split that is over: it is probed there."""
+        others = (member for member in self._cib.node_rows() if member != owner)
+        failed = (each for each in others if may_run(history := self._cib.history(each, node)) and _has_failed(history))
+        return [request for member in failed for request in self._cib.delete_resource_history(member, node)]
 
     def _is_asked_for(self, node: str, machine: Machine, now: int) -> bool:
         """Its connection may have no place only because of what was long ago: those members try once more."""
@@ -420,6 +437,10 @@ class RemoteNodes:
         if times and min(times) != self._due:
             self._due = min(times)
             self._outbox.timer(REMOTE_TIMER, self._due)
+
+
+def _has_failed(history: tuple[HistoryEntryView, ...]) -> bool:
+    return max(history, key=lambda entry: entry.call_id).rc == OcfExit.GENERIC
 
 
 def _of_unleased(node: str) -> str:
