@@ -143,9 +143,13 @@ class Routes:
         return requests
 
     def _placed_by(self, member: str, node: str, reached_by: tuple[str, ...]) -> list[Request]:
-        """Keep the connection off a member that does not reach the machine, and no longer off those that do."""
-        return [
-            *self._cib.set_transient(member, fail_count_name(node, "start", 0), "INFINITY"),
-            *self._cib.set_transient(member, last_failure_name(node, "start", 0), str(self._cib.wall)),
-            *(request for other in reached_by for request in self._cib.clear_failures(other, node)),
-        ]
+        """Keep the connection off all members that do not reach the machine, and no longer off those that do.
+
+        All have tried. If it went to each in turn, the machine's lease could end meanwhile.
+        """
+        joined = (each.member.name for each in self._join.members if self._join.joined(each.member.name))
+        requests = [request for other in reached_by for request in self._cib.clear_failures(other, node)]
+        for barred in dict.fromkeys((member, *(name for name in joined if name not in reached_by))):
+            requests += self._cib.set_transient(barred, fail_count_name(node, "start", 0), "INFINITY")
+            requests += self._cib.set_transient(barred, last_failure_name(node, "start", 0), str(self._cib.wall))
+        return requests
