@@ -398,7 +398,7 @@ def test_what_is_done_at_night_or_often_needs_no_mouse(house: House, browser: Ch
     window.wait_for("fence_lab")
     press(window, "three", "Change its configuration")
     window.wait_for("Change three")
-    window.go_to("18 more")
+    window.go_to("19 more")
     window.press("Enter")
     window.go_to("meta.priority")
     window.type("5")
