@@ -269,7 +269,7 @@ storage-mapping id=data source-dir={shared}/data target-dir=/data primitive pg
     finally:
         (shared / "enough").touch()
         client.communicate(timeout=30)
-    assert replicas(other) == [("Started", other.name)]
+    assert wait_for_roles(cluster, other, "Started") == [other.name]  # it takes rows before its agent's start ends
     rows = lab.client.run([f"{programs}/psql", "-h", DATABASE, "-U", "postgres", "-Atc", "select n from rows"]).stdout
     assert set(noted.read_text().split()) <= set(rows.split())
 
