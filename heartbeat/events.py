@@ -133,14 +133,10 @@ class AddressAnswered(msgspec.Struct, frozen=True, tag=True):
     asked_at: Milliseconds
 
 
-Event = (
+LayerEvent = (
     Booted
-    | ArbiterSaid
-    | AddressAnswered
-    | DatagramReceived
     | Persisted
     | PersistFailed
-    | Reconfigured
     | Paused
     | TimerFired
     | StopNodeAsked
@@ -155,6 +151,9 @@ Event = (
     | PeerLinkDown
     | SegmentReceived
 )
+"""What either engine is told."""
+
+Event = LayerEvent | ArbiterSaid | AddressAnswered | DatagramReceived | Reconfigured
 
 
 # effects: the node -> the shell
@@ -195,10 +194,8 @@ class PromiseReset(msgspec.Struct, frozen=True, tag=True):
     given: bool
 
 
-Effect = (
-    SendDatagram
-    | AskArbiter
-    | PromiseReset
+LayerEffect = (
+    PromiseReset
     | Persist
     | ToController
     | TellExecutor
@@ -212,3 +209,6 @@ Effect = (
     | RebootNode
     | Note
 )
+"""What either engine asks for."""
+
+Effect = LayerEffect | SendDatagram | AskArbiter
