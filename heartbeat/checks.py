@@ -13,6 +13,7 @@ import msgspec
 from heartbeat.config.alike import alike_values, differences
 from heartbeat.config.authkeys import AuthKeys, parse_authkeys, read_authkeys
 from heartbeat.config.classic_lines import NOTHING_NAMED, ForImport
+from heartbeat.config.engine import last_engine
 from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
 from heartbeat.config.links import Link, describe
 from heartbeat.messages import Status, StatusQuery
@@ -65,6 +66,7 @@ def check_files(
             problems.append(Problem("error", path, line, text))
     if result.config is not None:
         problems += _check_ipv4(possible, [name for name in only_ipv4 if name in result.config.nodes], path)
+        problems += _check_engine(result.config, path, result.lines.get("engine", 0), directories.state)
         problems += _check_logs(result, path, directories.log)
         problems += _check_secrets(result.config, path)
     lines = tuple(render(problem) for problem in problems)
@@ -72,6 +74,20 @@ def check_files(
         return CheckedFiles(None, None, lines, result.named)
     config = replace(result.config, links=tuple(link for link in result.config.links if link in possible))
     return CheckedFiles(config, keys.keys, lines, result.named)
+
+
+def _check_engine(config: HaConfig, path: Path, line: int, state: Path) -> list[Problem]:
+    """A node that changed it alone would not hear the others, and each side would take the other one for lost."""
+    try:
+        last = last_engine(state)
+    except PermissionError:
+        return []  # who can't look there can't start the node
+    except (OSError, ValueError) as error:
+        return [Problem("error", path, line, f"engine: it is not known which one this node last ran on: {error}")]
+    if last in (None, config.engine):
+        return []
+    expected = f"engine {last}; 'crm cluster engine {config.engine}' changes it on all nodes together"
+    return [Problem("error", path, line, f"engine: this node last ran on {last}", config.engine, expected)]
 
 
 def _check_ipv4(links: Sequence[Link], needing: Sequence[str], path: Path) -> list[Problem]:

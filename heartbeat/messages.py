@@ -9,6 +9,9 @@ from heartbeat.file_changes import FilesTaken, NarrowPath, RefusedSender, TakeFi
 from ipc.supervision import Attach, SupervisorToChild
 from ipc.units import Milliseconds
 
+Engine = Literal["heartbeat", "corosync"]
+"""What is below the views: datagrams of our own, or a Corosync that runs beside this process."""
+
 QuorumBasis = Literal["majority", "two_node", "alone", "none"]
 """Why a view is quorate: a majority of all votes; half of two votes, kept because this node was in a quorate view
 with the other since it started; a node that started alone, after initdead; or not at all."""
@@ -72,6 +75,9 @@ class ClusterSettings(msgspec.Struct, frozen=True):
     """The third machine that decides between two nodes; empty: there is none."""
     debug: int = 0
     """0: notices and worse; 1: what happens; 2: everything."""
+    engine: Engine = "heartbeat"
+    node_ids: tuple[tuple[str, int], ...] = ()
+    """Each node's name with its id in Corosync's list; empty on the other engine."""
 
 
 # heartbeat -> crmd
@@ -322,6 +328,7 @@ class Status(msgspec.Struct, frozen=True, tag=True):
     """Whether commands may go over this node's links; empty: its version does not know of them."""
     only_ipv4: tuple[str, ...] = ()
     """The nodes whose version knew nothing else when they were heard last."""
+    engine: Engine = "heartbeat"
 
 
 def why_no_commands(status: Status | None) -> str:

@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Literal
 
 from heartbeat.config.classic_lines import NOTHING_NAMED, ForImport, StonithLine
-from heartbeat.config.ha_cf_directives import ACCEPTED, DIRECTIVES, UNSUPPORTED, HaCfSoFar
+from heartbeat.config.ha_cf_directives import ACCEPTED, DIRECTIVES, OF_THE_RING, OF_VOTEQUORUM, UNSUPPORTED, HaCfSoFar
 from heartbeat.config.ha_cf_values import BadValue
-from heartbeat.config.links import ArbiterPlace, Link, Mcast, describe
-from heartbeat.messages import ClusterSettings
+from heartbeat.config.links import UDP_PORT_DEFAULT, ArbiterPlace, Link, Mcast, describe
+from heartbeat.messages import ClusterSettings, Engine
 from heartbeat.tiebreak.evidence import Tiebreakers
 from heartbeat.timing import Timing
 from ipc.problems import Problem, Severity, is_plain, lines_of
@@ -65,6 +65,10 @@ class HaConfig:
     """`logfacility none`: not even as a unit of systemd."""
     remote_commands: bool = True
     """Root on another node may run commands here."""
+    engine: Engine = "heartbeat"
+    """With `corosync`, `nodes` and `links` are empty, and keepalive, warntime and deadtime say nothing."""
+    udpport: int = UDP_PORT_DEFAULT
+    """With `corosync`: the streams' port unless `streamport` is given. Otherwise each link has its own."""
 
     def timing(self) -> Timing:
         """What of it membership keeps."""
@@ -77,7 +81,9 @@ class HaConfig:
     def settings(self) -> ClusterSettings:
         """What of it the controller needs."""
         arbiter = "" if self.arbiter is None else self.arbiter.name
-        return ClusterSettings(self.deadtime, self.crmd_restart_bound, self.stop_grace, arbiter, self.debug)
+        return ClusterSettings(
+            self.deadtime, self.crmd_restart_bound, self.stop_grace, arbiter, self.debug, self.engine
+        )
 
     def for_import(self) -> ForImport:
         """What of it goes into the CIB with haresources."""
@@ -215,12 +221,29 @@ class _Parser:
 
     def check(self, local_node: str) -> None:
         """The rules that concern more than one line."""
+        if "engine" in self.draft.failed:
+            return  # what else is needed depends on it
+        if self.draft.engine == "corosync":
+            self._check_for_corosync()
+            return
         self._take_case(local_node)
         self._check_nodes(local_node)
         self._check_links()
         self._check_times()
         if "auto_failback" not in self.draft.seen:
             self.report("warning", 0, "auto_failback is not given; legacy is assumed, which acts as on")
+
+    def _check_for_corosync(self) -> None:
+        """Nodes, links, times and quorum are Corosync's: what this file says of them is named, and dropped."""
+        draft = self.draft
+        for name, line in draft.seen.items():
+            if name in OF_THE_RING:
+                self.report("info", line, f"{name} has no effect with engine corosync: {OF_THE_RING[name]}")
+            elif name in OF_VOTEQUORUM:
+                expected = f"instead of this line {OF_VOTEQUORUM[name]}"
+                self.report("error", line, f"{name}: does not exist with engine corosync", expected=expected)
+        draft.nodes, draft.links = [], []
+        draft.durations = {name: value for name, value in draft.durations.items() if name not in OF_THE_RING}
 
     def _take_case(self, local_node: str) -> None:
         """Take the names of nodes in small letters, as the classic program does, where this machine's own is so."""
@@ -369,4 +392,6 @@ class _Parser:
             wait_for_all=draft.wait_for_all and not (draft.waits_as_two and len(draft.nodes) > 2),
             no_facility="logfacility" in draft.words and draft.words["logfacility"] is None,
             remote_commands=draft.remote_commands,
+            engine=draft.engine,
+            udpport=draft.numbers.get("udpport", UDP_PORT_DEFAULT) if draft.engine == "corosync" else UDP_PORT_DEFAULT,
         )

@@ -7,8 +7,10 @@ from typing import Literal
 from heartbeat.addresses import is_ipv6, parsed
 from heartbeat.config import ha_cf_values as values
 from heartbeat.config.classic_lines import StonithLine
+from heartbeat.config.engine import ENGINES
 from heartbeat.config.ha_cf_values import BadValue
 from heartbeat.config.links import UDP_PORT_DEFAULT, ArbiterPlace, Bcast, Link, Mcast, Ucast
+from heartbeat.messages import Engine
 from ipc.units import Milliseconds
 
 
@@ -36,6 +38,7 @@ class HaCfSoFar:
     wait_for_all: bool = False
     waits_as_two: bool = False
     """`wait_for_all` holds only while there are no more than two nodes."""
+    engine: Engine = "heartbeat"
 
 
 Take = Callable[[HaCfSoFar, int, list[str]], list[str]]
@@ -226,6 +229,14 @@ def _remote_commands(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str
     return []
 
 
+def _engine(draft: HaCfSoFar, _line: int, words: list[str]) -> list[str]:
+    for engine in ENGINES:
+        if words[1].lower() == engine:
+            draft.engine = engine
+            return []
+    raise BadValue(words[1], " or ".join(ENGINES))
+
+
 MANY = 64
 
 DIRECTIVES: dict[str, Directive] = {
@@ -258,8 +269,24 @@ DIRECTIVES: dict[str, Directive] = {
     "crmd_restart_bound": Directive("crmd-restart-bound DURATION", _duration(100)),
     "stop_grace": Directive("stop-grace DURATION", _duration(0)),
     "remote_commands": Directive("remote-commands on|off", _remote_commands),
+    "engine": Directive("engine heartbeat|corosync", _engine),
 }
-"""What is understood. `arbiter`, `wait_for_all` and the last four are ours."""
+"""What is understood. `arbiter`, `wait_for_all` and the last five are ours."""
+
+OF_THE_RING: dict[str, str] = {
+    "node": "the nodes are those of nodelist in corosync.conf",
+    **dict.fromkeys(("bcast", "mcast", "ucast", "mcast6", "ucast6"), "the links are ring0_addr... in corosync.conf"),
+    **dict.fromkeys(("keepalive", "warntime", "deadtime"), "the times are token and consensus in corosync.conf"),
+}
+"""What has no effect with `engine corosync`, with the reason. The lines may stay for the way back."""
+
+OF_VOTEQUORUM: dict[str, str] = {
+    "arbiter": "a quorum device in corosync.conf (corosync-qdevice(8))",
+    "ping": "a quorum device with heuristics in corosync.conf (corosync-qdevice(8))",
+    "ping_group": "a quorum device with heuristics in corosync.conf (corosync-qdevice(8))",
+    "wait_for_all": "wait_for_all in the section quorum of corosync.conf (votequorum(5))",
+}
+"""What is refused with `engine corosync`, with what takes its place: it would be a protection that is none."""
 
 ACCEPTED: dict[str, str] = {
     "crm": "the controller is always started",

@@ -1,0 +1,67 @@
+"""`engine` in ha.cf, and the one that the state directory keeps."""
+
+from pathlib import Path
+
+import pytest
+
+from heartbeat.checks import check_files
+from heartbeat.config.engine import keep_engine, kept_engine
+from heartbeat.config.ha_cf import parse_ha_cf
+from ipc.directories import NodeDirectories
+
+OWN = "node a b\nucast lo 127.0.0.1\nkeepalive 1\ndeadtime 90\nauto_failback off\n"
+
+
+def parsed(text):
+    return parse_ha_cf(text.encode(), Path("ha.cf"), "a")
+
+
+def test_corosync_needs_no_other_line():
+    result = parsed("engine corosync\n")
+    assert result.problems == ()
+    assert result.config.engine == result.config.settings().engine == "corosync"
+    assert parsed(OWN).config.engine == "heartbeat"
+
+
+def test_what_is_the_rings_is_named_and_dropped():
+    result = parsed(OWN + "initdead 5\nengine corosync\n")
+    assert [(each.line, each.text.split()[0]) for each in result.problems] == [
+        (1, "node"), (2, "ucast"), (3, "keepalive"), (4, "deadtime"),
+    ]  # fmt: skip
+    assert all("has no effect with engine corosync" in each.text for each in result.problems)
+    assert (result.config.nodes, result.config.links, result.config.initdead) == ((), (), 5000)
+
+
+@pytest.mark.parametrize("line", ["arbiter c", "ping 127.0.0.1", "ping_group g 127.0.0.1", "wait_for_all on"])
+def test_a_protection_that_would_be_none_is_refused(line):
+    result = parsed(f"{line}\nengine corosync\n")
+    assert result.config is None
+    assert [(each.line, "corosync.conf" in each.expected) for each in result.problems] == [(1, True)]
+
+
+def test_an_unknown_engine_is_the_only_complaint():
+    assert [each.expected for each in parsed("engine cman\n").problems] == ["heartbeat or corosync"]
+
+
+@pytest.fixture
+def node(tmp_path):
+    (tmp_path / "authkeys").write_text("auth 1\n1 sha1 secret\n")
+    (tmp_path / "authkeys").chmod(0o600)
+    return NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path)
+
+
+def refusal(node, text):
+    (node.config / "ha.cf").write_text(text)
+    return "".join(line for line in check_files(node, "a").lines if "error" in line)
+
+
+def test_a_node_starts_with_the_engine_that_it_last_ran_on(node):
+    assert refusal(node, "engine corosync\n") == refusal(node, OWN) == ""
+    (node.state / "heartbeat.state").touch()
+    assert kept_engine(node.state) == "heartbeat"
+    assert "this node last ran on heartbeat" in refusal(node, "engine corosync\n")
+    keep_engine(node.state, "corosync")
+    assert refusal(node, "engine corosync\n") == ""
+    assert "this node last ran on corosync" in refusal(node, OWN)
+    (node.state / "engine").write_text("cman\n")
+    assert "'cman' is no engine" in refusal(node, OWN)
