@@ -21,6 +21,7 @@ from host.placing import grammars, names, node_unit, package_scripts, pages, sta
 from host.placing.errors import PlacingError
 from host.placing.installation import OWN_GRAMMARS, SHARED, directory_of_programs, package_home
 from host.placing.system_files import CONSOLE, settings, units, write
+from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
 
 GROUP, USER = "haclient", "hacluster"
@@ -80,17 +81,26 @@ def uninstall() -> None:
 def claim() -> list[Path]:
     """This machine is to be a node of ours: the tools' names stand for Pacekeeper's, and the units of all clusters.
 
-    Returns the places of others' files that are aside now. Raises PlacingError, as `names.place`.
+    Corosync's stay its own where ha.cf says that it is the engine. Returns the places of others' files that are aside
+    now. Raises PlacingError, as `names.place`.
     """
-    aside = names.place()
-    _change_unit(_place_units)
+    keeps_corosync = _is_on_corosync()
+    if stand_ins.are_placed() and keeps_corosync != stand_ins.keep_corosync():
+        _end_other_engine()
+    aside = names.place(keeps_corosync=keeps_corosync)
+    _change_unit(lambda: _place_units(keeps_corosync=keeps_corosync))
     _follow_node()
     return aside
 
 
 def claim_unit() -> None:
-    """A node is to be started here: where another program has a unit `heartbeat`, ours counts from now on."""
-    if node_unit.is_shared():
+    """A node is to be started here: where another program has a unit `heartbeat`, ours counts from now on.
+
+    Names and units that were placed for another engine than that of ha.cf are placed anew. Raises PlacingError.
+    """
+    if stand_ins.are_placed() and _is_on_corosync() != stand_ins.keep_corosync():
+        claim()
+    elif node_unit.is_shared():
         _change_unit(node_unit.place)
 
 
@@ -127,17 +137,38 @@ def prepare_console() -> None:
     _tell_systemd()
 
 
-def _place_units() -> None:
+def _is_on_corosync() -> bool:
+    try:
+        text = (NodeDirectories.from_environment().config / "ha.cf").read_text("utf-8-sig", "replace")
+    except OSError:
+        return False
+    return any(line.partition("#")[0].lower().split() == ["engine", "corosync"] for line in text.splitlines())
+
+
+def _end_other_engine() -> None:
+    """The unit `corosync` is to be another one, so it must not be active as the one that it was."""
+    if by_systemd.look().active not in ("", "inactive", "failed"):
+        raise PlacingError("ha.cf names another engine than the running node has: 'crm cluster engine' changes it")
+    if SYSTEMD.is_dir() and (active := [name for name in stand_ins.standing() if _is_up(name)]):
+        _run("systemctl", "stop", *active)
+
+
+def _is_up(unit: str) -> bool:
+    return by_systemd.look(unit).active in ("active", "deactivating")
+
+
+def _place_units(*, keeps_corosync: bool) -> None:
     node_unit.place()
-    stand_ins.place()
+    stand_ins.place(keeps_corosync=keeps_corosync)
 
 
 def _give_units_back() -> None:
     """While the names are ours, since Pacemaker's unit must not start beside the node."""
     if stand_ins.are_placed():
+        ours = stand_ins.standing()
         _change_unit(stand_ins.take_back)
         # As ours they may be active; what they are now does not run, if it is there at all.
-        if active := [name for name in stand_ins.NAMES if by_systemd.look(name).active == "active"]:
+        if active := [name for name in ours if by_systemd.look(name).active == "active"]:
             _run("systemctl", "stop", *active)
 
 
@@ -145,7 +176,7 @@ def _follow_node() -> None:
     """Units that came beside a node that runs are active as it is. The node does not need them: they may fail."""
     node = by_systemd.look()
     if node.active == "active" and not node.job:
-        by_systemd.order("--job-mode=fail", "start", *stand_ins.NAMES)
+        by_systemd.order("--job-mode=fail", "start", *stand_ins.standing())
 
 
 def _keep_packages_off() -> None:
@@ -168,9 +199,10 @@ def _change_unit(change: Callable[[], object]) -> None:
 def _place_anew() -> list[str]:
     """A newer version may have other units, and more names. That a name can't be ours fails no upgrade."""
     if names.is_placed():
-        stand_ins.place()
+        keeps_corosync = stand_ins.keep_corosync()
+        stand_ins.place(keeps_corosync=keeps_corosync)
         try:
-            names.place(beside_others=True)
+            names.place(beside_others=True, keeps_corosync=keeps_corosync)
         except PlacingError as error:
             return [f"not all names stand for Pacekeeper's tools: {error}"]
     return []

@@ -27,18 +27,25 @@ from ipc.modes import make_directory
 MACHINE = Path("/")
 MARK = corosync_conf.PLACED
 """While this exists, systemd does not start Pacemaker itself: two managers would start everything twice."""
+_OF_COROSYNC = "corosync"
+"""How the names of its tools, their pages and its processes begin."""
 
 
-def place(root: Path = MACHINE, *, beside_others: bool = False) -> list[Path]:
+def place(root: Path = MACHINE, *, beside_others: bool = False, keeps_corosync: bool = False) -> list[Path]:
     """Let all names stand for our tools; returns the places of others' files that are aside now, sorted.
+
+    `keeps_corosync`: it is the node's engine, so it may run, and its tools stay or become its own.
 
     Raises PlacingError, with nothing changed, where Pacemaker or Corosync run (but for `beside_others`) or somebody
     else has diverted a name, and where dpkg or a directory does not let us.
     """
-    if not beside_others and (running := other_stack.running()):
+    running = [] if beside_others else other_stack.running()
+    if running := [name for name in running if not (keeps_corosync and name.startswith(_OF_COROSYNC))]:
         raise PlacingError(f"{', '.join(running)} still run{'s' if len(running) == 1 else ''} here: stop that first")
     with locked(root):
         diversions, wanted = Diversions(root), programs()
+        left = {path for path in wanted if keeps_corosync and path.name.startswith(_OF_COROSYNC)}
+        wanted = {path: ours for path, ours in wanted.items() if path not in left}
         listed = diversions.listed()
         _refuse_strangers(root, wanted, diversions, listed)
         mark = below(root, MARK)
@@ -49,6 +56,10 @@ def place(root: Path = MACHINE, *, beside_others: bool = False) -> list[Path]:
                 diversions.add(path, _aside(path))
             _put_aside(below(root, path), ours)
             _link(below(root, path), ours)
+        for path in left & listed.keys():
+            if listed[path].package == PACKAGE:
+                restore(below(root, path), below(root, listed[path].aside))
+                diversions.remove(path)
         _fill(root, grammars())
         return sorted(path for path in wanted if os.path.lexists(below(root, _aside(path))))
 

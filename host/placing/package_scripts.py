@@ -34,7 +34,9 @@ for word; do
     shift
     case ${{word%.service}} in
     heartbeat | pacemaker | corosync)
-        if grep -qis pacekeeper "$DPKG_ROOT{units}/${{word%.service}}.service"; then
+        # The second file: the node lives on this one, and would be stopped with it.
+        if grep -qis pacekeeper "$DPKG_ROOT{units}/${{word%.service}}.service" \\
+            "$DPKG_ROOT{units}/heartbeat.service.d/${{word%.service}}.conf"; then
             spared="$spared $word"
             continue
         fi

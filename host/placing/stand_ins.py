@@ -3,6 +3,9 @@
 `pcs`, crmsh, Ansible and people stop and start a cluster by these names, and would believe that it is stopped while our
 node runs on. `pacemaker` follows the unit `heartbeat`, and passes on what is asked of it (`unit_ends`); `corosync` only
 is there, as `pacemaker` needs it.
+
+Where Corosync is the node's engine, its unit is the real one, and ours needs it as Pacemaker's did: a stop or restart
+of `corosync` stops the node in good order first, and the node's end leaves Corosync and what else lives on it alone.
 """
 
 from __future__ import annotations
@@ -14,7 +17,7 @@ from pathlib import Path
 
 from host.placing.installation import interpreter
 from host.placing.names import below
-from host.placing.unit_ends import COROSYNC, PACEMAKER, SCRIPT_OF_PACKAGE
+from host.placing.unit_ends import COROSYNC, ON_COROSYNC, PACEMAKER, SCRIPT_OF_PACKAGE
 from ipc.modes import make_directory
 
 UNITS = Path("/etc/systemd/system")
@@ -80,11 +83,17 @@ ExecStopPost=
 """
 _FOLLOWED = f"""\
 {_OURS}[Unit]
-Wants={" ".join(NAMES)}
-Upholds={" ".join(NAMES)}
+Wants={{names}}
+Upholds={{names}}
 
 [Service]
 ExecStopPost=-{{following}} heartbeat.service
+"""
+_ON_COROSYNC = f"""\
+{_OURS}# Corosync is this node's engine. Not BindsTo=: when Corosync dies, the node ends by itself, and at once.
+[Unit]
+Requires=corosync.service
+After=corosync.service
 """
 _FILES = {
     PACEMAKER: _PACEMAKER,
@@ -92,13 +101,14 @@ _FILES = {
     f"{PACEMAKER}.d/zz-pacekeeper.conf": _LAST_WORD + _OF_PACEMAKER,
     f"{COROSYNC}.d/zz-pacekeeper.conf": _LAST_WORD + _OF_COROSYNC,
     "heartbeat.service.d/pacemaker.conf": _FOLLOWED,
+    ON_COROSYNC: _ON_COROSYNC,
 }
 
 
-def place(root: Path = Path("/")) -> None:
+def place(root: Path = Path("/"), *, keeps_corosync: bool = False) -> None:
     """Let them stand for our node. What an administrator has written by these names is put aside.
 
-    Raises OSError. May be called again at any time, as `take_back`.
+    `keeps_corosync`: it is the node's engine. Raises OSError. May be called again at any time, as `take_back`.
     """
     noted = below(root, ENABLED)
     if not noted.exists():
@@ -106,13 +116,22 @@ def place(root: Path = Path("/")) -> None:
         _systemctl(root, "disable", *enabled)
         make_directory(noted.parent, 0o750)
         noted.write_text(" ".join(enabled), encoding="utf-8")
+    unwanted = [name for name in _FILES if name.startswith(COROSYNC)] if keeps_corosync else [ON_COROSYNC]
+    values = {
+        "following": f"{interpreter()} -I -m crmsh.tools.unit_end",
+        "names": PACEMAKER if keeps_corosync else " ".join(NAMES),
+    }
     for name, text in _FILES.items():
+        if name in unwanted:
+            continue
         path = below(root, UNITS / name)
         if path.exists() and not _is_ours(path):
             path.replace(f"{path}{_ASIDE}")
         make_directory(path.parent, 0o755)
-        path.write_text(text.format(following=f"{interpreter()} -I -m crmsh.tools.unit_end"), encoding="utf-8")
+        path.write_text(text.format(**values), encoding="utf-8")
         path.chmod(0o644)
+    for name in unwanted:
+        _remove(root, name)
 
 
 def take_back(root: Path = Path("/")) -> None:
@@ -121,17 +140,7 @@ def take_back(root: Path = Path("/")) -> None:
     if not noted.exists():
         return
     for name in reversed(_FILES):  # the node must not want units that are theirs again
-        path = below(root, UNITS / name)
-        aside = Path(f"{path}{_ASIDE}")
-        if _is_ours(path):
-            if name in NAMES:
-                _systemctl(root, "disable", name)
-            path.unlink(missing_ok=True)  # systemctl may have
-        if aside.exists():
-            aside.replace(path)
-        if name not in NAMES:
-            with suppress(OSError):  # others have files there
-                path.parent.rmdir()
+        _remove(root, name)
     for name in noted.read_text(encoding="utf-8").split():  # one by one: a package may be gone
         _systemctl(root, "enable", name)
     noted.unlink()
@@ -140,6 +149,30 @@ def take_back(root: Path = Path("/")) -> None:
 def are_placed(root: Path = Path("/")) -> bool:
     """Whether they stand for our node."""
     return below(root, ENABLED).exists()
+
+
+def keep_corosync(root: Path = Path("/")) -> bool:
+    """Whether they are placed for a node whose engine is Corosync."""
+    return _is_ours(below(root, UNITS / ON_COROSYNC))
+
+
+def standing(root: Path = Path("/")) -> tuple[str, ...]:
+    """Those that stand for our node now."""
+    return tuple(name for name in NAMES if _is_ours(below(root, UNITS / name)))
+
+
+def _remove(root: Path, name: str) -> None:
+    path = below(root, UNITS / name)
+    aside = Path(f"{path}{_ASIDE}")
+    if _is_ours(path):
+        if name in NAMES:
+            _systemctl(root, "disable", name)
+        path.unlink(missing_ok=True)  # systemctl may have
+    if aside.exists():
+        aside.replace(path)
+    if name not in NAMES:
+        with suppress(OSError):  # others have files there
+            path.parent.rmdir()
 
 
 def _is_ours(path: Path) -> bool:

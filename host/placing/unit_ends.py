@@ -17,6 +17,8 @@ from heartbeat import by_systemd
 from heartbeat.by_systemd import UNIT, Unit
 
 PACEMAKER, COROSYNC = "pacemaker.service", "corosync.service"
+ON_COROSYNC = "heartbeat.service.d/corosync.conf"
+"""Is among the units where Corosync is the node's engine: then `corosync` is no stand-in."""
 SCRIPT_OF_PACKAGE = "[/]dpkg/info/(pacemaker|corosync)[.]|[/]rpm-tmp[.]"
 """For `pgrep -f`: some call `systemctl` by themselves, where `package_scripts` does not see it."""
 _SBD = "sbd.service"
@@ -38,14 +40,15 @@ def order_for_node(asked: str, node: Unit, *, ordered_by: int = 0) -> str:
     return asked if asked == "stop" and not (is_down or node.job == "stop" or _is_followed(node, ordered_by)) else ""
 
 
-def unit_to_stop(node: Unit, *, ended_well: bool, sbd_runs: bool) -> str:
+def unit_to_stop(node: Unit, *, ended_well: bool, sbd_runs: bool, on_corosync: bool = False) -> str:
     """Which stand-in follows a node that has ended; `corosync` takes `pacemaker` along. Empty: it comes back at once.
 
     sbd is a part of `corosync`. Where the node has died, it has to be there for the message that resets this machine.
+    The real Corosync stays in any case: a lock manager may live on it.
     """
     if node.job == "restart" or (node.job == "start" and node.job_waits):
         return ""
-    return PACEMAKER if sbd_runs and not ended_well else COROSYNC
+    return PACEMAKER if on_corosync or (sbd_runs and not ended_well) else COROSYNC
 
 
 def pacemaker_ends() -> str:
@@ -78,7 +81,8 @@ def node_ends(*, ended_well: bool) -> str:
     """
     sbd_runs = by_systemd.look(_SBD).active == "active"
     has_job = bool(by_systemd.look(PACEMAKER).job)  # then it is the one that waits
-    unit = unit_to_stop(by_systemd.look(), ended_well=ended_well, sbd_runs=sbd_runs)
+    on_corosync = Path("/etc/systemd/system", ON_COROSYNC).exists()
+    unit = unit_to_stop(by_systemd.look(), ended_well=ended_well, sbd_runs=sbd_runs, on_corosync=on_corosync)
     if not unit:
         return ""
     with contextlib.suppress(OSError):

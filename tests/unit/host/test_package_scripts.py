@@ -52,6 +52,12 @@ def test_a_package_reaches_all_units_but_ours(root, line, given):
     assert called(root, *line.split()) == (given, 5 if given else 0)
 
 
+def test_a_package_does_not_restart_the_corosync_on_which_the_node_lives(root):
+    stand_ins.place(root, keeps_corosync=True)
+    package_scripts.place(root)
+    assert called(root, "deb-systemd-invoke", "restart", "corosync.service", package="corosync") == ("", 0)
+
+
 def test_what_people_type_arrives_as_it_is(root):
     package_scripts.place(root)
     assert called(root, "invoke-rc.d", "pacemaker", "stop", package="") == ("pacemaker|stop|", 5)

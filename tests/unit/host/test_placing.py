@@ -152,6 +152,20 @@ def test_what_stands_in_the_way_is_named_and_nothing_is_changed(root: Path, monk
     assert state(root) == before
 
 
+def test_corosync_may_run_and_has_its_tools_where_it_is_the_engine(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    tool = Path("/usr/sbin/corosync-cfgtool")
+    monkeypatch.setattr(names, "programs", lambda: {path: OURS / path.name for path in (TAKEN, tool)})
+    names.below(root, tool).write_text("real")
+    assert names.place(root) == [tool, TAKEN]
+    monkeypatch.setattr(other_stack, "running", lambda: ["corosync", "corosync-qdevic"])
+    assert names.place(root, keeps_corosync=True) == [TAKEN]
+    assert state(root)["usr/sbin/corosync-cfgtool"] == "real"
+    assert "corosync" not in state(root)["diverted"]
+    monkeypatch.setattr(other_stack, "running", lambda: ["corosync", "pacemakerd"])
+    with pytest.raises(PlacingError, match=r"^pacemakerd still runs here"):
+        names.place(root, keeps_corosync=True)
+
+
 def test_without_dpkg_only_free_names_can_be_ours(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shutil, "which", lambda _program: None)
     with pytest.raises(PlacingError, match="/usr/sbin/crm_mon belongs to another package"):

@@ -50,6 +50,27 @@ def test_they_are_ours_and_then_as_before(root: Path) -> None:
     assert state(root) == before
 
 
+def test_corosync_keeps_its_unit_where_it_is_the_engine(root: Path) -> None:
+    own = root / "etc/systemd/system/corosync.service"
+    own.write_text("[Service]\nExecStart=/usr/sbin/corosync -f\n")
+    before = state(root)
+    stand_ins.place(root)
+    on_heartbeat = state(root)
+    stand_ins.place(root, keeps_corosync=True)
+    assert stand_ins.keep_corosync(root)
+    assert stand_ins.standing(root) == ("pacemaker.service",)
+    assert own.read_text() == before["etc/systemd/system/corosync.service"]
+    assert not own.with_name("corosync.service.d").exists()
+    of_node = "".join(text for name, text in state(root).items() if "heartbeat.service.d" in name)
+    assert "Requires=corosync.service" in of_node
+    assert "Upholds=pacemaker.service\n" in of_node, "nothing brings a Corosync back that has died"
+    stand_ins.place(root)
+    assert state(root) == on_heartbeat
+    stand_ins.place(root, keeps_corosync=True)
+    stand_ins.take_back(root)
+    assert state(root) == before
+
+
 def test_what_an_administrator_has_written_comes_back(root: Path) -> None:
     own = root / "etc/systemd/system/pacemaker.service"
     own.write_text(THEIRS + "# with more memory\n")
