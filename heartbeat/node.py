@@ -4,13 +4,12 @@ It hands events to the smaller cores, gives what one of them finds out to the ot
 of them have to say. docs/design/nodes-and-views.md has the protocol.
 """
 
-from enum import Enum
-
 from msgspec.structs import replace
 
 from heartbeat.events import (
     AddressAnswered,
     ArbiterSaid,
+    AskArbiter,
     Booted,
     ControllerSaid,
     DatagramReceived,
@@ -20,38 +19,29 @@ from heartbeat.events import (
     Paused,
     Persisted,
     PersistFailed,
-    PromiseReset,
-    RebootNode,
     Reconfigured,
     SendDatagram,
 )
+from heartbeat.layer import Life, MessagingLayer
 from heartbeat.messages import (
     ClusterSettings,
     Delivered,
     KnownDown,
-    LinkStatus,
     Member,
     NodeList,
-    NodesEmptying,
-    PeerProcess,
     PeerState,
     Quorum,
     Reset,
-    SelfReset,
-    SelfResets,
     SettingsChanged,
-    Status,
     StillHere,
     StopReady,
     StopWaits,
     Transmit,
     View,
     ViewInstalled,
-    ViewLost,
-    Welcome,
 )
 from heartbeat.packets import UNDERSTANDS_ECHO, UNDERSTANDS_LAST_WORDS, Heartbeat, LastWord, NodeStatus, Packet, view_id
-from heartbeat.quorum.self_reset import PeerPromises, Promise
+from heartbeat.quorum.self_reset import Promise
 from heartbeat.quorum.state import TIMER_PREFIX as STANDING_TIMERS
 from heartbeat.quorum.state import QuorumState
 from heartbeat.session.delivery import Session
@@ -69,38 +59,27 @@ from heartbeat.session.messages import (
 )
 from heartbeat.supervision.events import (
     SUPERVISOR_TIMERS,
-    Begin,
     ChildAttached,
     ChildDetached,
-    CompanyChanged,
     ControllerTold,
-    EndHeartbeat,
     ExecutorReported,
     ProcessExited,
     ProcessStarted,
     ProcessStarved,
-    SayGoodbye,
     StopNodeAsked,
-    SupervisorEvent,
-    TellExecutor,
     ToController,
 )
-from heartbeat.supervision.supervisor import Supervisor
 from heartbeat.tiebreak.evidence import Tiebreakers
 from heartbeat.timing import FEW_PEERS, Timing
 from heartbeat.views.announcer import EARLY_TIMER, Announcer, HeartbeatExtras, Words
-from heartbeat.views.departed import Departed
 from heartbeat.views.detector import TIMER_PREFIX as DETECTOR_TIMERS
 from heartbeat.views.detector import Detector
-from heartbeat.views.durable_promises import DurablePromises
 from heartbeat.views.emptying import TIMER_PREFIX as EMPTYING_TIMERS
-from heartbeat.views.emptying import Emptying
 from heartbeat.views.membership import BOUND_TIMER, Dropped, Membership, MembershipEffect
 from heartbeat.views.versions import Strangers, is_understood, why_to_leave
 from heartbeat.views.view_change import Installed
 from ipc.limits import MESSAGE_BYTES_MAX
 from ipc.note import Note
-from ipc.supervision import ProcessName, ViewState
 from ipc.timers import SetTimer, TimerFired
 from ipc.units import Milliseconds
 
@@ -108,18 +87,7 @@ HEARTBEAT_TIMER = "heartbeat.next"
 GOODBYE_TIMER = "node.goodbye"
 
 
-class Life(Enum):
-    """Where this node is in its life as a member of the cluster."""
-
-    BEGINNING = "beginning"
-    """Its generation is not on disk yet: it sends nothing and hears nobody."""
-    LIVING = "running"
-    LEAVING = "leaving"
-    """It said goodbye, and repeats that for a keepalive."""
-    OVER = "stopped"
-
-
-class HeartbeatNode:
+class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     """The aggregate core. The shell (or the simulator) performs what `handle` returns, in order."""
 
     def __init__(
@@ -138,48 +106,20 @@ class HeartbeatNode:
         `message_max`: the longest message between controllers, in bytes.
         `ties`: what decides whether this node may go on without the other one of two.
         """
+        super().__init__(name, settings, saved, Promise(name, timing.keepalive_ms, timing.deadtime_ms))
         self._message_max = message_max
-        self._name = name
         self._configured = nodes
-        self._settings = settings
         self._timing = timing
-        self._promises = DurablePromises(saved)
         self._standing = QuorumState(name, saved.nodes or nodes, timing, ties, contested=saved.contested)
-        self._supervisor = Supervisor(settings.crmd_restart_bound_ms)
-        self._life = Life.BEGINNING
-        self._me = Member(name, saved.generation)
         self._detector = Detector(timing.deadtime_ms, timing.warntime_ms)
         self._membership = Membership(self._me, self._timing, self._promises, self._detector, saved.voted)
         self._session: Session | None = None
-        self._voted_before = saved.voted
         self._announcer = Announcer(self._me, timing)
         self._goodbyes_left = 0
-        self._informed: tuple[Member, ...] = ()
-        """The members that know what this node leaves running."""
-        self.awaited: tuple[str, ...] = ()
-        """The guests that may come when this node has left."""
-        self.keeps_watchdog = False
-        """Whether the watchdog has to reset this machine although it stops in good order: services are left running
-        or may come, and others, who can't know it, would start them after the reset."""
-        self._departed = Departed()
-        self._emptying = Emptying()
-        self._emptying_told: tuple[str, ...] = ()
-        self._promise = Promise(name, timing.keepalive_ms, timing.deadtime_ms)
-        self._peer_promises = PeerPromises()
-        self._resets_told: tuple[SelfReset, ...] = ()
-        self._predecessor_alive = False
-        self._peer_states: dict[Member, PeerState] = {}
-        self._dc = ""
-        self._peers_changed = False
         self._noted: set[Member | str] = set()
         self._strangers = Strangers()
 
     # what the shell may look at
-
-    @property
-    def me(self) -> Member | None:
-        """This node's life, None while its generation is not on disk."""
-        return self._me if self._life in (Life.LIVING, Life.LEAVING) else None
 
     @property
     def hears(self) -> tuple[Member, ...]:
@@ -222,23 +162,11 @@ class HeartbeatNode:
         return self._standing.agreed_stance
 
     @property
-    def left_running(self) -> tuple[str, ...]:
-        """Resources that go on after this node has left, because they are not managed."""
-        return self._supervisor.left_running
+    def _voters(self) -> tuple[str, ...]:
+        return self._standing.nodes
 
-    def status(self, pid: int, links: tuple[LinkStatus, ...], now: Milliseconds) -> Status:
-        """The answer to StatusQuery."""
-        return Status(
-            node=self._name,
-            pid=pid,
-            generation=self._me.generation,
-            state=self._life.value,
-            view=self.view,
-            quorum=self.quorum,
-            links=links,
-            processes=(*self._supervisor.processes, *self._standing.status(now)),
-            dc=self._dc,
-        )
+    def _engine_status(self, now: Milliseconds) -> list[tuple[str, str]]:
+        return [*self._standing.status(now)]
 
     # the door
 
@@ -246,10 +174,7 @@ class HeartbeatNode:
         """Take one event; the effects are to be performed in order."""
         if self._life is Life.OVER:
             return []
-        effects = self._dispatch(event, now)
-        if self._life is Life.LIVING:
-            effects += self._settle_promise(now)
-        return [*effects, *self._tell_peer_states(), *self._tell_emptying(), *self._tell_resets(), *self._announce(now)]
+        return [*self._dispatch(event, now), *self._tell_news(now), *self._announce(now)]
 
     def _dispatch(self, event: Event, now: Milliseconds) -> list[Effect]:
         match event:
@@ -261,10 +186,8 @@ class HeartbeatNode:
                 return [CloseLink(peer, link, "this node begins a new life")]
             case PeerLinkUp() | PeerLinkDown() | SegmentReceived():
                 return self._converse(event, now)
-            case Booted(predecessor_alive, watchdog_ms):
-                self._predecessor_alive = predecessor_alive
-                self._promise.armed(watchdog_ms)
-                return [*self._standing.notes(self._configured), *self._begin_life(), *self._supervise(Begin(), now)]
+            case Booted():
+                return [*self._standing.notes(self._configured), *self._boot(event, now)]
             case ArbiterSaid(answer):
                 return self._standing.arbiter_said(answer, now)
             case AddressAnswered(asked_at):
@@ -279,10 +202,8 @@ class HeartbeatNode:
                 return self._paused(duration_ms, now)
             case ControllerSaid(message):
                 return self._controller_said(message, now)
-            case ChildAttached():
-                return [*self._greet(event), *self._supervise(event, now), *self._executor_began(event.process, now)]
-            case ProcessStarted():
-                return [*self._supervise(event, now), *self._executor_began(event.process, now)]
+            case ChildAttached() | ProcessStarted():
+                return self._child_came(event, now)
             case StopNodeAsked() | ProcessExited() | ProcessStarved() | ChildDetached() | ExecutorReported():
                 return self._supervise(event, now)
 
@@ -312,11 +233,6 @@ class HeartbeatNode:
 
     # the node's life
 
-    def _begin_life(self) -> list[Effect]:
-        self._life = Life.BEGINNING
-        self._voted_before = self._promises.asked.voted
-        return [self._promises.begin_life()]
-
     def _persisted(self, token: int, now: Milliseconds) -> list[Effect]:
         self._promises.persisted(token)
         synced = self._promises.synced
@@ -325,35 +241,13 @@ class HeartbeatNode:
             return [*effects, *self._membership_effects(self._membership.promised(now), now)]
         return [*effects, *self._live_if_ready(now)]
 
-    def _executor_began(self, process: ProcessName, now: Milliseconds) -> list[Effect]:
-        """Nothing of an earlier heartbeat is at work here any more."""
-        if not self._predecessor_alive or process != "lrmd":
-            return []
-        self._predecessor_alive = False
-        return self._live_if_ready(now) if self._life is Life.BEGINNING else []
-
-    def _live_if_ready(self, now: Milliseconds) -> list[Effect]:
-        """While an earlier life is spoken for, this one is silent: its first packet would silence the other."""
-        generation = self._promises.synced.generation
-        if self._predecessor_alive or generation < self._promises.asked.generation:
-            return []
-        return self._live(Member(self._name, generation), now)
-
-    def _live(self, me: Member, now: Milliseconds) -> list[Effect]:
-        """The generation is on disk: from now on this life may be heard of."""
-        assert me.generation == self._promises.synced.generation, "a generation is used only when it is on disk"
-        self._life = Life.LIVING
-        self._me = me
+    def _live(self, now: Milliseconds) -> list[Effect]:
+        me = self._me
         self._announcer = Announcer(me, self._timing)
         self._noted.clear()
-        self._promise.new_life()
-        self._peer_states.clear()
         self._detector = Detector(self._timing.deadtime_ms, self._timing.warntime_ms)
         self._membership = Membership(me, self._timing, self._promises, self._detector, self._voted_before)
-        effects: list[Effect] = [
-            Note("info", "node.life", f"{me.name} begins its life {me.generation}", {"generation": me.generation}),
-            SetTimer(HEARTBEAT_TIMER, Milliseconds(now + self._timing.keepalive_ms)),
-        ]
+        effects: list[Effect] = [SetTimer(HEARTBEAT_TIMER, Milliseconds(now + self._timing.keepalive_ms))]
         effects += self._standing.live(me, self._detector, now)
         effects += self._converse(LifeChanged(me), now)  # closes the connections of the life before
         self._session = Session(me, self._message_max)
@@ -377,24 +271,13 @@ class HeartbeatNode:
         self._standing.end_life()
         return [*effects, *self._begin_life()]
 
-    def _leave(self, reason: str, now: Milliseconds) -> list[Effect]:
-        if self._life is not Life.LIVING:
-            return self._end(0, reason)
-        # Of an awaited guest every member knows, by this node's history.
-        informed = self._informed if self.left_running or self.view is None else self.view.members
-        know = {self._name, *(member.name for member in informed)}
-        down = self._departed.outside(self.view)
-        may_run = bool(self.left_running or self.awaited)
-        self.keeps_watchdog = may_run and not self._promise.may_end(know, self._standing.nodes, down)
-        members = self.view.members if self.left_running and self.view is not None else ()
-        if strangers := [member.name for member in members if member not in self._informed]:
-            # A goodbye would tell them that nothing runs here. They came while the controller gave its last word.
-            return self._end(0, f"no goodbye is said: {', '.join(strangers)} can't know what is left running here")
-        self._life = Life.LEAVING
+    def _readiness_changed(self, now: Milliseconds) -> list[Effect]:
+        return self._membership_effects(self._membership.set_ready(self._supervisor.ready, now), now)
+
+    def _take_leave(self, now: Milliseconds) -> list[Effect]:
         withdrawal = self._membership_effects(self._membership.leave(now), now)
         self._goodbyes_left = 1 + self._timing.keepalive_ms // self._timing.resend_ms if self._detector.hears else 1
-        note = Note("notice", "node.leaving", f"{self._name} leaves the cluster")
-        return [note, *withdrawal, *self._say_goodbye(now)]
+        return [*withdrawal, *self._say_goodbye(now)]
 
     def _say_goodbye(self, now: Milliseconds) -> list[Effect]:
         """Several times, as one datagram may be lost; without any, the others would wait for deadtime."""
@@ -405,10 +288,6 @@ class HeartbeatNode:
         self._goodbyes_left -= 1
         pause = self._timing.resend_ms if self._detector.hears else 0
         return [self._heartbeat(now), SetTimer(GOODBYE_TIMER, Milliseconds(now + pause))]
-
-    def _end(self, code: int, reason: str) -> list[Effect]:
-        self._life = Life.OVER
-        return [Note("notice" if code == 0 else "critical", "node.exit", reason), EndHeartbeat(code, reason)]
 
     # heartbeats
 
@@ -515,22 +394,6 @@ class HeartbeatNode:
             effects += self._membership_effects(self._membership.hearing_changed(now), now)
         return effects
 
-    def _tell_emptying(self) -> list[Effect]:
-        """At once: crmd has to know it before it hears of the view that such a node is missing from."""
-        nodes = self._emptying.nodes
-        if nodes == self._emptying_told or self._life is Life.OVER:
-            return []
-        self._emptying_told = nodes
-        return [ToController(NodesEmptying(nodes))]
-
-    def _tell_resets(self) -> list[Effect]:
-        """Which nodes reset themselves, whenever that changes."""
-        given = self._peer_promises.given
-        if given == self._resets_told or self._life is Life.OVER:
-            return []
-        self._resets_told = given
-        return [ToController(SelfResets(given))]
-
     def _note_without_vote(self, name: str) -> list[Effect]:
         if name in self._standing.nodes or name in self._noted:
             return []
@@ -561,21 +424,12 @@ class HeartbeatNode:
 
     def _installed(self, installed: Installed, now: Milliseconds) -> list[Effect]:
         view = installed.view
-        self._peers_changed = True
-        self._departed.installed(view, installed.left, installed.lost, installed.detected_at)
-        self._peer_promises.left(installed.left)
-        back = self._emptying.installed(view)
+        back = self._remember_view(view, installed.left, installed.lost, installed.detected_at)
         self._standing.installed(view, installed.still_heard, self._departed.outside(view), now)
         message = ViewInstalled(
             view, self.quorum, installed.left, installed.lost, installed.detected_at, installed.deaf
         )
-        # The executor first: it must not take the controller's first order for one of another view.
-        effects: list[Effect] = [
-            *back,
-            TellExecutor(ViewState(view.number, self._me.generation)),
-            ToController(message),
-        ]
-        effects += self._supervise(CompanyChanged(accompanied=len(view.members) > 1), now)
+        effects: list[Effect] = [*back, *self._tell_view(message, now)]
         effects += self._converse(MembersChanged(view), now)
         if self.quorum.basis == "majority" and not self._promises.asked.nodes:
             effects.append(self._promises.keep_nodes(self._standing.nodes))
@@ -586,29 +440,9 @@ class HeartbeatNode:
 
     def _out_of_view(self, reason: str, now: Milliseconds) -> list[Effect]:
         self._standing.left_view()
-        self._departed.forget()
-        self._peer_promises.forget()
-        effects: list[Effect] = [TellExecutor(ViewState(0, self._me.generation)), ToController(ViewLost(reason))]
-        return [*effects, *self._supervise(CompanyChanged(accompanied=False), now)]
+        return self._tell_view_lost(reason, now)
 
-    # this node's own reset
-
-    @property
-    def resets_itself(self) -> bool:
-        """Whether the others count on this machine's reset where it is cut off."""
-        return self._promise.given
-
-    def may_feed_watchdog(self, now: Milliseconds) -> bool:
-        """Whether the shell may put the reset off: not where the others may count on it by now."""
-        return self._promise.may_feed(self._standing.nodes, self._departed.outside(self.view), now)
-
-    def _settle_promise(self, now: Milliseconds) -> list[Effect]:
-        view = self.view if self.quorum.basis == "majority" else None
-        given = self._promise.settle(view, self._standing.nodes, self._departed.outside(self.view), now)
-        if given is None:
-            return []
-        text = "This node resets itself when it is cut off" if given else "This node does not reset itself any more"
-        return [PromiseReset(given), Note("notice", "watchdog.promise", text, {"given": given})]
+    # other nodes and times
 
     def _reconfigured(self, event: Reconfigured, now: Milliseconds) -> list[Effect]:
         """As at a start, ha.cf says who has a vote only until a majority of its nodes has met."""
@@ -635,12 +469,11 @@ class HeartbeatNode:
         self, message: Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset, now: Milliseconds
     ) -> list[Effect]:
         if isinstance(message, StopReady):
-            self.awaited = message.awaited
+            self._stop_ready(message)
         match message:
             case Transmit(to, view, payload):
                 return self._converse(SendPayload(to, view, payload), now)
-            case StopReady(leave, view) if leave:
-                self._informed = self.view.members if self.view is not None and self.view.number == view else ()
+            case StopReady(leave) if leave:
                 closed = self._membership_effects(self._membership.close(now), now)
                 return [*closed, *self._supervise(ControllerTold(message), now)]
             case StopReady() | StopWaits() | StillHere():
@@ -660,33 +493,6 @@ class HeartbeatNode:
             case Reset(reason):
                 return self._reset(reason)
 
-    def _reset(self, reason: str) -> list[Effect]:
-        self._life = Life.OVER
-        return [Note("critical", "node.reset", f"This node reboots: {reason}"), RebootNode(reason)]
-
-    def _greet(self, event: ChildAttached) -> list[Effect]:
-        view = self.view
-        if event.process == "lrmd":
-            return [TellExecutor(ViewState(0 if view is None else view.number, self._me.generation))]
-        self._resets_told = ()
-        self._peer_states = dict(self._members_states())
-        lost, lost_at = self._departed.lost(view)
-        welcome = Welcome(
-            node=self._name,
-            generation=self._me.generation,
-            nodes=self._standing.nodes,
-            settings=self._settings,
-            view=view,
-            quorum=self.quorum,
-            peers=tuple((member.name, state) for member, state in self._peer_states.items()),
-            down=self._departed.outside(view),
-            emptying=self._emptying.nodes,
-            takes_files=True,
-            lost=lost,
-            lost_at=lost_at,
-        )
-        return [ToController(welcome)]
-
     def _members_states(self) -> list[tuple[Member, PeerState]]:
         """What members say of their crmd. One that was not ready when it was heard last said it before it joined."""
         heard = self._detector.heard
@@ -695,35 +501,6 @@ class HeartbeatNode:
             for member in (self.view.members if self.view is not None else ())
             if member.name in heard and heard[member.name].sender == member and heard[member.name].ready
         ]
-
-    def _tell_peer_states(self) -> list[Effect]:
-        """A member whose crmd is up when it joins is not worth a word; every change is."""
-        if self._life is Life.OVER or not self._peers_changed:
-            return []
-        self._peers_changed = False
-        effects: list[Effect] = []
-        told, self._peer_states = self._peer_states, {}
-        for member, state in self._members_states():
-            self._peer_states[member] = state
-            if state != told.get(member, "up"):
-                effects.append(ToController(PeerProcess(member.name, state)))
-        return effects
-
-    def _supervise(self, event: SupervisorEvent, now: Milliseconds) -> list[Effect]:
-        was_ready = self._supervisor.ready
-        effects: list[Effect] = []
-        for effect in self._supervisor.handle(event, now):
-            match effect:
-                case SayGoodbye(reason):
-                    effects += self._leave(reason, now)
-                case EndHeartbeat():
-                    self._life = Life.OVER
-                    effects.append(effect)
-                case _:
-                    effects.append(effect)
-        if self._supervisor.ready != was_ready and self._life is Life.LIVING:
-            effects += self._membership_effects(self._membership.set_ready(self._supervisor.ready, now), now)
-        return effects
 
     # messages between controllers
 

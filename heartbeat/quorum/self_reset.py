@@ -12,15 +12,35 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Collection
+from typing import Protocol
 
 from heartbeat.messages import Member, SelfReset, View
-from heartbeat.packets import Heartbeat
 from ipc.units import Milliseconds
 
 VOTERS_MIN = 3
 """With two nodes both halves keep quorum, and each would wait for the other's reset."""
 BEATS_IN_LEASE = 3
 """So many heartbeats have to fit into the time for which an answer counts, as one may be lost."""
+
+
+class Beat(Protocol):
+    """What a peer says again and again, on either engine: the fields are those of `packets.Heartbeat`."""
+
+    @property
+    def sender(self) -> Member:
+        """Whose word it is."""
+
+    @property
+    def hears(self) -> tuple[Member, ...]:
+        """The lives that it hears."""
+
+    @property
+    def answers(self) -> tuple[int, ...]:
+        """Its answer to each of these."""
+
+    @property
+    def resets_after_ms(self) -> int:
+        """Its promise."""
 
 
 class Promise:
@@ -45,6 +65,10 @@ class Promise:
     def armed(self, watchdog_ms: int) -> None:
         """The watchdog resets this machine when it was not fed for so long; 0: none does, for certain."""
         self._watchdog_ms = watchdog_ms
+
+    def retime(self, keepalive_ms: int, deadtime_ms: int) -> None:
+        """With times that the watchdog does not fit any more the promise is withdrawn, as when it is not wanted."""
+        self._keepalive_ms, self._deadtime_ms = keepalive_ms, deadtime_ms
 
     @property
     def lease_ms(self) -> int:
@@ -72,7 +96,7 @@ class Promise:
             self._sent.popleft()
         self._sent.append((sequence, now))
 
-    def heard(self, heartbeat: Heartbeat, me: Member) -> None:
+    def heard(self, heartbeat: Beat, me: Member) -> None:
         """A peer's heartbeat may answer one of ours."""
         if len(heartbeat.answers) != len(heartbeat.hears) or me not in heartbeat.hears:
             return
@@ -148,7 +172,7 @@ class PeerPromises:
         self.given: tuple[SelfReset, ...] = ()
         """The lives that reset themselves, by name."""
 
-    def heard(self, heartbeat: Heartbeat, view: View | None) -> None:
+    def heard(self, heartbeat: Beat, view: View | None) -> None:
         """A peer's heartbeat; it counts where the peer is in our view."""
         sender = heartbeat.sender
         said = self._said.get(sender.name)

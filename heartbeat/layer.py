@@ -1,0 +1,322 @@
+"""What a node's messaging layer does whichever engine makes its views (pure core): it lives and ends, keeps executor
+and controller running and told, and holds its promise of a reset. docs/design/messaging.md has what they rely on."""
+
+from abc import ABC, abstractmethod
+from enum import Enum
+from typing import Generic, TypeVar
+
+from heartbeat.events import Booted, DurableState, LayerEffect, PromiseReset, RebootNode
+from heartbeat.messages import (
+    ClusterSettings,
+    LinkStatus,
+    Member,
+    NodesEmptying,
+    PeerProcess,
+    PeerState,
+    Quorum,
+    SelfReset,
+    SelfResets,
+    Status,
+    StopReady,
+    View,
+    ViewInstalled,
+    ViewLost,
+    Welcome,
+)
+from heartbeat.quorum.self_reset import PeerPromises, Promise
+from heartbeat.supervision.events import (
+    Begin,
+    ChildAttached,
+    CompanyChanged,
+    EndHeartbeat,
+    ProcessStarted,
+    SayGoodbye,
+    SupervisorEvent,
+    TellExecutor,
+    ToController,
+)
+from heartbeat.supervision.supervisor import Supervisor
+from heartbeat.views.departed import Departed
+from heartbeat.views.durable_promises import DurablePromises
+from heartbeat.views.emptying import Emptying
+from ipc.note import Note
+from ipc.supervision import ViewState
+from ipc.units import Milliseconds
+
+EngineEffect = TypeVar("EngineEffect")
+
+
+class Life(Enum):
+    """Where this node is in its life as a member of the cluster."""
+
+    BEGINNING = "beginning"
+    """Its generation is not on disk yet: it sends nothing and hears nobody."""
+    LIVING = "running"
+    LEAVING = "leaving"
+    """It said goodbye, and sees to it that this arrives."""
+    OVER = "stopped"
+
+
+class MessagingLayer(ABC, Generic[EngineEffect]):
+    """The part of the aggregate core that the engines share."""
+
+    def __init__(self, name: str, settings: ClusterSettings, saved: DurableState, promise: Promise) -> None:
+        self._name = name
+        self._settings = settings
+        self._promises = DurablePromises(saved)
+        self._supervisor = Supervisor(settings.crmd_restart_bound_ms)
+        self._life = Life.BEGINNING
+        self._me = Member(name, saved.generation)
+        self._voted_before = saved.voted
+        self._informed: tuple[Member, ...] = ()
+        """The members that know what this node leaves running."""
+        self.awaited: tuple[str, ...] = ()
+        """The guests that may come when this node has left."""
+        self.keeps_watchdog = False
+        """Whether the watchdog has to reset this machine although it stops in good order: services are left running
+        or may come, and others, who can't know it, would start them after the reset."""
+        self._departed = Departed()
+        self._emptying = Emptying()
+        self._emptying_told: tuple[str, ...] = ()
+        self._promise = promise
+        self._peer_promises = PeerPromises()
+        self._resets_told: tuple[SelfReset, ...] = ()
+        self._predecessor_alive = False
+        self._peer_states: dict[Member, PeerState] = {}
+        self._peers_changed = False
+        self._dc = ""
+
+    # what an engine says and does
+
+    @property
+    @abstractmethod
+    def view(self) -> View | None:
+        """The installed view."""
+
+    @property
+    @abstractmethod
+    def quorum(self) -> Quorum:
+        """What the view is worth."""
+
+    @property
+    @abstractmethod
+    def hears(self) -> tuple[Member, ...]:
+        """The peers' lives that stream connections are worth while with."""
+
+    @property
+    @abstractmethod
+    def _voters(self) -> tuple[str, ...]:
+        """The nodes with a vote."""
+
+    @abstractmethod
+    def _members_states(self) -> list[tuple[Member, PeerState]]:
+        """What the other members say of their crmd."""
+
+    @abstractmethod
+    def _live(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        """A life has begun, and may be heard of."""
+
+    @abstractmethod
+    def _readiness_changed(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        """This life may be in a view from now on, or no longer."""
+
+    @abstractmethod
+    def _take_leave(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        """Say goodbye, and end then."""
+
+    # what the shell may look at
+
+    @property
+    def me(self) -> Member | None:
+        """This node's life, None while its generation is not on disk."""
+        return self._me if self._life in (Life.LIVING, Life.LEAVING) else None
+
+    @property
+    def left_running(self) -> tuple[str, ...]:
+        """Resources that go on after this node has left, because they are not managed."""
+        return self._supervisor.left_running
+
+    @property
+    def resets_itself(self) -> bool:
+        """Whether the others count on this machine's reset where it is cut off."""
+        return self._promise.given
+
+    def may_feed_watchdog(self, now: Milliseconds) -> bool:
+        """Whether the shell may put the reset off: not where the others may count on it by now."""
+        return self._promise.may_feed(self._voters, self._departed.outside(self.view), now)
+
+    def status(self, pid: int, links: tuple[LinkStatus, ...], now: Milliseconds) -> Status:
+        """The answer to StatusQuery."""
+        return Status(
+            node=self._name,
+            pid=pid,
+            generation=self._me.generation,
+            state=self._life.value,
+            view=self.view,
+            quorum=self.quorum,
+            links=links,
+            processes=(*self._supervisor.processes, *self._engine_status(now)),
+            dc=self._dc,
+        )
+
+    @abstractmethod
+    def _engine_status(self, now: Milliseconds) -> list[tuple[str, str]]:
+        """Further lines of the status: what, and how it stands."""
+
+    # the node's life
+
+    def _boot(self, booted: Booted, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        self._predecessor_alive = booted.predecessor_alive
+        self._promise.armed(booted.watchdog_ms)
+        return [*self._begin_life(), *self._supervise(Begin(), now)]
+
+    def _begin_life(self) -> list[LayerEffect | EngineEffect]:
+        self._life = Life.BEGINNING
+        self._voted_before = self._promises.asked.voted
+        return [self._promises.begin_life()]
+
+    def _child_came(self, event: ChildAttached | ProcessStarted, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        greeting = self._greet(event) if isinstance(event, ChildAttached) else []
+        effects: list[LayerEffect | EngineEffect] = [*greeting, *self._supervise(event, now)]
+        if not self._predecessor_alive or event.process != "lrmd":
+            return effects
+        self._predecessor_alive = False  # with a new executor nothing of an earlier layer is at work here any more
+        return [*effects, *self._live_if_ready(now)] if self._life is Life.BEGINNING else effects
+
+    def _live_if_ready(self, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        """A generation is used only when it is on disk. While an earlier life is spoken for, this one is silent: its
+        first word would silence the other."""
+        generation = self._promises.synced.generation
+        if self._predecessor_alive or generation < self._promises.asked.generation:
+            return []
+        self._life = Life.LIVING
+        self._me = Member(self._name, generation)
+        self._promise.new_life()
+        self._peer_states.clear()
+        note = Note("info", "node.life", f"{self._name} begins its life {generation}", {"generation": generation})
+        return [note, *self._live(now)]
+
+    def _stop_ready(self, message: StopReady) -> None:
+        self.awaited = message.awaited
+        if message.leave:
+            self._informed = self.view.members if self.view is not None and self.view.number == message.view else ()
+
+    def _leave(self, reason: str, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        if self._life is not Life.LIVING:
+            return self._end(0, reason)
+        # Of an awaited guest every member knows, by this node's history.
+        informed = self._informed if self.left_running or self.view is None else self.view.members
+        know = {self._name, *(member.name for member in informed)}
+        down = self._departed.outside(self.view)
+        may_run = bool(self.left_running or self.awaited)
+        self.keeps_watchdog = may_run and not self._promise.may_end(know, self._voters, down)
+        members = self.view.members if self.left_running and self.view is not None else ()
+        if strangers := [member.name for member in members if member not in self._informed]:
+            # A goodbye would tell them that nothing runs here. They came while the controller gave its last word.
+            return self._end(0, f"no goodbye is said: {', '.join(strangers)} can't know what is left running here")
+        self._life = Life.LEAVING
+        return [Note("notice", "node.leaving", f"{self._name} leaves the cluster"), *self._take_leave(now)]
+
+    def _end(self, code: int, reason: str) -> list[LayerEffect | EngineEffect]:
+        self._life = Life.OVER
+        return [Note("notice" if code == 0 else "critical", "node.exit", reason), EndHeartbeat(code, reason)]
+
+    def _reset(self, reason: str) -> list[LayerEffect | EngineEffect]:
+        self._life = Life.OVER
+        return [Note("critical", "node.reset", f"This node reboots: {reason}"), RebootNode(reason)]
+
+    def _settle_promise(self, now: Milliseconds) -> list[LayerEffect]:
+        view = self.view if self.quorum.basis == "majority" else None
+        given = self._promise.settle(view, self._voters, self._departed.outside(self.view), now)
+        if given is None:
+            return []
+        text = "This node resets itself when it is cut off" if given else "This node does not reset itself any more"
+        return [PromiseReset(given), Note("notice", "watchdog.promise", text, {"given": given})]
+
+    # executor and controller
+
+    def _supervise(self, event: SupervisorEvent, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        was_ready = self._supervisor.ready
+        effects: list[LayerEffect | EngineEffect] = []
+        for effect in self._supervisor.handle(event, now):
+            match effect:
+                case SayGoodbye(reason):
+                    effects += self._leave(reason, now)
+                case EndHeartbeat():
+                    self._life = Life.OVER
+                    effects.append(effect)
+                case _:
+                    effects.append(effect)
+        if self._supervisor.ready != was_ready and self._life is Life.LIVING:
+            effects += self._readiness_changed(now)
+        return effects
+
+    def _greet(self, event: ChildAttached) -> list[LayerEffect]:
+        view = self.view
+        if event.process == "lrmd":
+            return [TellExecutor(ViewState(0 if view is None else view.number, self._me.generation))]
+        self._resets_told = ()
+        self._peer_states = dict(self._members_states())
+        lost, lost_at = self._departed.lost(view)
+        welcome = Welcome(
+            node=self._name,
+            generation=self._me.generation,
+            nodes=self._voters,
+            settings=self._settings,
+            view=view,
+            quorum=self.quorum,
+            peers=tuple((member.name, state) for member, state in self._peer_states.items()),
+            down=self._departed.outside(view),
+            emptying=self._emptying.nodes,
+            takes_files=True,
+            lost=lost,
+            lost_at=lost_at,
+        )
+        return [ToController(welcome)]
+
+    def _remember_view(
+        self, view: View, left: tuple[str, ...], lost: tuple[str, ...], detected_at: Milliseconds
+    ) -> list[LayerEffect]:
+        self._peers_changed = True
+        self._departed.installed(view, left, lost, detected_at)
+        self._peer_promises.left(left)
+        return [*self._emptying.installed(view)]
+
+    def _tell_view(self, message: ViewInstalled, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        """The executor first: it must not take the controller's first order for one of another view."""
+        view = message.view
+        company = self._supervise(CompanyChanged(accompanied=len(view.members) > 1), now)
+        return [TellExecutor(ViewState(view.number, self._me.generation)), ToController(message), *company]
+
+    def _tell_view_lost(self, reason: str, now: Milliseconds) -> list[LayerEffect | EngineEffect]:
+        self._departed.forget()
+        self._peer_promises.forget()
+        company = self._supervise(CompanyChanged(accompanied=False), now)
+        return [TellExecutor(ViewState(0, self._me.generation)), ToController(ViewLost(reason)), *company]
+
+    def _tell_news(self, now: Milliseconds) -> list[LayerEffect]:
+        """After each event. Who is being emptied crmd has to know before the view that such a node is missing from."""
+        if self._life is Life.OVER:
+            return []
+        effects = self._settle_promise(now) if self._life is Life.LIVING else []
+        effects += self._tell_peer_states()
+        if (nodes := self._emptying.nodes) != self._emptying_told:
+            self._emptying_told = nodes
+            effects.append(ToController(NodesEmptying(nodes)))
+        if (given := self._peer_promises.given) != self._resets_told:
+            self._resets_told = given
+            effects.append(ToController(SelfResets(given)))
+        return effects
+
+    def _tell_peer_states(self) -> list[LayerEffect]:
+        """A member whose crmd is up when it joins is not worth a word; every change is."""
+        if not self._peers_changed:
+            return []
+        self._peers_changed = False
+        effects: list[LayerEffect] = []
+        told, self._peer_states = self._peer_states, {}
+        for member, state in self._members_states():
+            self._peer_states[member] = state
+            if state != told.get(member, "up"):
+                effects.append(ToController(PeerProcess(member.name, state)))
+        return effects
