@@ -12,9 +12,10 @@ from ipc.units import Milliseconds
 Engine = Literal["heartbeat", "corosync"]
 """What is below the views: datagrams of our own, or a Corosync that runs beside this process."""
 
-QuorumBasis = Literal["majority", "two_node", "alone", "none"]
+QuorumBasis = Literal["majority", "two_node", "alone", "votequorum", "none"]
 """Why a view is quorate: a majority of all votes; half of two votes, kept because this node was in a quorate view
-with the other since it started; a node that started alone, after initdead; or not at all."""
+with the other since it started; a node that started alone, after initdead; Corosync's word for fewer than a majority
+of more than two nodes; or not at all."""
 
 PeerState = Literal["up", "restarting", "emptying", "gone"]
 """What a node says of its crmd: it runs; it died and is started again; it counts as gone, and what runs here is being

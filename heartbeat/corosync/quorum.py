@@ -1,0 +1,64 @@
+"""What a view on Corosync is worth (pure core). `quorate` is votequorum's word; who may write is decided here."""
+
+from heartbeat.corosync.events import QuorumSaid
+from heartbeat.corosync.messages import RingId
+from heartbeat.corosync.views import Agreed
+from heartbeat.messages import NO_QUORUM, Quorum, QuorumBasis
+
+
+class RingQuorum:
+    """Owns votequorum's last word, and what followed from it for one life's view."""
+
+    def __init__(self) -> None:
+        self.result = NO_QUORUM
+        self._word: QuorumSaid | None = None
+        self._agreed: Agreed | None = None
+        self._granted = False
+        """Votequorum's word for the view's ring."""
+        self._unbroken = False
+        """The view comes of one that could write, and there was quorum ever since."""
+
+    def said(self, word: QuorumSaid) -> None:
+        """Its yes counts with the same ring alone. Its no for a later ring is true of the present view already."""
+        self._word = word
+        ring = None if self._agreed is None else self._agreed.ring
+        if word.ring == ring or (ring is not None and word.ring > ring and not word.quorate):
+            self._granted = word.quorate
+
+    def knows(self, ring: RingId) -> bool:
+        """Whether votequorum has spoken for this ring."""
+        return self._word is not None and self._word.ring == ring
+
+    def installed(self, agreed: Agreed) -> None:
+        """Another view. Where votequorum has not spoken for its ring it has no quorum."""
+        self._agreed = agreed
+        self._granted = self._word is not None and self._word.ring == agreed.ring and self._word.quorate
+        self._unbroken = agreed.writes
+
+    def left_view(self) -> None:
+        """This node is in no view."""
+        self._agreed, self._granted, self.result = None, False, NO_QUORUM
+
+    def judge(self, voters: tuple[str, ...], awaited: tuple[str, ...]) -> Quorum:
+        """`awaited`: nodes whose Corosync has just come, and whose daemon is about to. Quorum that is gained through
+        them waits, or they would be fenced for being a moment late.
+
+        A write needs a majority of the nodes, or a half that took over from a view that could write: each later
+        majority has a node of either. A quorum device or `last_man_standing` give quorum to fewer.
+        """
+        if self._agreed is None:
+            return self.result
+        votes, expected = len(set(voters) & set(self._agreed.view.names)), len(voters)
+        if not self._granted or (awaited and not self.result.quorate):
+            self._unbroken = False
+            why = f"waiting for {', '.join(awaited)}, where only Corosync runs so far" if self._granted else ""
+            self.result = Quorum(False, "none", votes, expected, config_writes=False, why=why)
+            return self.result
+        is_majority = 2 * votes > expected
+        writes = self._unbroken = is_majority or (2 * votes == expected and self._unbroken)
+        basis: QuorumBasis = "majority" if is_majority else "votequorum"
+        if not is_majority and expected == 2:
+            basis = "two_node" if writes else "alone"
+        undisputed = not is_majority and self._word is not None and not self._word.two_node
+        self.result = Quorum(True, basis, votes, expected, writes, undisputed)
+        return self.result
