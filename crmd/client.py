@@ -217,7 +217,11 @@ class Client:
 
     def fence_history(self, target: str = "") -> tuple[FenceRecord, ...]:
         """The cluster's fencing actions, newest first."""
-        return self._ask(lambda n: FenceHistory(n, target), FenceRecords).records
+        return self.fencing_of(target).records
+
+    def fencing_of(self, target: str) -> FenceRecords:
+        """The same of one node, with what this node's controller has witnessed of it."""
+        return self._ask(lambda n: FenceHistory(n, target), FenceRecords)
 
     def clean_fence_history(self, target: str = "") -> tuple[FenceRecord, ...]:
         """Have all members forget the fencing actions that are over, of one node or of all; what is left."""

@@ -402,6 +402,8 @@ class FenceRecords(msgspec.Struct, frozen=True, tag=True):
 
     id: int
     records: tuple[FenceRecord, ...]
+    fenced_until: int = 0
+    """Of one target: what had failed there by then was ended by a fencing. Seconds on this node's wall clock."""
 
 
 class FencingChecked(msgspec.Struct, frozen=True, tag=True):

@@ -157,6 +157,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             links=links,
             processes=(*self._supervisor.processes, *self._engine_status(now)),
             dc=self._dc,
+            node_ids=self._settings.node_ids,
         )
 
     @abstractmethod

@@ -330,6 +330,8 @@ class Status(msgspec.Struct, frozen=True, tag=True):
     only_ipv4: tuple[str, ...] = ()
     """The nodes whose version knew nothing else when they were heard last."""
     engine: Engine = "heartbeat"
+    node_ids: tuple[tuple[str, int], ...] = ()
+    """As in ClusterSettings."""
 
 
 def why_no_commands(status: Status | None) -> str:

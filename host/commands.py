@@ -37,6 +37,7 @@ TOOLS = CARRIED_OUT | {
     "crm_report": "crmsh.shell.crm_report:main",
     "crm_shadow": "crmsh.tools.crm_shadow:main",
     "crm_simulate": "crmsh.tools.simulate:command",
+    "dlm_stonith": "crmsh.tools.dlm_stonith:main",
     "hb_addnode": "crmsh.shell.hb_nodes:main_add",
     "hb_delnode": "crmsh.shell.hb_nodes:main_delete",
     "hb_standby": "crmsh.tools.hb_moves:main_standby",

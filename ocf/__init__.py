@@ -12,6 +12,7 @@ PROVIDERS = {
     "Stateful": "heartbeat",
     "anything": "heartbeat",
     "apache": "heartbeat",
+    "controld": "pacemaker",
     "exportfs": "heartbeat",
     "nfsnotify": "heartbeat",
     "nfsserver": "heartbeat",

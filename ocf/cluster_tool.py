@@ -10,6 +10,15 @@ LIMIT_S = 10.0
 
 def call_tool(name: str, *arguments: str) -> str:
     """Run a tool, which finds the resource by OCF_RESOURCE_INSTANCE. What went wrong; empty when nothing did."""
+    return _run(name, arguments)[1]
+
+
+def ask_tool(name: str, *arguments: str) -> str:
+    """What a tool prints; empty where it fails."""
+    return _run(name, arguments)[0]
+
+
+def _run(name: str, arguments: tuple[str, ...]) -> tuple[str, str]:
     directory = os.environ.get("HA_SBIN_DIR")
     tool = str(Path(directory) / name) if directory else name
     try:
@@ -17,7 +26,9 @@ def call_tool(name: str, *arguments: str) -> str:
             [tool, *arguments], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False, timeout=LIMIT_S
         )
     except OSError as error:
-        return f"{tool}: {error.strerror}"
+        return "", f"{tool}: {error.strerror}"
     except subprocess.TimeoutExpired:
-        return f"{tool} did not answer within {LIMIT_S:g} s"
-    return f"{tool} failed ({done.returncode}): {done.stderr.strip()}" if done.returncode else ""
+        return "", f"{tool} did not answer within {LIMIT_S:g} s"
+    if done.returncode:
+        return "", f"{tool} failed ({done.returncode}): {done.stderr.strip()}"
+    return done.stdout.strip(), ""

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from ocf.agent import Exit, fail
 from ocf.program_output import until_its_end
 
-_SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _PROGRAM_S = 600.0
 """For a call of the program, which the action's own limit ends long before."""
 
@@ -19,7 +19,7 @@ def run(command: Sequence[str], wrong: str) -> str:
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
-            env={"PATH": _SYSTEM_PATH, "LANG": "C"},
+            env={"PATH": SYSTEM_PATH, "LANG": "C"},
             cwd="/",
         )
     except OSError as error:

@@ -142,6 +142,11 @@ class Fencer:
         return tuple(r for r in reversed(self._history.records()) if not target or is_same_node(r.target, target))
 
     @property
+    def node(self) -> str:
+        """Whose fencer this is."""
+        return self._node
+
+    @property
     def resets(self) -> tuple[str, ...]:
         """The nodes that are to be reset or switched off, as far as it is this fencer's doing or was asked for here."""
         going_on = {each.target for each in self._jobs.values() if each.action != "on"}

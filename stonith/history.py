@@ -35,7 +35,7 @@ class FencingHistory:
     def keep(self, record: FenceRecord) -> None:
         """Take a record of our own, and tell the others."""
         if self._put(record) and len(self._members) > 1:
-            self._out.append(SendFencer((), ShareRecords((record,))))
+            self._out.append(SendFencer((), ShareRecords((record,), fresh=True)))
 
     def take(self, said: ShareRecords, going_on: set[str], now: WallSeconds) -> None:
         """Another member says this; `going_on`: the keys of what this node is about to do or to have done."""

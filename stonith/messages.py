@@ -115,6 +115,8 @@ class ShareRecords(msgspec.Struct, frozen=True, tag=True):
     """Keys of records that somebody cleaned up. A member of a release that does not know this keeps them."""
     asks: bool = False
     """The sender's controller was just started, and wants to know what the others have."""
+    fresh: bool = False
+    """The records have changed just now, and are no history."""
 
 
 class ForwardRequest(msgspec.Struct, frozen=True, tag=True):

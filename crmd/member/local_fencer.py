@@ -41,8 +41,9 @@ from stonith.events import (
     RunAgent,
     SendFencer,
 )
+from stonith.fenced_past import FencedPast, Instant
 from stonith.fencer import Fencer
-from stonith.messages import CLUSTER, FenceRecord, FencerMessage
+from stonith.messages import CLUSTER, FenceRecord, FencerMessage, ShareRecords
 
 
 class Asked(msgspec.Struct, frozen=True):
@@ -78,6 +79,7 @@ class LocalFencer:
         self._cib = cib
         self._open_orders = open_orders
         self._agents = AgentRuns()
+        self._past = FencedPast(fencer.node)
         self.own_end = ""
         """Who says that this node was fenced, which it was not."""
         self._ended: dict[str, int] = {}
@@ -103,7 +105,11 @@ class LocalFencer:
                 text = "the access lists do not let you clean up the history of fencing"
                 return Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
             self._give(HistoryCleaned(request.target), now)
-        return FenceRecords(request.id, tuple(ShownRecord.of(record) for record in self.records(request.target)))
+        shown = tuple(ShownRecord.of(record) for record in self.records(request.target))
+        return FenceRecords(request.id, shown, self._past.until(request.target, self._instant(now)))
+
+    def _instant(self, now: Milliseconds) -> Instant:
+        return Instant(now, WallSeconds(self._cib.wall))
 
     def configure(self, now: Milliseconds) -> bool:
         """The configuration may have other devices or levels; if it has, what failed is worth a new attempt at once."""
@@ -119,6 +125,7 @@ class LocalFencer:
 
     def members(self, names: tuple[str, ...], lives: dict[str, int], now: Milliseconds, *, asks: bool) -> None:
         """Another view; `lives`: in which life each node was last seen; `asks`: all may be asked for the history."""
+        self._past.members_changed({name: lives.get(name, 0) for name in names}, self._instant(now))
         self._give(FencerMembers(names, tuple(lives.items()), asks), now)
 
     def wants_history(self, of: tuple[str, ...], now: Milliseconds) -> None:
@@ -233,6 +240,7 @@ class LocalFencer:
                 case SetTimer() | CancelTimer() | Note():
                     self._outbox.put(effect)
                 case RecordChanged(record):
+                    self._past.recorded(record, None if _is_history(event) else self._instant(now))
                     self._outbox.put(FencingRecorded(record))
         # Members hear of it before anything that this node does about it.
         for each in over:
@@ -247,3 +255,7 @@ class LocalFencer:
     def _kill(self, request: int) -> None:
         self._waiting = [message for message in self._waiting if message.request != request]
         self._outbox.put(ToExecutor(KillOnce(request)))
+
+
+def _is_history(event: FencerEvent) -> bool:
+    return isinstance(event, PeerSaid) and isinstance(event.message, ShareRecords) and not event.message.fresh

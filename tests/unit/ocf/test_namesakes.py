@@ -11,7 +11,7 @@ import pytest
 from ocf import PROVIDERS
 
 OCF_ROOT = Path("/usr/lib/ocf")
-NEW = ("anything", "apache", "exportfs", "nfsnotify", "nfsserver", "nginx", "ping", "remote")
+NEW = ("anything", "apache", "controld", "exportfs", "nfsnotify", "nfsserver", "nginx", "ping", "remote")
 
 
 @pytest.mark.parametrize("name", NEW)

@@ -1,0 +1,146 @@
+"""controld: the daemon of the lock manager DLM, which GFS2, OCFS2 and lvmlockd need on each node.
+
+Parameters are those of Pacemaker's agent of the same name. Source: dlm_controld(8), dlm_tool(8).
+"""
+
+import os
+import shlex
+import shutil
+import signal
+import sys
+import time
+from pathlib import Path
+
+from ocf import agent, processes
+from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.cluster_tool import ask_tool
+from ocf.processes import Process
+from ocf.system_programs import SYSTEM_PATH, run
+
+CONFIGURATION = Path("/sys/kernel/config")
+LOCKSPACES = Path("/sys/kernel/dlm")
+_LOOK_S = 0.1
+_SHARE = 0.9
+"""Of an action's time; the rest is for telling why it failed."""
+_NO = ("false", "no", "off", "n", "0")
+
+
+def _daemons(call: Call) -> list[Process]:
+    name = Path(call.text("daemon")).name
+    pids = (int(each) for each in os.listdir("/proc") if each.isdecimal())
+    found = (processes.process(pid) for pid in pids if name and Path(processes.program_of(pid)).name == name)
+    return [each for each in found if each is not None]
+
+
+def _lockspaces() -> str:
+    """Those that the kernel has, for people."""
+    return ", ".join(sorted(each.name for each in LOCKSPACES.glob("*")))
+
+
+def _refuse_orphans() -> None:
+    """Without their daemon lockspaces can neither be left nor recovered, and the other nodes wait for this one."""
+    if names := _lockspaces():
+        fail(Exit.GENERIC, f"the daemon is gone and has left lockspaces ({names}): only a reset of this node ends them")
+
+
+def _monitor(call: Call) -> Exit:
+    if not _daemons(call):
+        _refuse_orphans()
+        return Exit.NOT_RUNNING
+    if "stateful_merge_wait=1" in run(["dlm_tool", "status", "-v"], "the daemon does not answer").split():
+        fail(Exit.GENERIC, "nodes that were apart have kept their locks: one side has to be reset")
+    return Exit.OK
+
+
+def _start(call: Call) -> Exit:
+    deadline = time.monotonic() + call.limit_s * _SHARE
+    if not _daemons(call):
+        _refuse_orphans()
+        if shutil.which(call.text("daemon"), path=SYSTEM_PATH) is None:
+            fail(Exit.NOT_INSTALLED, f"{call.text('daemon')} is not installed (Debian: dlm-controld)")
+        _require_fencing(call)
+        _prepare_kernel()
+        run([call.text("daemon"), *shlex.split(call.text("args"))], f"{call.text('daemon')} does not start")
+    while not any(CONFIGURATION.glob("dlm/cluster/comms/*")):  # it tells the kernel of Corosync's members
+        if not _daemons(call):
+            fail(Exit.GENERIC, "the daemon ended at its start: it needs 'engine corosync'; the system's log says more")
+        if time.monotonic() > deadline:
+            fail(Exit.GENERIC, "the daemon learns of no member from Corosync: see 'dlm_tool dump'")
+        time.sleep(_LOOK_S)
+    return _monitor(call)
+
+
+def _require_fencing(call: Call) -> None:
+    if call.flag("allow_stonith_disabled"):
+        return
+    for name in ("fencing-enabled", "stonith-enabled"):
+        if value := ask_tool("crm_attribute", "--type=crm_config", f"--name={name}", "--query", "--quiet"):
+            if value.lower() in _NO:
+                fail(Exit.NOT_CONFIGURED, f"{name} is {value}: after the loss of a node all locks would wait for ever")
+            return
+
+
+def _prepare_kernel() -> None:
+    if not LOCKSPACES.exists():
+        run(["modprobe", "dlm"], "the kernel has no lock manager")
+    if not os.path.ismount(CONFIGURATION):
+        run(["mount", "-t", "configfs", "configfs", str(CONFIGURATION)], f"{CONFIGURATION} can't be mounted")
+
+
+def _stop(call: Call) -> Exit:
+    """The daemon ignores the signal while it has lockspaces. It is never killed: that would leave them behind."""
+    deadline = time.monotonic() + call.limit_s * _SHARE
+    while processes.end(_daemons(call), [(signal.SIGTERM, 1.0)]):
+        if time.monotonic() > deadline:
+            names = _lockspaces()
+            fail(Exit.GENERIC, f"lockspaces are in use ({names})" if names else "the daemon does not end")
+    _refuse_orphans()
+    return Exit.OK
+
+
+def _validate(call: Call) -> None:
+    if call.meta("globally_unique").lower() not in ("", *_NO):
+        fail(Exit.NOT_CONFIGURED, "a node has one lock manager: its clone must not be globally-unique")
+    try:
+        shlex.split(call.text("args"))
+    except ValueError as error:
+        fail(Exit.NOT_CONFIGURED, f"parameter args: {error}")
+
+
+AGENT = Agent(
+    name="controld",
+    version="1.0",
+    short="The lock manager DLM, for cluster filesystems",
+    long="Runs dlm_controld, as a clone on all nodes that mount GFS2 or OCFS2, or use lvmlockd.\n"
+    "It needs 'engine corosync' in ha.cf, and fencing.",
+    parameters=(
+        Parameter(
+            "args",
+            "Options of the daemon",
+            "The default leaves the fencing of nodes that are missing at the start to the cluster.",
+            default="-s 0",
+        ),
+        Parameter("daemon", "The program", "Its name or path.", default="dlm_controld"),
+        Parameter(
+            "allow_stonith_disabled",
+            "Start without fencing",
+            "Start although the cluster does not fence. After the loss of a node its locks are then never given free.",
+            kind="boolean",
+            default="false",
+        ),
+    ),
+    actions=(
+        Action("start", 90),
+        Action("stop", 100),
+        Action("monitor", 20, interval_s=10, depth=0),
+        Action("meta-data", 5),
+        Action("validate-all", 30),
+    ),
+    handlers={"start": _start, "stop": _stop, "monitor": _monitor},
+    validate=_validate,
+    tolerant=True,
+)
+
+
+if __name__ == "__main__":
+    sys.exit(agent.main(AGENT, sys.argv))

@@ -1,0 +1,109 @@
+"""`dlm_stonith` as dlm_controld calls it, against a controller whose answers follow a played clock."""
+
+import io
+from types import SimpleNamespace
+
+import pytest
+
+from bench.service import document
+from crmd.client import ClientError
+from crmd.messages import FenceRecord, FenceRecords
+from crmsh.tools import dlm_stonith
+from ipc import exit_codes
+from stonith.messages import FencingState
+
+FAILED_AT = 1000
+PENDING = FenceRecord("n2", "reboot", FencingState.PENDING, "n1", "n1", "power", "crmd", 0)
+
+
+class Cluster:
+    def __init__(self) -> None:
+        self.now = 0.0
+        self.engine, self.dc = "corosync", "n1"
+        self.fenced_until = lambda: FAILED_AT - 1
+        self.records = lambda: ()
+        self.refusal = None
+        self.asked = []
+        self.logged = []
+
+    def sleep(self, seconds):
+        self.now += seconds
+
+    def fencing_of(self, target):
+        assert target == "n2"
+        return FenceRecords(1, self.records(), self.fenced_until())
+
+    def state(self):
+        return SimpleNamespace(dc=self.dc)
+
+    def query(self):
+        action = '<nvpair id="a" name="stonith-action" value="off"/><nvpair id="t" name="stonith-timeout" value="7s"/>'
+        return document(ids={"7": "n1"}, more_options=action).encode()
+
+    def fence(self, *request):
+        self.asked.append(request)
+        if self.refusal:
+            raise self.refusal
+
+
+@pytest.fixture
+def cluster(monkeypatch):
+    made = Cluster()
+    ids = (("n1", 1), ("n2", 7))
+    monkeypatch.setattr(dlm_stonith, "open_backend", lambda: SimpleNamespace(client=lambda: made))
+    monkeypatch.setattr(dlm_stonith, "ask_heartbeat", lambda _: SimpleNamespace(engine=made.engine, node_ids=ids))
+    clock = SimpleNamespace(monotonic=lambda: made.now, sleep=made.sleep, time=lambda: FAILED_AT)
+    monkeypatch.setattr(dlm_stonith, "time", clock)
+    monkeypatch.setattr("syslog.syslog", lambda _, text: made.logged.append(text))
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(b"\nnode=7\nfail_time=%d\n" % FAILED_AT)))
+    return made
+
+
+def test_a_fencing_since_the_failure_is_answered_at_once(cluster) -> None:
+    cluster.fenced_until = lambda: FAILED_AT
+    assert (dlm_stonith.main([]), cluster.asked, cluster.now) == (0, [], 0)
+
+
+def test_after_an_earlier_one_the_node_is_fenced_in_the_clusters_way(cluster) -> None:
+    assert (dlm_stonith.main([]), cluster.asked) == (0, [("n2", "off", 7000)])
+
+
+def test_without_a_time_no_fencing_of_the_past_counts(cluster) -> None:
+    cluster.fenced_until = lambda: FAILED_AT
+    assert (dlm_stonith.main(["-n", "7"]), len(cluster.asked)) == (0, 1)
+
+
+def test_one_that_is_under_way_is_waited_for(cluster) -> None:
+    cluster.records = lambda: (PENDING,)
+    cluster.fenced_until = lambda: FAILED_AT if cluster.now > 200 else 0
+    assert (dlm_stonith.main([]), cluster.asked) == (0, [])
+    assert cluster.now > 200
+
+
+def test_the_cluster_has_time_to_decide_but_not_for_ever(cluster) -> None:
+    cluster.dc = ""
+    assert (dlm_stonith.main([]), len(cluster.asked)) == (0, 1)
+    assert cluster.now >= dlm_stonith.BEGUN_S
+
+
+def test_a_fencing_that_fails_is_no_yes_and_is_logged(cluster) -> None:
+    cluster.refusal = ClientError(exit_codes.ERROR, "no device can fence n2")
+    assert (dlm_stonith.main([]), len(cluster.asked)) == (exit_codes.ERROR, 1)
+    assert cluster.logged == ["the locks of node 7 stay blocked: no device can fence n2"]
+
+
+def test_an_answer_that_is_lost_with_the_dc_is_found_afterwards(cluster) -> None:
+    cluster.refusal = ClientError(exit_codes.NO_SUCH, "the DC has changed")
+    cluster.fenced_until = lambda: FAILED_AT if cluster.asked else 0
+    assert (dlm_stonith.main([]), len(cluster.asked)) == (0, 1)
+
+
+@pytest.mark.parametrize("words", ["-n 2", "-n n2", "-n 0", "-t 5", "-n 7 -t 0", "-n 7 -t -1", "-n " + "9" * 21])
+def test_bad_input_fences_nobody(cluster, words: str) -> None:
+    assert dlm_stonith.main(words.split()) in (exit_codes.USAGE, exit_codes.NO_SUCH)
+    assert cluster.asked == []
+
+
+def test_on_the_other_engine_ids_mean_nothing(cluster) -> None:
+    cluster.engine = "heartbeat"
+    assert (dlm_stonith.main([]), cluster.asked) == (exit_codes.NOT_CONFIGURED, [])

@@ -1,0 +1,44 @@
+"""The agent of the lock manager, where it needs no kernel; tests/lab/test_corosync_gfs2.py has the real daemon."""
+
+import shutil
+import subprocess
+
+import pytest
+
+from ocf import controld
+from ocf.agent import Exit
+from tests.unit.ocf.call import call
+
+
+@pytest.fixture
+def daemon(tmp_path, monkeypatch):
+    """Parameters that name a program which nothing else runs."""
+    monkeypatch.setattr(controld, "LOCKSPACES", tmp_path / "dlm")
+    return {"daemon": shutil.copy("/bin/sleep", tmp_path / f"controld-{tmp_path.parent.name}-{tmp_path.name}")}
+
+
+def test_a_stop_ends_the_daemon_and_may_be_repeated(daemon) -> None:
+    with subprocess.Popen([daemon["daemon"], "20"]) as process:
+        assert call(controld.AGENT, "stop", daemon).code == Exit.OK
+        assert process.poll() is not None
+    assert [call(controld.AGENT, action, daemon).code for action in ("stop", "monitor")] == [Exit.OK, Exit.NOT_RUNNING]
+
+
+@pytest.mark.parametrize("action", ["start", "monitor", "stop"])
+def test_lockspaces_without_their_daemon_fail_everything(daemon, action: str) -> None:
+    (controld.LOCKSPACES / "data").mkdir(parents=True)
+    said = call(controld.AGENT, action, daemon)
+    assert (said.code, "(data)" in said.errors) == (Exit.GENERIC, True)
+
+
+def test_it_does_not_start_without_fencing(daemon, monkeypatch) -> None:
+    monkeypatch.setattr(controld, "ask_tool", lambda *words: "false" if "--name=stonith-enabled" in words else "")
+    said = call(controld.AGENT, "start", daemon)
+    assert (said.code, "stonith-enabled is false" in said.errors) == (Exit.NOT_CONFIGURED, True)
+
+
+@pytest.mark.usefixtures("daemon")
+def test_what_is_wrong_is_named() -> None:
+    assert call(controld.AGENT, "start", {"daemon": "no-such-controld"}).code == Exit.NOT_INSTALLED
+    assert call(controld.AGENT, "validate-all", {"args": "'"}).code == Exit.NOT_CONFIGURED
+    assert call(controld.AGENT, "validate-all", OCF_RESKEY_CRM_meta_globally_unique="true").code == Exit.NOT_CONFIGURED
