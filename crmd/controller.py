@@ -223,6 +223,7 @@ class Controller:
             advice=self._advice() if dc is not None or status is None else status.advice,
             idle=dc.coordinator.idle(self.state) if dc is not None else status is not None and status.idle,
             all_know=tuple(filter(self._all_know, ABILITIES)),
+            node_ids=membership.settings.node_ids,
         )
 
     def _advice(self) -> tuple[str, ...]:
@@ -330,6 +331,7 @@ class Controller:
                     dc.coordinator.nodes_reset_themselves(now)
             case SettingsChanged(settings):
                 member.membership.settings = settings
+                member.cib.take_settings(settings)
             case StopRequested(reason):
                 member.leaving.asked(reason, now)
             case FilesTaken():

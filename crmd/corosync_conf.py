@@ -1,7 +1,7 @@
 """The cluster for programs that read corosync.conf, such as `pcs`: else they tell of one that does not exist.
 
 Debian's package has a file with a node of its own, which the names of ours would take for ill. Only such a file is
-replaced: a real one has an address that others can reach, and stays.
+replaced: a real one has an address that others can reach, and stays. Where Corosync is the engine, nothing is written.
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ def write(root: Path, text: str) -> None:
     if not (root / PLACED.relative_to("/")).exists() or not path.parent.is_dir():
         return
     found = path.read_text(errors="replace") if path.exists() else ""
-    if found == text or not (found.startswith(_FIRST) or _is_nobodys(found)):
+    if found == text or not runs_no_cluster(found):
         return
     if found and not found.startswith(_FIRST):
         replace_file(_aside(path), path.read_bytes(), 0o644)
@@ -99,6 +99,11 @@ def give_back(root: Path) -> None:
                 _aside(path).replace(path)
             else:
                 path.unlink()
+
+
+def runs_no_cluster(text: str) -> bool:
+    """Whether a file with this text can be replaced without anybody's loss."""
+    return text.startswith(_FIRST) or _is_nobodys(text)
 
 
 def _aside(path: Path) -> Path:

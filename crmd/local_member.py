@@ -170,6 +170,7 @@ class LocalMember:
         """A messaging layer is there, perhaps a new one, and says where things stand."""
         self.follower.takes_files = message.takes_files
         self.cib.voters = message.nodes
+        self.cib.take_settings(message.settings)
         self.membership.welcomed(message)
         self.local_fencer.configure(now)
         if message.view is not None:

@@ -346,6 +346,8 @@ class ClusterState(msgspec.Struct, frozen=True, tag=True):
     """The DC has nothing to do (on a node that is not DC: as the DC last said)."""
     all_know: tuple[str, ...] = ()
     """The abilities that every member has."""
+    node_ids: tuple[tuple[str, int], ...] = ()
+    """Each node's name with its id in Corosync's list; empty where that is not the engine."""
 
 
 class Done(msgspec.Struct, frozen=True, tag=True):

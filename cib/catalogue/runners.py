@@ -9,6 +9,9 @@ from cib.values.element import Element
 from ipc.agent_classes import RUN
 from ipc.version import NAME
 
+VERSION_ENDING = f"-{NAME}"
+"""Of `dc-version`, where `cluster-infrastructure` says corosync, as it does in Pacemaker's clusters."""
+
 
 def why_not_run(standard: str | None) -> str:
     """Return why nothing runs agents of this class; empty where there is a runner for them."""
@@ -27,5 +30,7 @@ def is_of_pacekeeper(root: Element) -> bool:
     configuration = root.find("configuration")
     section = configuration.find("crm_config") if configuration is not None else None
     return section is not None and any(
-        pair.get("name") == "cluster-infrastructure" and pair.get("value") == NAME for pair in section.iter("nvpair")
+        (pair.get("name") == "cluster-infrastructure" and pair.get("value") == NAME)
+        or (pair.get("name") == "dc-version" and pair.get("value", "").endswith(VERSION_ENDING))
+        for pair in section.iter("nvpair")
     )

@@ -193,7 +193,8 @@ class ControllerDaemon:
         self._authority = AuthorityFetch(directories.config, log.note)
         # Nodes whose directories are elsewhere are for trying things out, and have this machine's /etc.
         is_usual = directories == NodeDirectories.from_environment({})
-        self._for_others = CorosyncConf(Path("/"), log.note) if is_usual else None
+        has_no_ring = welcome.settings.engine != "corosync"  # else the cluster runs by that file
+        self._for_others = CorosyncConf(Path("/"), log.note) if is_usual and has_no_ring else None
         self._tools = ToolsProcess(log.note)
         self._heartbeat: HeartbeatClient | None = None
         self._executor: Link[ControllerToExecutor, ExecutorToController] = Link(

@@ -12,6 +12,7 @@ from typing import Protocol
 import msgspec
 
 from cib import status
+from cib.catalogue.runners import VERSION_ENDING
 from cib.configuration import (
     ClusterOptions,
     ConfiguredRemote,
@@ -48,6 +49,7 @@ from crmd.recorded import live_migrations, other_manager
 from crmd.recorded.left_running import LeftResource, LeftRunningMark, marks, to_text
 from crmd.recorded.node_numbers import NodeNumbers
 from crmd.recorded.result_places import kept
+from heartbeat.messages import ClusterSettings, Engine
 from ipc.version import NAME, VERSION
 from lrmd.actions import CHANGES_STATE
 from lrmd.messages import AgentTraits, Finished, OcfExit, Operation, OperationStatus, ResourceTable
@@ -99,6 +101,7 @@ class CibView:
         self.voters: tuple[str, ...] = ()
         """Nodes that have a vote, as heartbeat said."""
         self.numbers = NodeNumbers()
+        self.engine: Engine = "heartbeat"
         self._options: ClusterOptions | None = None
         self._options_text = b""
         self._options_of: Document | None = None
@@ -419,6 +422,10 @@ class CibView:
             for mark in sorted(_MARKS & marked[name].attributes.keys())
         ]
 
+    def take_settings(self, settings: ClusterSettings) -> None:
+        """The messaging layer says what it is, and which ids its nodes have."""
+        self.engine, self.numbers.of_ring = settings.engine, dict(settings.node_ids)
+
     def give_numbers(self, members: Iterable[str]) -> None:
         """Let nodes that have no id yet have numbers from now on: those with a vote, and these."""
         self.numbers.give(self.document, (*self.voters, *members))
@@ -442,6 +449,8 @@ class CibView:
     def missing_marks(self) -> list[Request]:
         """Enter what the cluster runs on and the DC's version, where the configuration says otherwise."""
         marks = {"cluster-infrastructure": NAME, "dc-version": VERSION}
+        if self.engine == "corosync":
+            marks = {"cluster-infrastructure": self.engine, "dc-version": VERSION + VERSION_ENDING}
         present = self.options().values
         return [set_property(name, value) for name, value in marks.items() if present.get(name) != value]
 

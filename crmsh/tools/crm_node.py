@@ -25,7 +25,7 @@ TOOL = Tool(
         Option("name-for-id", ("-N", "--name-for-id"), "print the name of the node with this id", REQUIRED, "ID"),
         Option("remove", ("-R", "--remove"), "take a node out of the cluster (needs --force)", REQUIRED, "NAME"),
         Option("force", ("-f", "--force"), "do it"),
-        Option("cluster", ("-C", "--corosync"), "accepted: there is one cluster layer only"),
+        Option("cluster", ("-C", "--corosync"), "accepted: ha.cf says which engine there is"),
         Option("quiet", ("-Q", "--quiet"), "accepted: answers are the essentials"),
     ),
 )
@@ -78,8 +78,9 @@ def _tell_name(call: ToolCall, name: str) -> None:
 def _from_nodes(command: str, call: ToolCall, client: Client) -> int:
     wanted = call.given.get("name-for-id")
     listed_nodes = elements_at(client, "/cib/configuration/nodes/node", "node", no_children=True)
-    nodes = [(node.get("id", ""), node.get("uname", "")) for node in listed_nodes]
     state = client.state()
+    of_ring = {name: str(number) for name, number in state.node_ids}
+    nodes = [(of_ring.get(node.get("uname", ""), node.get("id", "")), node.get("uname", "")) for node in listed_nodes]
     if command == "list":
         listed = call.root.add("nodes") if call.as_xml else None
         remote = {node.get("uname") for node in listed_nodes if node.get("type") == "remote"}

@@ -145,22 +145,28 @@ def _change_status_attribute(backend: Backend, node: str, name: str, value: str 
     backend.apply(requests)
 
 
-def add_node(copy: WorkingCopy, name: str) -> None:
-    """Give a new node a vote: it may join once it is in the list. Raises ActionError."""
+def add_node(copy: WorkingCopy, name: str, wanted_id: str = "") -> None:
+    """Give a new node a vote: it may join once it is in the list. Raises ActionError.
+
+    `wanted_id`: what Corosync calls it.
+    """
     if name in voteless_nodes(copy.document):
         raise ActionError(exit_codes.EXISTS, f"node '{name}' is brought by a resource, and can't have a vote")
     if name in copy.node_names():
         raise ActionError(exit_codes.EXISTS, f"node '{name}' is in the configuration already")
-    copy.document.add(section_for(copy.document, "node"), "node", {"id": _new_id(copy, name), "uname": name})
+    identity = _new_id(copy, name, wanted_id)
+    copy.document.add(section_for(copy.document, "node"), "node", {"id": identity, "uname": name})
 
 
-def _new_id(copy: WorkingCopy, name: str) -> str:
-    """What the status calls the node already; else the next number, in a cluster that gives numbers."""
+def _new_id(copy: WorkingCopy, name: str, wanted: str) -> str:
+    """What the status calls the node already; else the wanted one if it is free, or the next number if it has such."""
     states = [state for section in children(copy.cib) if section.tag == "status" for state in children(section)]
     known = next((state.get("id", "") for state in states if state.get("uname") == name), "")
     if known:
         return known
     listed = [element for element in copy.objects() if element.tag == "node"]
+    if wanted and all(element.get("id") != wanted for element in (*states, *listed)):
+        return wanted
     options = [element for element in descendants(copy.root) if element.get("name") == LAST_NODE_ID]
     if not options:
         return name

@@ -15,10 +15,10 @@ from manage.status.model import UNKNOWN, ClusterStatus, FencingView
 class LiveParts:
     """The controller's sentences, and its fencing actions, newest first."""
 
-    __slots__ = ("advice", "fencing")
+    __slots__ = ("advice", "fencing", "stack")
 
-    def __init__(self, advice: list[str], fencing: list[FencingView]) -> None:
-        self.advice, self.fencing = advice, fencing
+    def __init__(self, advice: list[str], fencing: list[FencingView], stack: str = NAME) -> None:
+        self.advice, self.fencing, self.stack = advice, fencing, stack
 
     def complete(self, status: ClusterStatus) -> None:
         """Add it to what the CIB says. What runs is known even where the CIB has no mark of it: a node that is alone
@@ -28,7 +28,7 @@ class LiveParts:
         status.is_known = bool(status.summary.coordinator.name)
         status.activity = sentences(status, int(time.time()))
         if status.summary.stack == UNKNOWN:
-            status.summary.stack = NAME
+            status.summary.stack = self.stack
         if status.summary.coordinator.version == UNKNOWN:
             status.summary.coordinator.version = VERSION
 
@@ -39,7 +39,9 @@ def live_parts(backend: Backend) -> LiveParts | None:
         return None
     client = backend.client()
     try:
-        return LiveParts(list(client.state().advice), fencing_views(client.fence_history()))
+        state = client.state()
+        stack = "corosync" if state.node_ids else NAME
+        return LiveParts(list(state.advice), fencing_views(client.fence_history()), stack)
     except ClientError as error:
         raise BackendError(error.rc, error.text, error.details) from error
 
