@@ -1,0 +1,236 @@
+"""corosync.conf as sections and values, and changes that leave all other lines as they are. Pure.
+
+A path is what leads to a value, with dots: `quorum.device.model`. Source: corosync.conf(5), and what `corosync -t`
+takes.
+"""
+
+import hashlib
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+
+BYTES_MAX = 1 << 20
+LINE_BYTES_MAX = 510
+"""Corosync reads no longer one."""
+DEPTH_MAX = 16
+REPEATED = frozenset({"node", "interface", "member", "logger_subsys", "logging_daemon"})
+"""Sections of which each stands for another thing. Others of one name are parts of the same."""
+_NAME = re.compile(r"[\w-]+", re.ASCII)
+_BLANKS = " \t\r\n\xa0"
+_MARK_OF_EDITORS = "\ufeff"
+
+
+class BadConf(ValueError):
+    """What can't be read, or can't be written. `line` counts from 1; 0: no line is to blame."""
+
+    def __init__(self, text: str, line: int = 0) -> None:
+        super().__init__(text)
+        self.text, self.line = text, line
+
+    def at(self, source: object) -> str:
+        """With the file's name before it."""
+        return f"{source}{f':{self.line}' if self.line else ''}: {self.text}"
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """`key: value`."""
+
+    key: str
+    value: str
+    line: int
+
+
+@dataclass(slots=True)
+class Section:
+    """What stands between two braces, on the lines `line` and `end`; the whole file is one without a name."""
+
+    name: str
+    line: int
+    end: int = 0
+    entries: list[Entry] = field(default_factory=list)
+    sections: list["Section"] = field(default_factory=list)
+
+    def below(self, path: str) -> list["Section"]:
+        """All sections that a path leads to, in the order of the file."""
+        found = [self]
+        for name in filter(None, path.split(".")):
+            found = [each for section in found for each in section.sections if each.name == name]
+        return found
+
+    def all(self, path: str) -> list[str]:
+        """All values of a path."""
+        place, _, key = path.rpartition(".")
+        return [entry.value for section in self.below(place) for entry in section.entries if entry.key == key]
+
+    def get(self, path: str, default: str = "") -> str:
+        """The one that counts, which is the last."""
+        return next(reversed(self.all(path)), default)
+
+    def paths(self) -> Iterator[tuple[str, str]]:
+        """Each value behind its path."""
+        yield from ((entry.key, entry.value) for entry in self.entries)
+        for section in self.sections:
+            yield from ((f"{section.name}.{path}", value) for path, value in section.paths())
+
+
+def decoded(data: bytes) -> str:
+    """The text of a file; `encoded` makes the same bytes of it, whatever they were."""
+    return data.decode(errors="surrogateescape")
+
+
+def encoded(text: str) -> bytes:
+    """See `decoded`."""
+    return text.encode(errors="surrogateescape")
+
+
+def parse(text: str) -> Section:
+    """Raises BadConf."""
+    if len(text) > BYTES_MAX:
+        raise BadConf(f"it is longer than {BYTES_MAX >> 20} MiB")
+    if "\0" in text:
+        raise BadConf("it is no text that Corosync reads: save it as UTF-8", text.count("\n", 0, text.index("\0")) + 1)
+    within, lines = [Section("", 0)], _lines(text.removeprefix(_MARK_OF_EDITORS))
+    for number, line in enumerate(lines, 1):
+        words = line.strip(_BLANKS)
+        if not words or words.startswith("#"):
+            continue
+        if "{" in words:
+            within.append(_opened(words, number, within))
+        elif ":" in words:
+            key, _, value = words.partition(":")
+            within[-1].entries.append(Entry(key.strip(_BLANKS), value.strip(_BLANKS), number))
+        elif words != "}":
+            raise BadConf(f"'{words[:80]}': expected 'NAME: VALUE', 'SECTION {{' or '}}'", number)
+        elif len(within) == 1:
+            raise BadConf("'}' without a section that it ends", number)
+        else:
+            within.pop().end = number
+    if len(within) > 1:
+        raise BadConf(f"the section '{within[-1].name}' has no end: expected '}}'", within[-1].line)
+    within[0].end = len(lines) + 1
+    return within[0]
+
+
+def _opened(words: str, number: int, within: list[Section]) -> Section:
+    name, _, rest = words.partition("{")
+    section = Section(name.rstrip(_BLANKS + ":"), number)
+    if rest or not section.name:
+        raise BadConf(f"'{words[:80]}': expected 'SECTION {{' on a line of its own", number)
+    if len(within) > DEPTH_MAX:
+        raise BadConf(f"the section '{section.name}' is inside of {DEPTH_MAX} others", number)
+    within[-1].sections.append(section)
+    return section
+
+
+def mark_of(root: Section) -> bytes:
+    """The same for files that say the same, whatever their comments, their layout and the order of their values."""
+
+    def said(section: Section) -> object:
+        values = {entry.key: entry.value for entry in section.entries}
+        inner = sorted(section.sections, key=lambda each: each.name)
+        return section.name, sorted(values.items()), [said(each) for each in inner]
+
+    return hashlib.sha256(ascii(said(root)).encode()).digest()
+
+
+# Changes. Each takes a text and returns another one; a `Section` that is given was read from that very text.
+
+
+def with_value(text: str, path: str, value: str, index: int | None = None) -> str:
+    """Set a value; sections that lead to it are made. `index`: which of several nodes or the like. Raises BadConf."""
+    if not all(map(_NAME.fullmatch, path.split("."))) or "." not in path:
+        raise BadConf(f"'{path}' is no path: expected sections and a name with dots between them, as totem.token")
+    place, _, key = path.rpartition(".")
+    root = parse(text)
+    sections = root.below(place)
+    if index is not None and not 0 <= index < len(sections):
+        raise BadConf(f"there is no section {place} number {index}: there are {len(sections)}, counted from 0")
+    if index is not None:
+        return with_entry(text, sections[index], key, value)
+    if not sections:
+        return with_value(_with_place(text, place), path, value)
+    if len(sections) > 1 and REPEATED & set(place.split(".")):
+        raise BadConf(f"there are {len(sections)} sections {place}: say behind the value which one, counted from 0")
+    return with_entry(text, next((each for each in reversed(sections) if each.all(key)), sections[-1]), key, value)
+
+
+def _with_place(text: str, place: str) -> str:
+    above, _, name = place.rpartition(".")
+    outer = parse(text).below(above)
+    return with_section(text, outer[-1], name, {}) if outer else _with_place(_with_place(text, above), place)
+
+
+def with_entry(text: str, section: Section, key: str, value: str) -> str:
+    """Set a value of a section: where it stands, else behind the last one. Raises BadConf."""
+    lines, said = _lines(text), _said(key, value)
+    present = [entry for entry in section.entries if entry.key == key]
+    for entry in present:
+        old = lines[entry.line - 1]
+        lines[entry.line - 1] = _indent(old) + said + old[len(old.rstrip("\r\n")) :]
+    if present:
+        return "".join(lines)
+    behind = section.entries[-1].line if section.entries else section.line
+    return _inserted(lines, behind, [_inner_indent(lines, section) + said])
+
+
+def with_section(text: str, outer: Section, name: str, values: Mapping[str, str]) -> str:
+    """Add a section: behind the last one of its name, else at the end of `outer`. Raises BadConf."""
+    lines = _lines(text)
+    indent = _inner_indent(lines, outer)
+    inner = indent + _step(lines)
+    new = [f"{indent}{name} {{", *(inner + _said(*each) for each in values.items()), f"{indent}}}"]
+    alike = outer.below(name)
+    behind = alike[-1].end if alike else outer.end - 1
+    is_apart = not outer.name and behind and lines[behind - 1].strip()
+    return _inserted(lines, behind, ["", *new] if is_apart else new)
+
+
+def without_value(text: str, path: str) -> str:
+    """Drop all values of a path. Raises BadConf."""
+    place, _, key = path.rpartition(".")
+    gone = {entry.line for each in parse(text).below(place) for entry in each.entries if entry.key == key}
+    return "".join(line for number, line in enumerate(_lines(text), 1) if number not in gone)
+
+
+def without_section(text: str, section: Section) -> str:
+    """Drop a section with all that is in it."""
+    lines = _lines(text)
+    return "".join((*lines[: section.line - 1], *lines[section.end :]))
+
+
+def _said(key: str, value: str) -> str:
+    line = f"{key}: {value}"
+    if not value.strip() or not value.isprintable() or "{" in value:
+        raise BadConf(f"{value[:80]!r} can't be the value of {key}: expected one line of text without '{{'")
+    if len(encoded(line)) > LINE_BYTES_MAX - 4 * DEPTH_MAX:
+        raise BadConf(f"the value of {key} is longer than a line that Corosync reads")
+    return line
+
+
+def _lines(text: str) -> list[str]:
+    """With their ends. Only a newline ends one."""
+    return re.findall(r"[^\n]*\n|[^\n]+", text)
+
+
+def _inserted(lines: list[str], behind: int, new: list[str]) -> str:
+    end = "\r\n" if lines and lines[0].endswith("\r\n") else "\n"
+    before = "".join(lines[:behind])
+    before += end if before and not before.endswith("\n") else ""
+    return "".join((before, *(line + end for line in new), *lines[behind:]))
+
+
+def _indent(line: str) -> str:
+    return line[: len(line) - len(line.lstrip(" \t"))]
+
+
+def _inner_indent(lines: list[str], section: Section) -> str:
+    inner: list[Entry | Section] = [*section.entries, *section.sections]
+    if inner:
+        return _indent(lines[inner[0].line - 1])
+    return _indent(lines[section.line - 1]) + _step(lines) if section.name else ""
+
+
+def _step(lines: list[str]) -> str:
+    """By how much this file indents."""
+    return next((_indent(line) for line in lines if line.strip() and _indent(line)), "    ")
