@@ -8,7 +8,7 @@ from collections import deque
 from dataclasses import dataclass, field
 
 from heartbeat.corosync.events import Multicast
-from heartbeat.corosync.messages import PAYLOAD_BYTES_MAX, Carried
+from heartbeat.corosync.messages import Carried
 from heartbeat.messages import Delivered, Member, Transmit, View
 from heartbeat.session.delivery import Session
 from heartbeat.session.messages import (
@@ -54,10 +54,11 @@ class _Inbox:
 class GroupDelivery:
     """Owns the promise: each message once, in its sender's order, within its view, or `StreamBroken` ends the view."""
 
-    def __init__(self, me: Member, message_max: int, patience_ms: int) -> None:
+    def __init__(self, me: Member, message_max: int, payload_max: int, patience_ms: int) -> None:
         """`patience_ms`: a stream that brings nothing for so long, while a message waits for it, is broken."""
         self._me = me
         self._message_max = message_max
+        self._payload_max = payload_max
         self.patience_ms = patience_ms
         self._session = Session(me, message_max)
         self._links: dict[int, Member] = {}
@@ -109,7 +110,7 @@ class GroupDelivery:
         effects: list[DeliveryEffect] = []
         while self._outbox:
             message = self._outbox[0]
-            if len(message.payload) <= PAYLOAD_BYTES_MAX:
+            if len(message.payload) <= self._payload_max:
                 effects.append(self._multicast(self._outbox.popleft(), message.to, message.payload))
                 continue
             receivers, linked = self._receivers(message.to), set(self._links.values())
@@ -125,7 +126,7 @@ class GroupDelivery:
         return effects
 
     def _in_pieces(self, message: Transmit, to: tuple[str, ...]) -> list[Multicast]:
-        payload, size = message.payload, PAYLOAD_BYTES_MAX
+        payload, size = message.payload, self._payload_max
         return [
             self._multicast(message, to, payload[at : at + size], more=at + size < len(payload))
             for at in range(0, len(payload), size)

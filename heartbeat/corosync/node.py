@@ -22,7 +22,7 @@ from heartbeat.corosync.events import (
     RingChanged,
     RingSettings,
 )
-from heartbeat.corosync.messages import Carried, Goodbye, GroupMessage, Process, Silent, Standing
+from heartbeat.corosync.messages import PAYLOAD_BYTES_MAX, Carried, Goodbye, GroupMessage, Process, Silent, Standing
 from heartbeat.corosync.quorum import RingQuorum
 from heartbeat.corosync.views import SILENT_TURNS, Agreed, GroupViews
 from heartbeat.events import Booted, ControllerSaid, DurableState, Paused, Persisted, PersistFailed
@@ -83,21 +83,24 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         settings: ClusterSettings,
         saved: DurableState,
         message_max: int = MESSAGE_BYTES_MAX,
+        payload_max: int = PAYLOAD_BYTES_MAX,
     ) -> None:
         """`initdead_ms`: how long a node is waited for whose Corosync has come without its daemon.
 
         `settings`: what the controller is told, but for what `ring` says.
+        `message_max`, `payload_max`: the longest message between controllers, and the longest that the group carries.
         """
         super().__init__(name, _told(settings, ring), saved, Promise(name, ring.keepalive_ms, ring.deadtime_ms))
         self._ring = ring
         self._initdead_ms = initdead_ms
         self._message_max = message_max
+        self._payload_max = payload_max
         self._quorum = RingQuorum()
         self._forget_life()
 
     def _forget_life(self) -> None:
         self._views = GroupViews(self._me, self._ring.node, self._voted_before)
-        self._delivery = GroupDelivery(self._me, self._message_max, self._ring.deadtime_ms)
+        self._delivery = GroupDelivery(self._me, self._message_max, self._payload_max, self._ring.deadtime_ms)
         self._has_joined = False
         self._process: Process | None = None
         """This process as the group names it, once its first standing has come back."""

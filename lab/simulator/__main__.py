@@ -16,8 +16,8 @@ from pathlib import Path
 
 import msgspec
 
-from lab.simulator.runner import MUST_BE_REACHED, REACHED_WITH_REMOTES, SeedResult, run_seed
-from lab.simulator.scenario import OF_MANY, OF_ROUGH_JOURNEYS, SEEDS, WITH_REMOTES
+from lab.simulator.runner import MUST_BE_REACHED, REACHED_ON_COROSYNC, REACHED_WITH_REMOTES, SeedResult, run_seed
+from lab.simulator.scenario import OF_MANY, OF_ROUGH_JOURNEYS, ON_COROSYNC, SEEDS, WITH_REMOTES
 
 PROGRESS_S = 300
 """Time between two words about how far a long run is."""
@@ -33,6 +33,7 @@ def main() -> int:
         ("--many", OF_MANY, "3 to 30 nodes that stand still now and then"),
         ("--journeys", OF_ROUGH_JOURNEYS, "live migrations with several mishaps each"),
         ("--remotes", WITH_REMOTES, "remote and guest nodes"),
+        ("--corosync", ON_COROSYNC, "the second engine, on a played Corosync"),
     ):
         kinds.add_argument(option, dest="among", action="store_const", const=among, help=f"seeds of {what}")
     parser.add_argument("--seconds", type=float, help="stop after this time, whatever --seeds says")
@@ -119,6 +120,8 @@ def unreached(results: list[SeedResult]) -> list[str]:
     total: Counter[str] = sum((result.reached for result in results), Counter())
     if results and all(result.seed in WITH_REMOTES for result in results):
         return [name for name in REACHED_WITH_REMOTES if not total[name]]
+    if results and all(result.seed in ON_COROSYNC for result in results):
+        return [name for name in REACHED_ON_COROSYNC if not total[name]]
     only_journeys = bool(results) and all(result.seed in OF_ROUGH_JOURNEYS for result in results)
     return [name for name in (("journeys with mishaps",) if only_journeys else MUST_BE_REACHED) if not total[name]]
 

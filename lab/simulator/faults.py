@@ -284,7 +284,7 @@ class Injector:
 
     def resource_crash(self, rng: random.Random) -> str:
         """A resource dies where it runs."""
-        name = rng.choice(PRIMITIVES)
+        name = rng.choice(self._cluster.scenario.services)
         for machine in self._cluster.all_machines.values():
             if machine.powered and machine.resources.crash(name):
                 return f"{name} on {machine.name}"
@@ -320,7 +320,7 @@ class Injector:
         return self._agent_fault(rng, "monitor", "lie", rng.randint(1, 2))
 
     def _agent_fault(self, rng: random.Random, action: str, kind: str, times: int, code: int = OcfExit.GENERIC) -> str:
-        name = rng.choice(PRIMITIVES)
+        name = rng.choice(self._cluster.scenario.services)
         where = [machine for machine in self._cluster.all_machines.values() if name in machine.resources.active]
         machine = where[0] if where and rng.random() < 0.7 else self._machine(rng)
         machine.resources.faults[(name, action)] = AgentFault(kind, times, code)

@@ -36,6 +36,10 @@ COUNTED_NOTES: dict[str, str] = {
     "join.fetch": "CIBs taken from another node",
     "join.gone": "members that did not join",
     "node.paused": "lives ended by a pause",
+    "node.dropped": "lives ended by the word of others",
+    "node.stalled": "lives ended by a silent Corosync",
+    "peer.silent": "members found silent",
+    "view.renewed": "views ended for a message",
     "quorum.left_behind": "nodes left behind by a one-way cut",
     "schedule.failed": "workers that died",
     "view.round_failed": "failed rounds of agreement",
@@ -73,6 +77,7 @@ class SimulatedMachine:
         self.wanted = False
         """Whether init keeps the messaging layer running."""
         self.messaging: SimulatedSupervisor | None = None
+        self.corosync: SimulatedProcess | None = None
         self.controller: ControllerProcess | None = None
         self.executor: ExecutorProcess | None = None
         self.watchdog = SimulatedWatchdog(self)
@@ -116,7 +121,7 @@ class SimulatedMachine:
         for process in self.processes():
             process.alive = False
         self._connections.clear()
-        self.messaging = self.controller = self.executor = None
+        self.corosync = self.messaging = self.controller = self.executor = None
         self.cluster.invariants.cib.forget(self.name)
         self.resources.power_off()
         self.disk.power_cut()
@@ -182,7 +187,8 @@ class SimulatedMachine:
 
     def processes(self) -> list[SimulatedProcess]:
         """Those that run now."""
-        return [process for process in (self.messaging, self.controller, self.executor) if process is not None]
+        there = (self.corosync, self.messaging, self.controller, self.executor)
+        return [process for process in there if process is not None]
 
     # -- processes -------------------------------------------------------------------------------------------------
 
@@ -192,6 +198,9 @@ class SimulatedMachine:
             if process in connection.ends:
                 connection.end(process)
                 self._connections.remove(connection)
+        if process is self.corosync:
+            self.corosync = None
+            return
         if process is self.messaging:
             self.messaging = None
             self.cluster.network.process_ended(self.name)

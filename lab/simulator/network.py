@@ -95,6 +95,11 @@ class Network:
         for way in ways:
             self._cut.pop(way, None)
 
+    @property
+    def has_cuts(self) -> bool:
+        """Whether any way is missing."""
+        return bool(self._cut)
+
     def passes(self, sender: str, receiver: str) -> bool:
         """Whether there is a way in this direction."""
         return (sender, receiver) not in self._cut

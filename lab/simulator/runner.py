@@ -7,8 +7,9 @@ from dataclasses import dataclass, field
 
 from lab.simulator.clients import MARK
 from lab.simulator.cluster import SimulatedCluster
+from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.promises.broken import InvariantBroken
-from lab.simulator.scenario import FAULTS_END_MS, SETTLE_MS, make
+from lab.simulator.scenario import SETTLE_MS, make
 from lab.simulator.world import World
 
 CHECK_EVERY_MS = 500
@@ -35,6 +36,22 @@ REACHED_WITH_REMOTES = (
     "remote machines that stopped everything",
     "guests that were recovered",
 )
+REACHED_ON_COROSYNC = (
+    "takeovers",
+    "fencings",
+    "acknowledged changes",
+    "ghosts",
+    "try again",
+    "members found silent",
+    "lives ended by a pause",
+    "lives ended by a silent Corosync",
+    "nodes that were told that they had left",
+    "messages that a part of a ring missed",
+    "messages sent in a later ring",
+    "rings that were given up half-way",
+    "changes of quorum within a ring",
+    "views ended for a message",
+)
 
 
 @dataclass
@@ -55,11 +72,12 @@ class SeedResult:
 def run_seed(seed: int, *, verbose: bool = False) -> SeedResult:
     """Run one seed to its end; never raises for a broken promise, but says so."""
     world = World(seed, verbose=verbose)
-    cluster = SimulatedCluster(world, make(seed))
+    scenario = make(seed)
+    cluster = SimulatedCluster(world, scenario) if scenario.corosync is None else CorosyncCluster(world, scenario)
     broken, promise = "", 0
     try:
         cluster.start()
-        world.run(FAULTS_END_MS + 1_000)
+        world.run(scenario.faults_end_ms + 1_000)
         _settle(cluster)
     except InvariantBroken as error:
         broken, promise = str(error), error.number
@@ -69,6 +87,8 @@ def run_seed(seed: int, *, verbose: bool = False) -> SeedResult:
         if verbose:
             raise
     world.reached["seeds"] += 1
+    if scenario.corosync is not None:
+        world.reached[f"quorum {scenario.corosync.options}"] += 1
     return SeedResult(seed, broken, world.digest(), world.now, world.reached, world.lines, promise)
 
 

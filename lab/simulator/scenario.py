@@ -92,6 +92,32 @@ OF_ROUGH_JOURNEYS = range(16 * FIRST_WITH_HABITS, 17 * FIRST_WITH_HABITS)
 WITH_REMOTES = range(17 * FIRST_WITH_HABITS, 18 * FIRST_WITH_HABITS)
 """Seeds with two remote nodes, and some with a guest. Drawn only on request."""
 
+ON_COROSYNC = range(20 * FIRST_WITH_HABITS, 21 * FIRST_WITH_HABITS)
+"""Seeds with the second engine. Drawn only on request."""
+
+OF_COROSYNC = (
+    ("kill_corosync", 2),
+    ("corosync_stalls", 3),
+    ("pause_near_token", 2),
+    ("token_lost", 1),
+    ("ghost", 2),
+    ("hasty_rings", 2),
+    ("short_split", 2),
+    ("try_again", 2),
+    ("streams_closed", 2),
+    ("one_after_the_other", 1),
+)
+"""Methods of `corosync.cluster.CorosyncInjector`."""
+OF_MEMBERS = (
+    *("power_cut", "kill_crmd", "kill_heartbeat", "short_pause", "long_pause", "messaging_stalls", "controller_stalls"),
+    *("cut", "one_way_cut", "isolate", "partition", "weather", "graceful_stop", "slow_disk", "blackout"),
+    *("power_fails_amid", "restart_in_a_new_view", "forced_in_a_minority"),
+)
+"""What the messaging layer has to deal with, whichever engine it has."""
+SHORT_MS = (5_000, 30_000)
+"""When the faults of a short seed begin and end."""
+LONG_ONE_IN = 16
+
 REMOTES = ("r1", "r2")
 GUEST, LAUNCHER = "g1", "vm"
 REMOTE_SERVICES = ("nova", "neutron", "cinder")
@@ -167,6 +193,32 @@ class Fault:
 
 
 @dataclass(frozen=True)
+class CorosyncConf:
+    """What corosync.conf says."""
+
+    node_ids: tuple[int, ...]
+    token_ms: int = 1000
+    two_node: bool = False
+    wait_for_all: bool = False
+    auto_tie_breaker: bool = False
+    last_man_standing: bool = False
+    device_votes: int = 0
+    payload_bytes: int = 64 * 1024
+    """What is longer goes by a stream. Simulated documents are small, so in most seeds this is, too."""
+
+    @property
+    def consensus_ms(self) -> int:
+        """As by default."""
+        return self.token_ms * 6 // 5
+
+    @property
+    def options(self) -> str:
+        """Those of votequorum, as people name them."""
+        names = ("two_node", "wait_for_all", "auto_tie_breaker", "last_man_standing", "device_votes")
+        return " ".join(name.removesuffix("_votes") for name in names if getattr(self, name)) or "plain"
+
+
+@dataclass(frozen=True)
 class Scenario:
     """Everything that a seed decides before the run."""
 
@@ -201,6 +253,12 @@ class Scenario:
     """Remote and guest nodes."""
     spares_remotes: bool = False
     """One fault at a time, and none that leaves a remote node without a member that has quorum and reaches it."""
+    corosync: CorosyncConf | None = None
+    """None: the engine is heartbeat."""
+    services: tuple[str, ...] = PRIMITIVES
+    """All of them, or those of the group alone."""
+    faults_end_ms: int = FAULTS_END_MS
+    watchdog_ms: int = 2_000
 
     @property
     def is_exclusive(self) -> bool:
@@ -222,13 +280,15 @@ class Scenario:
     def primitives(self) -> tuple[str, ...]:
         """The ids of all resources but the fence devices."""
         remote = (*(REMOTE_SERVICES if self.remotes else ()), *([LAUNCHER] if GUEST in self.remotes else ()))
-        return (*PRIMITIVES, *([MOVABLE] if self.habits else ()), *(GUESTS if self.routines else ()), *remote)
+        return (*self.services, *([MOVABLE] if self.habits else ()), *(GUESTS if self.routines else ()), *remote)
 
 
 def make(seed: int) -> Scenario:
     """Decide. The same seed gives the same scenario on every machine and Python."""
     if seed in WITH_REMOTES:
         return _with_remotes(seed)
+    if seed in ON_COROSYNC:
+        return _on_corosync(seed)
     if seed in OF_MANY:
         return _of_many(seed)
     if seed in OF_ROUGH_JOURNEYS:
@@ -329,6 +389,52 @@ def _with_remotes(seed: int) -> Scenario:
     )
 
 
+def _on_corosync(seed: int) -> Scenario:
+    """Most are short, with three services and little else than what the engine has to deal with, close together."""
+    rng = random.Random(f"corosync of {seed}")
+    watchdogs = seed % 7 == 0
+    conf = _corosync_conf(rng, watchdogs=watchdogs)
+    scenario = _of_any_size(seed, watchdogs=watchdogs)
+    own = [kind for kind, weight in OF_COROSYNC for _ in range(weight)] + ["third_party_cut"] * 3 * conf.device_votes
+    if seed % LONG_ONE_IN == LONG_ONE_IN - 1:
+        scenario = _with_more(scenario, [(kind, 1, 1) for kind in dict.fromkeys(rng.choices(own, k=5))])
+    else:
+        kinds = (*own, *OF_MEMBERS)
+        times = [rng.randint(*SHORT_MS) for _ in range(rng.randint(2, 4))]
+        times += [min(SHORT_MS[1], at + rng.randint(0, rng.choice((50, 1_500, 4_000)))) for at in times]
+        faults = [Fault(at, rng.choice(kinds), rng.getrandbits(32)) for at in times]
+        maintenance = seed % 8 == 3
+        scenario = replace(
+            scenario,
+            faults=_in_order([*faults, *([Fault(SHORT_MS[0], "maintenance", seed)] if maintenance else [])]),
+            marks_at_ms=tuple(sorted(at + rng.randint(-200, 4_000) for at in rng.sample(times, 4))),
+            habits=False,
+            services=PRIMITIVES[:3],
+            faults_end_ms=SHORT_MS[1] + 4_000,
+        )
+    deadtime_ms = conf.token_ms + conf.consensus_ms
+    return replace(
+        scenario, nodes=names(len(conf.node_ids)), corosync=conf, deadtime_ms=deadtime_ms, watchdog_ms=4 * deadtime_ms
+    )
+
+
+def _corosync_conf(rng: random.Random, *, watchdogs: bool) -> CorosyncConf:
+    option = rng.choice(("plain", "plain", "two_node", "wait_for_all", "tie", "last_man", "device", "device"))
+    sizes = {"two_node": (2,), "tie": (2, 4), "device": (2, 2, 3, 4)}.get(option, (3, 3, 3, 4, 5))
+    size = rng.choice([each for each in sizes if each > 2] or (3,)) if watchdogs else rng.choice(sizes)
+    two_node = option == "two_node" and size == 2
+    return CorosyncConf(
+        node_ids=tuple(rng.sample(range(1, 10), size)),
+        token_ms=rng.choice((600, 1000, 1000)),
+        two_node=two_node,
+        wait_for_all=option in ("wait_for_all", "last_man") or (two_node and rng.random() < 0.7),
+        auto_tie_breaker=option == "tie" or (option == "last_man" and rng.random() < 0.5),
+        last_man_standing=option == "last_man",
+        device_votes=0 if option != "device" else size - 1 if size % 2 else 1,
+        payload_bytes=rng.choice((600, 2_000, 64 * 1024)),
+    )
+
+
 def names(count: int) -> tuple[str, ...]:
     """Of so many nodes, in the order in which they sort."""
     return tuple(f"n{number:0{len(str(count))}}" for number in range(1, count + 1))
@@ -378,10 +484,9 @@ def configuration(scenario: Scenario) -> bytes:
     fencing = scenario.fencing
     devices = "".join(_device(name, scenario) for name in scenario.fence_devices)
     group = "".join(primitive(name) for name in PRIMITIVES[:3])
-    others = "".join(primitive(name) for name in PRIMITIVES[3:]) + (movable("1") if scenario.habits else "")
+    others = "".join(primitive(name) for name in scenario.services[3:]) + (movable("1") if scenario.habits else "")
     others += "".join(_guest(name) for name in GUESTS if scenario.routines)
     others += _of_remotes(scenario)
-    last = scenario.nodes[-1]
     counts_on_them = '<nvpair id="opt-watchdog" name="stonith-watchdog-timeout" value="-1"/>'
     watchdog = counts_on_them if scenario.devices == WATCHDOGS else ""
     return f"""<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
@@ -394,12 +499,7 @@ def configuration(scenario: Scenario) -> bytes:
 <resources>{devices}<group id="service">{group}</group>{others}</resources>
 <constraints>
 <rsc_location id="prefer-service" rsc="service" node="{scenario.nodes[0]}" score="100"/>
-<rsc_location id="prefer-db" rsc="db" node="{last}" score="50"/>
-<rsc_order id="db-then-cache" first="db" then="cache"/>
-<rsc_colocation id="cache-with-db" rsc="cache" with-rsc="db" score="INFINITY"/>
-<rsc_colocation id="mail-not-with-service" rsc="mail" with-rsc="service" score="-100"/>
-<rsc_order id="service-then-queue" first="service" then="queue"/>
-<rsc_order id="index-then-report" first="index" then="report" kind="Optional"/>{_places_of_remote_services(scenario)}
+{_ties(scenario)}{_places_of_remote_services(scenario)}
 </constraints>{_topology(scenario)}
 <rsc_defaults><meta_attributes id="rsc-defaults">
 <nvpair id="stickiness" name="resource-stickiness" value="10"/>
@@ -408,6 +508,17 @@ def configuration(scenario: Scenario) -> bytes:
 </meta_attributes></rsc_defaults>
 </configuration><status/></cib>
 """.encode()
+
+
+def _ties(scenario: Scenario) -> str:
+    if scenario.services != PRIMITIVES:
+        return ""
+    return f"""<rsc_location id="prefer-db" rsc="db" node="{scenario.nodes[-1]}" score="50"/>
+<rsc_order id="db-then-cache" first="db" then="cache"/>
+<rsc_colocation id="cache-with-db" rsc="cache" with-rsc="db" score="INFINITY"/>
+<rsc_colocation id="mail-not-with-service" rsc="mail" with-rsc="service" score="-100"/>
+<rsc_order id="service-then-queue" first="service" then="queue"/>
+<rsc_order id="index-then-report" first="index" then="report" kind="Optional"/>"""
 
 
 def connection(name: str) -> str:

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from lab.simulator.machine import SimulatedMachine
 
-TIME_MS = 2_000
 LATE_MS = (0, 200)
 """How much later than its time a device may strike."""
 
@@ -28,7 +27,8 @@ class SimulatedWatchdog:
         self._food += 1
         self._armed = True
         food, world = self._food, self._machine.world
-        world.after(TIME_MS + world.delay(*LATE_MS), lambda: self._strike(food))
+        time_ms = self._machine.cluster.scenario.watchdog_ms
+        world.after(time_ms + world.delay(*LATE_MS), lambda: self._strike(food))
 
     def disarm(self) -> None:
         """The node has left in good order, or has no power."""

@@ -74,10 +74,12 @@ class CibWatch(Watch):
     def acknowledged(self, mark: str, kept_on: int, disks: int, *, all_served: bool) -> None:
         """A client was told that its change is kept on so many nodes; it is on the disks of `disks` of them.
 
-        That is a majority. Of two nodes it is both, if `all_served` one DC from the question to the answer.
+        That is a majority. Of two nodes, and on Corosync, half may do, unless `all_served` one DC
+        from the question to the answer.
         """
         nodes = len(self.scenario.nodes)
-        if 2 * kept_on <= nodes and (nodes > 2 or all_served):
+        is_half = 2 * kept_on == nodes and (nodes == 2 or self.scenario.corosync is not None) and not all_served
+        if 2 * kept_on <= nodes and not is_half:
             self.fail(4, f"{mark} is acknowledged as kept on {kept_on} of {nodes} nodes")
         if disks < kept_on or not kept_on:
             self.fail(4, f"{mark} is acknowledged as kept on {kept_on} nodes, but is on {disks} disks")
@@ -125,6 +127,7 @@ class CibWatch(Watch):
             )
 
     def _may_be_aside(self, mark: str, acknowledged: Acknowledged) -> bool:
-        if 2 * acknowledged.kept_on > len(self.scenario.nodes):
+        conf = self.scenario.corosync
+        if 2 * acknowledged.kept_on > len(self.scenario.nodes) or (conf is not None and not conf.two_node):
             return False
         return any(f'"{mark}"'.encode() in document for document in self._kept_aside)

@@ -26,6 +26,9 @@ class MembershipWatch(Watch):
         self._lives: dict[tuple[str, int], int] = {}
         self._votes: dict[tuple[str, int], str] = {}
         self._met_majority: set[Member] = set()
+        self._had_quorum: set[View] = set()
+        self._wrote: set[Member] = set()
+        """On Corosync: the lives that were in a view that could write."""
         self.majorities: list[View] = []
         """The views with more than half of all nodes, in the order of their first installation."""
 
@@ -83,6 +86,24 @@ class MembershipWatch(Watch):
             self.fail(2, f"{life.name} takes {view} for a majority")
         if quorum.config_writes and life not in self._met_majority:
             self.fail(4, f"{life.name} may change the configuration, and has not met a majority in this life")
+
+    def judged_on_corosync(self, life: Member, quorum: Quorum) -> None:
+        """Quorum is votequorum's. Fewer than half of the nodes never write, and half only with one that met more."""
+        view = self._view_of[life.name]
+        if quorum.quorate:
+            self._had_quorum.add(view)
+        if quorum.basis == "majority" and not self.is_majority(view):
+            self.fail(2, f"{life.name} takes {view} for a majority")
+        if quorum.config_writes and not self.is_majority(view):
+            self.world.reached["halves that could write"] += 1
+            if 2 * len(view.members) < len(self.scenario.nodes) or self._wrote.isdisjoint(view.members):
+                self.fail(4, f"{life.name} may change the configuration in {view}, which took over from no majority")
+        if quorum.config_writes:
+            self._wrote.add(life)
+
+    def has_quorum(self, view: View) -> bool:
+        """Whether a view has it, or had."""
+        return self.is_majority(view) if self.scenario.corosync is None else view in self._had_quorum
 
     def view_of(self, node: str) -> View | None:
         """The view that a node installed last."""

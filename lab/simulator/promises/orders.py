@@ -65,8 +65,9 @@ class OrderWatch(Watch):
     def _has_quorum(self, node: str, order: Execute) -> None:
         """Two nodes have rules of their own; what they may do is decided by fencing."""
         view = self._membership.find(node, order.stamp.view)
-        if view is None or len(self.scenario.nodes) == 2 or self.scenario.no_quorum_policy != "stop":
+        is_pair = len(self.scenario.nodes) == 2 and self.scenario.corosync is None
+        if view is None or is_pair or self.scenario.no_quorum_policy != "stop":
             return
-        if not self._membership.is_majority(view):
+        if not self._membership.has_quorum(view):
             action, resource = order.operation.action, order.operation.resource
             self.fail(2, f"{node} takes {action} of {resource} in a view without quorum: {view}")

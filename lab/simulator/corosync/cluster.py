@@ -1,0 +1,141 @@
+"""A simulated cluster whose machines run Corosync, and what goes wrong only there."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from lab.simulator.cluster import SimulatedCluster
+from lab.simulator.corosync.messaging import CorosyncProcess, GroupProcess
+from lab.simulator.corosync.totem import Totem
+from lab.simulator.faults import Injector
+from lab.simulator.promises.group import GroupWatch
+from lab.simulator.third_party import ARBITER
+
+if TYPE_CHECKING:
+    import random
+
+    from lab.simulator.machine import SimulatedMachine
+    from lab.simulator.scenario import Scenario
+    from lab.simulator.world import World
+
+
+class CorosyncCluster(SimulatedCluster):
+    """Made from a scenario that has a corosync.conf."""
+
+    def __init__(self, world: World, scenario: Scenario) -> None:
+        super().__init__(world, scenario)
+        assert scenario.corosync is not None
+        self.conf = scenario.corosync
+        self.totem = Totem(world, self.network, scenario.nodes, self.conf)
+        self.group_watch = GroupWatch(world, scenario, self.invariants.membership)
+        self.injector = CorosyncInjector(self)
+
+    @property
+    def third_party(self) -> str:
+        """The place of the quorum device."""
+        return ARBITER
+
+    def make_messaging(self, machine: SimulatedMachine) -> GroupProcess:
+        """Its start sees to it that Corosync runs."""
+        if not isinstance(machine.corosync, CorosyncProcess):
+            machine.corosync = CorosyncProcess(machine, self)
+        return GroupProcess(machine, self, machine.corosync)
+
+    def heal(self) -> None:
+        """Ghosts that are there stay."""
+        super().heal()
+        self.totem.is_hasty, self.totem.ghosts_due = False, 0
+        for corosync in self.totem.running.values():
+            corosync.refuses_until, corosync.group.blames_itself = 0, False
+
+    def unsettled(self) -> str:
+        """All have to stay in one view."""
+        return super().unsettled() or self.group_watch.unsettled()
+
+
+class CorosyncInjector(Injector):
+    """The faults of `scenario.OF_COROSYNC`, beside all others."""
+
+    def __init__(self, cluster: CorosyncCluster) -> None:
+        super().__init__(cluster)
+        self._totem = cluster.totem
+        self._conf = cluster.conf
+
+    def kill_corosync(self, rng: random.Random) -> str:
+        """SIGKILL to Corosync alone."""
+        machine = self._machine(rng)
+        if machine.corosync is not None:
+            machine.corosync.die("SIGKILL")
+        return machine.name
+
+    def corosync_stalls(self, rng: random.Random) -> str:
+        """Corosync alone does not run; afterwards it may say that its own process has left."""
+        machine = self._machine(rng)
+        duration, blames_itself = rng.randint(100, 8 * self._conf.token_ms), rng.random() < 0.4
+        if (corosync := self._totem.running.get(machine.name)) is not None and duration > self._conf.token_ms:
+            corosync.group.blames_itself = blames_itself
+        return self._stall(machine, machine.corosync, duration)
+
+    def pause_near_token(self, rng: random.Random) -> str:
+        """A machine stands still for about as long as the others wait for it."""
+        return self._pause(rng, self._conf.token_ms * 3 // 4, self._cluster.scenario.deadtime_ms * 5 // 4)
+
+    def token_lost(self, rng: random.Random) -> str:
+        """A ring is formed anew with the same members."""
+        name = self._machine(rng).name
+        if (corosync := self._totem.running.get(name)) is not None:
+            self._totem.lose_ring(corosync)
+        return name
+
+    def ghost(self, rng: random.Random) -> str:
+        """The next ring has a member of the group that is not there, and never leaves."""
+        self._totem.ghosts_due += 1
+        return rng.choice((self.token_lost, self.power_cut, self.kill_corosync))(rng)
+
+    def hasty_rings(self, rng: random.Random) -> str:
+        """For a while rings are given up before all have heard of them, and a node is cut off meanwhile."""
+
+        def calm() -> None:
+            self._totem.is_hasty = False
+
+        self._totem.is_hasty = True
+        self._world.after(rng.randint(2_000, 10_000), calm)
+        return self.short_split(rng)
+
+    def short_split(self, rng: random.Random) -> str:
+        """Two parts, for about as long as it takes to form their rings."""
+        nodes = self._cluster.scenario.nodes
+        side = set(rng.sample(nodes, rng.randint(1, len(nodes) // 2)))
+        duration = rng.randint(self._conf.token_ms // 2, self._cluster.scenario.deadtime_ms * 3 // 2)
+        self._split(side)
+        self._world.after(duration, self._cluster.network.heal)
+        return f"{sorted(side)} {duration} ms"
+
+    def try_again(self, rng: random.Random) -> str:
+        """A Corosync takes nothing for a while, and goes on delivering."""
+        name, duration = self._machine(rng).name, rng.randint(50, 6 * self._conf.token_ms)
+        if (corosync := self._totem.running.get(name)) is not None:
+            corosync.refuses_until = self._world.now + duration
+        return f"{name} {duration} ms"
+
+    def streams_closed(self, rng: random.Random) -> str:
+        """A firewall lets only Corosync through, and a change is written meanwhile."""
+        first, second = self._pair(rng)
+        number = rng.getrandbits(32)
+        self._cluster.network.block_streams(first, second)
+        self._world.after(rng.randint(0, 2_000), lambda: self._cluster.clients.write_mark(number))
+        return f"{first} {second} {self._heal_later(rng)} ms"
+
+    def one_after_the_other(self, rng: random.Random) -> str:
+        """All nodes but one or two lose their power, with time to recover in between; the last may come back last."""
+        machines = rng.sample(list(self._cluster.machines.values()), len(self._cluster.machines))
+        lost, gap_ms = machines[: max(1, len(machines) - rng.randint(0, 2))], rng.randint(2_000, 7_000)
+        for turn, machine in enumerate(lost):
+            self._world.after(turn * gap_ms, lambda machine=machine: self._stays_off(machine, rng))  # type: ignore[misc]
+        return f"{' '.join(each.name for each in lost)}, every {gap_ms} ms"
+
+    def _stays_off(self, machine: SimulatedMachine, rng: random.Random) -> None:
+        if self._world.now < self._cluster.scenario.faults_end_ms:
+            self._cluster.clients.write_mark(rng.getrandbits(32))
+            self._world.after(rng.randint(0, 500), lambda: machine.power_off("power cut"))
+            self._cluster.boot_later(machine, rng.randint(5_000, 25_000))

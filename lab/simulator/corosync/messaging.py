@@ -1,0 +1,140 @@
+"""The simulated shell of the messaging layer on Corosync, over the real core."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from heartbeat.corosync.events import (
+    CorosyncEnded,
+    CorosyncEvent,
+    GroupDelivered,
+    JoinGroup,
+    LastWordHeard,
+    LeaveGroup,
+    Multicast,
+    RingNode,
+    RingSettings,
+)
+from heartbeat.corosync.messages import Goodbye, Standing
+from heartbeat.corosync.node import CorosyncNode
+from heartbeat.events import Paused
+from heartbeat.messages import ClusterSettings
+from ipc.units import Milliseconds
+from lab.simulator.last_words import LastWords
+from lab.simulator.layer import LayerProcess
+from lab.simulator.process import SimulatedProcess
+
+if TYPE_CHECKING:
+    from heartbeat.packets import LastWord
+    from lab.simulator.corosync.cluster import CorosyncCluster
+    from lab.simulator.corosync.group import GroupEvent, Handle
+    from lab.simulator.machine import SimulatedMachine
+
+
+class CorosyncProcess(SimulatedProcess):
+    """corosync."""
+
+    name = "corosync"
+
+    def __init__(self, machine: SimulatedMachine, cluster: CorosyncCluster) -> None:
+        super().__init__(machine)
+        self.played = cluster.totem.start(machine.name, self)
+
+    def die(self, reason: str) -> None:
+        """Its client's handles end."""
+        if self.alive and isinstance(client := self.machine.messaging, GroupProcess):
+            client.post(CorosyncEnded(reason), self.world.delay(0, 20))
+        super().die(reason)
+
+
+class GroupProcess(LayerProcess[CorosyncNode]):
+    """heartbeat with `engine corosync`."""
+
+    def __init__(self, machine: SimulatedMachine, cluster: CorosyncCluster, corosync: CorosyncProcess) -> None:
+        scenario, conf, ids = cluster.scenario, cluster.conf, cluster.totem.ids
+        nodes = tuple(RingNode(node, name) for name, node in ids.items())
+        ring = RingSettings(ids[machine.name], nodes, conf.token_ms, conf.consensus_ms)
+        settings = ClusterSettings(scenario.deadtime_ms, stop_grace_ms=scenario.stop_grace_ms)
+        saved = machine.disk.heartbeat
+        core = CorosyncNode(machine.name, ring, scenario.initdead_ms, settings, saved, payload_max=conf.payload_bytes)
+        super().__init__(machine, core)
+        self._cluster = cluster
+        self._corosync = corosync
+        self._handle: Handle | None = None
+        self._watch = cluster.group_watch.of(self, machine.name, core)
+
+    def _begin(self) -> None:
+        super()._begin()
+        self._corosync.played.votequorum.track(self.take)
+
+    def die(self, reason: str) -> None:
+        """Corosync tells the group. After a stop in good order it is stopped as well, unless only ours was."""
+        if not self.alive:
+            return
+        self._corosync.played.group.close("procdown")
+        if not self._left and self._life is not None:
+            LastWords(self.machine, self._life, self._say_last_word)
+        super().die(reason)
+        if self._left and self.world.chance(0.7):
+            self._corosync.later(self.world.delay(10, 300), self._stop_corosync)
+
+    def _stop_corosync(self) -> None:
+        if self.machine.messaging is None:
+            self._cluster.totem.leave(self._corosync.played)
+            self._corosync.die("stopped")
+
+    def _say_last_word(self, word: LastWord) -> None:
+        def arrive(machine: SimulatedMachine) -> None:
+            if machine.messaging is not None:
+                machine.messaging.take(LastWordHeard(word))
+
+        for name, machine in self._cluster.machines.items():
+            if machine is not self.machine:
+                self._cluster.network.datagram(self.machine.name, name, lambda machine=machine: arrive(machine))  # type: ignore[misc]
+
+    def paused_for(self, duration_ms: int) -> None:
+        """As the daemon does: the pause comes before all that is queued."""
+        if duration_ms > self._cluster.conf.token_ms:
+            self.dispatch(Paused(Milliseconds(duration_ms)))
+        self._watch.resumed(duration_ms)
+
+    def dispatch(self, event: object) -> None:
+        """Give an event to the core, perform what it asks for."""
+        assert isinstance(event, CorosyncEvent)
+        self._watch.given(event)
+        for effect in self.core.handle(event, self.world.now):
+            self._watch.asked(effect, self.machine.disk.heartbeat)
+            match effect:
+                case Multicast(message):
+                    if isinstance(message, Goodbye):
+                        self._says_goodbye()
+                    self._corosync.played.group.multicast(message)
+                case JoinGroup():
+                    self._join()
+                case LeaveGroup():
+                    self._corosync.played.group.close("leave")
+                    self._handle = None
+                case _:
+                    self._perform_common(effect)
+            if not self.alive:
+                return
+        self._note_life()
+
+    def _says_goodbye(self) -> None:
+        assert self.core.me is not None
+        if self.machine.executor is not None:
+            self._cluster.group_watch.fail(19, f"V5: {self.machine.name} says goodbye while its executor runs")
+        self._cluster.invariants.resources.left(self.core.me, self.machine.resources.active)
+
+    def _join(self) -> None:
+        def give(event: GroupEvent) -> None:
+            self._arrive(lambda: self._read(event) if self._handle is handle else None)
+
+        handle = self._handle = self._corosync.played.group.join(self.pid, give)
+
+    def _read(self, event: GroupEvent) -> None:
+        self.dispatch(event)
+        if isinstance(event, GroupDelivered) and isinstance(standing := event.message, Standing) and self.alive:
+            peer = standing.sender
+            if peer.name != self.machine.name:
+                self._dial(peer)

@@ -1,0 +1,289 @@
+"""Corosync's rings and the agreed order in them, as its clients can tell: there are no packets, and no token.
+
+A ring delivers while all its members run and reach each other. Otherwise it stands still, is given up after `token`,
+and those that reach each other form another one: after `consensus` where one is missing, else at once. Those that go
+from one ring into the next together have delivered the same in it; one that splits off may have more or less.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Protocol
+
+from heartbeat.corosync.messages import Process, RingId
+from lab.simulator.corosync.group import Group, Sent
+from lab.simulator.corosync.votequorum import QuorumDevice, Votequorum, count
+
+if TYPE_CHECKING:
+    from lab.simulator.network import Network
+    from lab.simulator.scenario import CorosyncConf
+    from lab.simulator.world import World
+
+LOOK_MS = 50
+SEQUENCE_STEP = 4
+RESENDS_IN_TOKEN = 4
+MERGE_CHANCE = 0.3
+"""That rings which reach each other find it out at one look."""
+
+
+class Host(Protocol):
+    """The process that Corosync is."""
+
+    alive: bool
+
+    @property
+    def stalled(self) -> bool:
+        """Whether it does not run at the moment."""
+
+
+@dataclass(eq=False)
+class Ring:
+    """One membership, and all that was put in order in it."""
+
+    id: RingId
+    members: list[Corosync]
+    order: list[tuple[Corosync, Sent]] = field(default_factory=list)
+    troubled_at: int | None = None
+    """Since when a member is silent or out of reach."""
+    is_stuck: bool = False
+    """The token has come to where it does not go on."""
+    is_lost: bool = False
+    """It never delivers again."""
+    waits: bool = True
+    """For the consensus about those that are missing: not for one that has said that it leaves."""
+
+
+class Corosync:
+    """One run of the program on one node."""
+
+    def __init__(self, totem: Totem, name: str, host: Host) -> None:
+        self.name = name
+        self.node = totem.ids[name]
+        self.host = host
+        self.ring = Ring(RingId(0, self.node), [self])
+        self.delivered = 0
+        """How much of the ring's order."""
+        self.outbox: deque[Sent] = deque()
+        """Taken from the client, and not in order yet: it is sent in whichever ring comes."""
+        self.has_turn = False
+        self.seeks_since: int | None = None
+        self.refuses_until = 0
+        """It says "try again", as when its queues are full."""
+        self.group = Group(totem.world, self.node, self._send)
+        self.votequorum = Votequorum(totem.world, len(totem.ids))
+        self._totem = totem
+
+    @property
+    def runs(self) -> bool:
+        """Whether it takes part at the moment."""
+        return self.host.alive and not self.host.stalled
+
+    def _send(self, sent: Sent) -> bool:
+        if not self.runs or self.ring.is_lost or self._totem.world.now < self.refuses_until:
+            return False
+        self.outbox.append(sent)
+        self._totem.await_token(self)
+        return True
+
+    def deliver(self, upto: int) -> None:
+        """The ring's order so far."""
+        while self.delivered < upto:
+            sender, sent = self.ring.order[self.delivered]
+            self.delivered += 1
+            self.group.deliver(sender.node, sent)
+
+
+class Totem:
+    """All Corosyncs of a cluster."""
+
+    def __init__(self, world: World, network: Network, nodes: tuple[str, ...], conf: CorosyncConf) -> None:
+        self.world = world
+        self.ids = dict(zip(nodes, conf.node_ids, strict=True))
+        self.running: dict[str, Corosync] = {}
+        self.ghosts_due = 0
+        """So many of the next rings get a member of the group that is not there."""
+        self.is_hasty = False
+        """Rings are often given up before all their members have told their clients of them."""
+        self.device = QuorumDevice(world, network, conf)
+        self._network = network
+        self._conf = conf
+        self._sequences = dict.fromkeys(nodes, 0)
+        """On each node's disk."""
+        world.after(LOOK_MS, self._look)
+
+    def start(self, name: str, host: Host) -> Corosync:
+        """It begins with a ring of its own."""
+        corosync = self.running[name] = Corosync(self, name, host)
+        self._form([corosync], may_fail=False)
+        return corosync
+
+    def leave(self, corosync: Corosync) -> None:
+        """It is stopped in good order, and says so to those that it reaches."""
+        ring = corosync.ring
+        if self._is_whole(ring):
+            ring.is_lost, ring.waits = True, False
+
+    def lose_ring(self, corosync: Corosync) -> None:
+        """The token is lost although all are there."""
+        corosync.ring.is_lost = True
+
+    def _reach(self, one: Corosync, other: Corosync) -> bool:
+        passes = self._network.passes
+        return passes(one.name, other.name) and passes(other.name, one.name)
+
+    def _is_whole(self, ring: Ring) -> bool:
+        members = ring.members
+        if ring.is_lost or not all(each.runs for each in members):
+            return False
+        return not self._network.has_cuts or all(self._reach(one, other) for one in members for other in members)
+
+    # -- the order -------------------------------------------------------------------------------------------------
+
+    def await_token(self, sender: Corosync) -> None:
+        """It has something to send."""
+        if not sender.has_turn and sender.outbox:
+            sender.has_turn = True
+            ring, delay = sender.ring, self._delay()
+            self.world.after(min(delay, self._conf.token_ms), lambda: self._token_comes(sender, ring, delay))
+
+    def _delay(self) -> int:
+        world, weather = self.world, self._network.weather
+        delay = world.delay(*weather.delay_ms)
+        while weather.loss and world.chance(weather.loss):
+            delay += self._conf.token_ms // RESENDS_IN_TOKEN
+        return delay
+
+    def _token_comes(self, sender: Corosync, ring: Ring, delay: int) -> None:
+        sender.has_turn = False
+        if sender.ring is not ring:
+            self.await_token(sender)
+            return
+        ring.is_lost = ring.is_lost or delay >= self._conf.token_ms
+        if not self._is_whole(ring):
+            ring.is_stuck = ring.is_stuck or ring.is_lost or not sender.runs or self.world.chance(0.5)
+        if ring.is_stuck:
+            return
+        ring.order += [(sender, sent) for sent in sender.outbox]
+        sender.outbox.clear()
+        for member in ring.members:
+            self._spread(ring, sender, member, len(ring.order))
+
+    def _spread(self, ring: Ring, sender: Corosync, member: Corosync, upto: int) -> None:
+        def arrive() -> None:
+            if member.ring is ring and member.runs and not ring.is_lost:
+                unseen = ring.order[member.delivered : upto]
+                if all(self._network.passes(each.name, member.name) for each, _ in unseen):
+                    member.deliver(upto)
+
+        self.world.after(0 if member is sender else self._delay(), arrive)
+
+    # -- rings -----------------------------------------------------------------------------------------------------
+
+    def _look(self) -> None:
+        self.world.after(LOOK_MS, self._look)
+        self.running = {name: each for name, each in self.running.items() if each.host.alive}
+        everybody = list(self.running.values())
+        rings = list(dict.fromkeys(each.ring for each in everybody))
+        for ring in rings:
+            self._look_at(ring)
+        if len(rings) > 1 or (rings and rings[0].is_lost):
+            for corosync in self.world.rng.sample(everybody, len(everybody)):
+                if corosync.runs and corosync.ring in rings:
+                    self._seek(corosync, [each for each in everybody if each.runs and each.ring in rings])
+        self.device.look(everybody)
+        for corosync in everybody:
+            if corosync.runs:
+                corosync.group.try_again()
+                if self._conf.last_man_standing and corosync.ring.troubled_at is None:
+                    corosync.votequorum.window_may_end(len(corosync.ring.members), self._conf)
+
+    def _look_at(self, ring: Ring) -> None:
+        now = self.world.now
+        if not self._is_whole(ring):
+            ring.troubled_at = now if ring.troubled_at is None else ring.troubled_at
+            ring.is_lost = ring.is_lost or now - ring.troubled_at >= self._conf.token_ms - LOOK_MS
+            return
+        was_troubled, ring.troubled_at, ring.is_stuck = ring.troubled_at is not None or ring.is_stuck, None, False
+        for member in ring.members:
+            if was_troubled or not self._network.weather.loss:
+                member.deliver(len(ring.order))
+            self.await_token(member)
+
+    def _seek(self, seeker: Corosync, free: list[Corosync]) -> None:
+        ring, now = seeker.ring, self.world.now
+        company = self._company(seeker, free)
+        if not ring.is_lost:
+            if all(each.ring is ring for each in company) or not self.world.chance(MERGE_CHANCE):
+                return
+            ring.is_lost = ring.troubled_at is not None  # a stranger's word ends the wait for the token
+            if ring.is_lost:
+                return
+        elif seeker.seeks_since is None:
+            seeker.seeks_since = now
+        there = {each.name for each in company}
+        for each in company:
+            missing = each.ring.waits and any(other.name not in there for other in each.ring.members)
+            waited = each.seeks_since is not None and now - each.seeks_since >= self._conf.consensus_ms - 2 * LOOK_MS
+            if missing and not waited and (each is seeker or not ring.is_lost):
+                return
+        self._form(company, may_fail=True)
+
+    def _company(self, seeker: Corosync, free: list[Corosync]) -> list[Corosync]:
+        """As many as all reach each other, those of its own ring first. A ring that works comes whole or not at all."""
+        company: list[Corosync] = []
+        for other in sorted(free, key=lambda each: (each is not seeker, each.ring is not seeker.ring)):
+            coming = other.ring.members if self._is_whole(other.ring) else [other]
+            if other not in company and all(self._reach(one, each) for one in company for each in coming):
+                company += coming
+        return sorted(company, key=lambda each: each.node)
+
+    def _form(self, members: list[Corosync], *, may_fail: bool) -> None:
+        world = self.world
+        sequence = max(self._sequences[each.name] for each in members) + SEQUENCE_STEP
+        ring = Ring(RingId(sequence, members[0].node), members)
+        together = {each: [other for other in members if other.ring is each.ring] for each in members}
+        for each in members:
+            self._recover(each, together[each])
+        for each in members:
+            each.ring.is_lost = True
+            each.ring, each.delivered, each.seeks_since = ring, 0, None
+            self._sequences[each.name] = sequence
+        ring.is_lost = may_fail and len(members) > 1 and world.chance(0.5 if self.is_hasty else 0.05)
+        told = [each for each in members if not ring.is_lost or world.chance(0.4)]
+        world.trace("corosync", f"ring {sequence} of {_names(members)}; told: {_names(told)}")
+        world.reached["rings that were given up half-way" if ring.is_lost else "rings"] += 1
+        nodes = tuple(each.node for each in members)
+        there = {process for each in members for process in each.group.own}
+        ghost = self._ghost(nodes) if may_fail else ()
+        count(self._conf, ring, told, self.device.decide(ring))
+        for each in told:
+            each.group.synchronize(ring.id, nodes, {other.node for other in together[each]}, there, ghost)
+            self.await_token(each)
+
+    def _recover(self, corosync: Corosync, together: list[Corosync]) -> None:
+        """All that one of them has delivered, and beyond that what they sent themselves."""
+        order = corosync.ring.order
+        upto = max(each.delivered for each in together)
+        rest = order[corosync.delivered : upto] + [each for each in order[upto:] if each[0] in together]
+        for sender, sent in rest:
+            corosync.group.deliver(sender.node, sent, later=True)
+        if len(rest) < len(order) - corosync.delivered:
+            self.world.reached["messages that a part of a ring missed"] += 1
+        if corosync.outbox:
+            self.world.reached["messages sent in a later ring"] += 1
+
+    def _ghost(self, nodes: tuple[int, ...]) -> tuple[Process, ...]:
+        """A node came and went while the ring was formed; its word of its process is taken for new."""
+        if not self.ghosts_due:
+            return ()
+        self.ghosts_due -= 1
+        absent = [node for node in self.ids.values() if node not in nodes]
+        node = self.world.rng.choice(absent if absent and self.world.chance(0.7) else nodes)
+        self.world.trace("corosync", f"a ghost of node {node} is in the group")
+        self.world.reached["ghosts"] += 1
+        return (Process(node, -self.world.now),)
+
+
+def _names(members: list[Corosync]) -> str:
+    return " ".join(each.name for each in members) or "nobody"

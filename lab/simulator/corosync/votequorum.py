@@ -1,0 +1,137 @@
+"""Votequorum as votequorum(5) has it, with one vote a node, and a quorum device that prefers the larger ring."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from heartbeat.corosync.events import QuorumSaid
+from heartbeat.corosync.messages import RingId
+from lab.simulator.third_party import ARBITER
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from lab.simulator.corosync.totem import Corosync, Ring
+    from lab.simulator.network import Network
+    from lab.simulator.scenario import CorosyncConf
+    from lab.simulator.world import World
+
+LAG_MS = (0, 30)
+LONG_LAG_MS = (100, 1500)
+"""How long the thread of its handle takes to pass a word on: mostly, and now and then."""
+WINDOW_MS = 3_000
+"""last_man_standing_window."""
+
+
+class Votequorum:
+    """Of one Corosync."""
+
+    def __init__(self, world: World, expected: int) -> None:
+        self.expected = expected
+        self.lowest = 0
+        """The lowest id of the last ring with a majority, which breaks a tie."""
+        self.word = QuorumSaid(RingId(0, 0), quorate=False)
+        self._world = world
+        self._give: Callable[[QuorumSaid], None] | None = None
+        self._busy_until = 0
+        self._said_at = 0
+
+    def track(self, give: Callable[[QuorumSaid], None]) -> None:
+        """A client gets the present word, and each later one."""
+        self._give = give
+        self.say(self.word)
+
+    def say(self, word: QuorumSaid) -> None:
+        """In order, on a way of its own."""
+        world, give = self._world, self._give
+        self.word, self._said_at = word, world.now
+        if give is not None:
+            lag = world.delay(*(LONG_LAG_MS if world.chance(0.05) else LAG_MS))
+            self._busy_until = max(self._busy_until, world.now + lag)
+            world.after(self._busy_until - world.now, lambda: give(word))
+
+    def window_may_end(self, members: int, conf: CorosyncConf) -> None:
+        """A ring that has kept quorum for a while expects no more than it has."""
+        if self.word.quorate and self._world.now - self._said_at >= WINDOW_MS and members < self.expected:
+            self.expected = max(members, 1 if conf.auto_tie_breaker else 2)
+
+
+def count(conf: CorosyncConf, ring: Ring, told: list[Corosync], device_votes: int) -> None:
+    """The members of a new ring tell each other what they know; those in `told` come to the end of it."""
+    states = [each.votequorum for each in ring.members]
+    quorate_before = [each for each in states if each.word.quorate]
+    nodes = [each.node for each in ring.members]
+    expected = max(len(nodes), *(each.expected for each in quorate_before or states))
+    lowest = max(quorate_before or states, key=lambda each: each.word.ring).lowest
+    is_majority = 2 * (len(nodes) + device_votes) > expected + conf.device_votes
+    wins_tie = conf.auto_tie_breaker and 2 * len(nodes) == expected and lowest in nodes
+    waits = conf.wait_for_all and not quorate_before and len(nodes) < expected
+    quorate = not waits and (is_majority or wins_tie or conf.two_node)
+    for each in told:
+        state = each.votequorum
+        state.expected, state.lowest = expected, min(nodes) if is_majority else lowest
+        state.say(QuorumSaid(ring.id, quorate, conf.two_node))
+
+
+class QuorumDevice:
+    """Gives its votes to one ring at a time. Who does not reach it keeps them for a while, and so long nobody else
+    gets them."""
+
+    def __init__(self, world: World, network: Network, conf: CorosyncConf) -> None:
+        self._world = world
+        self._network = network
+        self._conf = conf
+        self._holder: Ring | None = None
+        self._reached_at = 0
+        """By a member of that ring."""
+
+    def decide(self, ring: Ring) -> int:
+        """The votes for a ring that has just been formed."""
+        if not self._conf.device_votes or not self._is_reached(ring) or not self._is_enough(ring):
+            return 0
+        holder = self._holder
+        if holder is not None and holder is not ring:
+            still = [each for each in holder.members if each.ring is holder]
+            if still and self._world.now - self._reached_at < self._timeout_ms:
+                reached = all(self._reaches(each) for each in still)
+                if not reached or (not holder.is_lost and len(holder.members) >= len(ring.members)):
+                    return 0
+            self._recount(holder, 0)
+        self._holder, self._reached_at = ring, self._world.now
+        return self._conf.device_votes
+
+    def look(self, everybody: list[Corosync]) -> None:
+        """The votes may come and go within a ring."""
+        if not self._conf.device_votes:
+            return
+        if (holder := self._holder) is not None:
+            if self._is_reached(holder):
+                self._reached_at = self._world.now
+            elif self._world.now - self._reached_at >= self._timeout_ms:
+                self._holder = None
+                self._recount(holder, 0)
+        for ring in dict.fromkeys(each.ring for each in everybody):
+            if ring is not self._holder and ring.troubled_at is None and (votes := self.decide(ring)):
+                self._recount(ring, votes)
+
+    @property
+    def _timeout_ms(self) -> int:
+        return 2 * self._conf.token_ms
+
+    def _is_enough(self, ring: Ring) -> bool:
+        return 2 * (len(ring.members) + self._conf.device_votes) > len(self._conf.node_ids) + self._conf.device_votes
+
+    def _is_reached(self, ring: Ring) -> bool:
+        return any(each.ring is ring and self._reaches(each) for each in ring.members)
+
+    def _reaches(self, corosync: Corosync) -> bool:
+        passes = self._network.passes
+        return corosync.runs and passes(corosync.name, ARBITER) and passes(ARBITER, corosync.name)
+
+    def _recount(self, ring: Ring, votes: int) -> None:
+        quorate = 2 * (len(ring.members) + votes) > len(self._conf.node_ids) + self._conf.device_votes
+        for each in ring.members:
+            word = each.votequorum.word
+            if word.ring == ring.id and word.quorate != quorate:
+                self._world.reached["changes of quorum within a ring"] += 1
+                each.votequorum.say(QuorumSaid(ring.id, quorate))

@@ -1,0 +1,197 @@
+"""What the simulated shells of both engines have in common: children, disk, watchdog and streams."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
+
+from heartbeat.events import (
+    Booted,
+    LayerEffect,
+    Persist,
+    Persisted,
+    PromiseReset,
+    RebootNode,
+)
+from heartbeat.layer import MessagingLayer
+from heartbeat.messages import Member
+from heartbeat.session.messages import CloseLink, PeerLinkDown, PeerLinkUp, SegmentReceived, SendSegment
+from heartbeat.supervision.events import (
+    EndHeartbeat,
+    KillProcess,
+    StartProcess,
+    TellExecutor,
+    ToController,
+)
+from ipc.note import Note
+from ipc.timers import CancelTimer, SetTimer
+from ipc.units import Milliseconds
+from lab.simulator.network import Stream
+from lab.simulator.supervisor import SimulatedSupervisor
+
+if TYPE_CHECKING:
+    from lab.simulator.machine import SimulatedMachine
+
+FSYNC_MS = (1, 30)
+SLOW_FSYNC_MS = (50, 600)
+DIAL_MS = (2, 60)
+FEED_MS = 500
+"""How often the daemon feeds its watchdog."""
+
+Core = TypeVar("Core", bound=MessagingLayer[Any])
+
+
+class LayerProcess(SimulatedSupervisor, Generic[Core]):
+    """Base of the shells over a real core of the messaging layer."""
+
+    def __init__(self, machine: SimulatedMachine, core: Core) -> None:
+        super().__init__(machine)
+        self.core = core
+        self._streams: dict[tuple[Member, int], Stream] = {}
+        self._dialling: dict[str, Member] = {}
+        self._fsync_until = 0
+        self._life: Member | None = None
+        """The newest life that was heard of."""
+        self._left = False
+        """It ends in good order: nobody speaks for it."""
+
+    def boot(self) -> None:
+        """First event. Where an earlier process has promised a reset, it is waited for."""
+        if not self.machine.watchdog.promised:
+            self.later(self.world.delay(*self.machine.cluster.tempo.boot), self._begin)
+
+    def _begin(self) -> None:
+        armed = self.machine.cluster.scenario.has_watchdog(self.machine.name)
+        watchdog_ms = self.machine.cluster.scenario.watchdog_ms if armed else 0
+        self.dispatch(Booted(predecessor_alive=self.machine.executor is not None, watchdog_ms=watchdog_ms))
+        if armed:
+            self._feed()
+
+    def _feed(self) -> None:
+        if self.core.may_feed_watchdog(Milliseconds(self.world.now)):
+            self.machine.watchdog.feed()
+        self.later(FEED_MS, self._feed)
+
+    def _note_life(self) -> None:
+        if (me := self.core.me) is not None:
+            self._life = me
+            self.machine.lives[me.generation] = self.machine.boots
+
+    def _perform_common(self, effect: LayerEffect) -> None:
+        match effect:
+            case Persist():
+                self._persist(effect)
+            case ToController():
+                self.tell("crmd", effect.message)
+            case TellExecutor():
+                self.tell("lrmd", effect.message)
+            case StartProcess():
+                self.start_child(effect.process)
+            case KillProcess():
+                self._kill(effect)
+            case SendSegment():
+                self._send_segment(effect)
+            case CloseLink():
+                self._close(effect.peer, effect.link)
+            case SetTimer():
+                self.set_timer(effect.name, effect.at)
+            case CancelTimer():
+                self.cancel_timer(effect.name)
+            case Note():
+                self.machine.note(self, effect)
+            case EndHeartbeat():
+                self.machine.wanted = effect.code != 0 or self.machine.wanted
+                self._left = effect.code == 0
+                if self._left and not self.core.keeps_watchdog:
+                    self.machine.watchdog.disarm()
+                if self._left and not self.core.left_running and self._life is not None:
+                    self.machine.ended_empty.add(self._life.generation)
+                self.die(f"exit {effect.code}: {effect.reason}")
+            case RebootNode():
+                self.machine.reboot(effect.reason)
+            case PromiseReset():
+                self.machine.watchdog.promised = effect.given
+
+    # -- disk ------------------------------------------------------------------------------------------------------
+
+    def _persist(self, effect: Persist) -> None:
+        slow = self.machine.disk.slow or self.world.chance(0.02)
+        delay = self.world.delay(*(SLOW_FSYNC_MS if slow else FSYNC_MS))
+        self._fsync_until = max(self._fsync_until, self.world.now + delay, self.machine.disk.hangs_until)
+
+        def synced() -> None:
+            self.machine.disk.heartbeat = effect.state
+            self.dispatch(Persisted(effect.token))
+
+        self.later(self._fsync_until - self.world.now, synced)
+
+    # -- streams ---------------------------------------------------------------------------------------------------
+
+    def _dial(self, peer: Member) -> None:
+        """As the daemon: the node with the smaller name connects to a life that it has no stream to."""
+        if self.machine.name > peer.name or self._dialling.get(peer.name) == peer or self.core.me is None:
+            return
+        if any(member == peer and stream.open for (member, _), stream in self._streams.items()):
+            return
+        self._dialling[peer.name] = peer
+        self.later(self.world.delay(*DIAL_MS), lambda: self._connect(peer))
+
+    def _connect(self, peer: Member) -> None:
+        self._dialling.pop(peer.name, None)
+        cluster = self.machine.cluster
+        other = _layer(cluster.machines[peer.name])
+        mine = self.core.me
+        ways = (
+            cluster.network.stream_passes(self.machine.name, peer.name),
+            cluster.network.stream_passes(peer.name, self.machine.name),
+        )
+        if other is None or mine is None or other.core.me != peer or other.stalled or not all(ways):
+            return
+        stream = cluster.network.connect(self.machine.name, peer.name)
+        self.linked(peer, stream)
+        other.later(0, lambda: other.linked(mine, stream))
+
+    def linked(self, peer: Member, stream: Stream) -> None:
+        """A stream to this life of a peer stands."""
+        if not stream.open:
+            return
+        self._streams[(peer, stream.number)] = stream
+        stream.on_break[self.machine.name] = lambda: self.later(0, lambda: self._broken(peer, stream))
+        self.dispatch(PeerLinkUp(peer, stream.number))
+
+    def _broken(self, peer: Member, stream: Stream) -> None:
+        if self._streams.pop((peer, stream.number), None) is not None:
+            self.dispatch(PeerLinkDown(peer, stream.number))
+
+    def _send_segment(self, effect: SendSegment) -> None:
+        stream = self._streams.get((effect.peer, effect.link))
+        mine = self.core.me
+        if stream is None or mine is None:
+            return
+        cluster = self.machine.cluster
+
+        def deliver() -> None:
+            other = _layer(cluster.machines[effect.peer.name])
+            if other is not None:
+                other.later(0, lambda: other.segment(mine, stream, effect))
+
+        cluster.network.transmit(stream, self.machine.name, deliver)
+
+    def segment(self, peer: Member, stream: Stream, sent: SendSegment) -> None:
+        """A segment came on a stream."""
+        if (peer, stream.number) in self._streams:
+            self.dispatch(SegmentReceived(peer, stream.number, sent.segment))
+
+    def _close(self, peer: Member, link: int) -> None:
+        stream = self._streams.pop((peer, link), None)
+        if stream is not None:
+            self.machine.cluster.network.close(stream, self.machine.name)
+
+    def _kill(self, effect: KillProcess) -> None:
+        for child in (self.machine.controller, self.machine.executor):
+            if child is not None and child.name == effect.process and child.pid == effect.pid:
+                child.die("killed by the supervisor")
+
+
+def _layer(machine: SimulatedMachine) -> LayerProcess[Any] | None:
+    assert machine.messaging is None or isinstance(machine.messaging, LayerProcess)
+    return machine.messaging

@@ -1,0 +1,219 @@
+"""What docs/design/messaging.md promises of views, messages and quorum, held against the engine on Corosync."""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import TYPE_CHECKING, Protocol
+
+from heartbeat.corosync.events import Multicast, QuorumSaid
+from heartbeat.corosync.messages import Goodbye, Proposal, Standing
+from heartbeat.events import ControllerSaid
+from heartbeat.messages import Delivered, Member, Quorum, QuorumChanged, Transmit, View, ViewInstalled, ViewLost
+from heartbeat.supervision.events import TellExecutor, ToController
+from ipc.supervision import ViewState
+from lab.simulator.promises.broken import Watch
+
+if TYPE_CHECKING:
+    from heartbeat.corosync.events import CorosyncEffect, CorosyncEvent
+    from heartbeat.corosync.messages import RingId
+    from heartbeat.corosync.node import CorosyncNode
+    from heartbeat.events import DurableState
+    from lab.simulator.promises.membership import MembershipWatch
+    from lab.simulator.scenario import Scenario
+    from lab.simulator.world import World
+
+PROMISE = 19
+DROPPED_DEADTIMES = 2
+"""V6: so long a node may hold a view that the others have left without it."""
+DELIVERY_DEADTIMES = 6
+"""M3: so long a message may take in a view that goes on."""
+STAYS_MS = 1_000
+
+
+class Running(Protocol):
+    """The process around a core."""
+
+    alive: bool
+
+    @property
+    def stalled(self) -> bool:
+        """Whether it does not run at the moment."""
+
+
+class GroupWatch(Watch):
+    """Knows what all nodes have proposed, installed and sent."""
+
+    def __init__(self, world: World, scenario: Scenario, membership: MembershipWatch) -> None:
+        super().__init__(world, scenario)
+        self.membership = membership
+        self.nodes: dict[str, NodeWatch] = {}
+        self.proposals: dict[tuple[str, int], tuple[Member, Proposal]] = {}
+        self.lives: dict[Member, NodeWatch] = {}
+        self.installed: dict[Member, list[View]] = {}
+        self.goodbyes: set[Member] = set()
+        self.under_way: dict[tuple[Member, Member, int], deque[tuple[int, bytes]]] = {}
+        """By sender, receiver and view: when it was sent, and what."""
+        self.changed_at = 0
+        world.after(STAYS_MS, self._look)
+
+    def of(self, process: Running, name: str, core: CorosyncNode) -> NodeWatch:
+        """The watch of a process that starts."""
+        watch = self.nodes[name] = NodeWatch(self, process, name, core)
+        return watch
+
+    def unsettled(self) -> str:
+        """V9: why it can't be said that all stay in one view."""
+        if len({watch.view for watch in self.nodes.values()}) > 1:
+            return "the nodes are not in one view"
+        return "a view has just been installed" if self.world.now - self.changed_at < STAYS_MS else ""
+
+    def _look(self) -> None:
+        self.world.after(STAYS_MS, self._look)
+        bound = DELIVERY_DEADTIMES * self.scenario.deadtime_ms
+        for key, waiting in list(self.under_way.items()):
+            sender, receiver, number = key
+            one, other = self.lives[sender], self.lives[receiver]
+            if not one.holds(number) and (not other.process.alive or other.newest > number):
+                del self.under_way[key]
+            elif waiting and one.holds(number) and other.holds(number):
+                since = max(waiting[0][0], one.runs_since, other.runs_since)
+                if self.world.now - since > bound:
+                    text = f"M3: what {sender.name} sent to {receiver.name} at {since} ms is not delivered"
+                    self.fail(PROMISE, f"{text}, and view {number} goes on")
+
+
+class NodeWatch:
+    """Of one process: told of what its core is given, and of what that asks for."""
+
+    def __init__(self, all_nodes: GroupWatch, process: Running, name: str, core: CorosyncNode) -> None:
+        self.process = process
+        self.view: View | None = None
+        self.newest = 0
+        self._all = all_nodes
+        self._world = all_nodes.world
+        self._name = name
+        self._core = core
+        self._me = Member(name, 0)
+        self._told_executor = 0
+        self._resumed_at = 0
+        self._over = 0
+        """The lives up to this one are."""
+        self._granted: set[RingId] = set()
+        self._refused: QuorumSaid | None = None
+        """Votequorum's last word, if it is no."""
+
+    @property
+    def runs_since(self) -> int:
+        """When its last pause ended."""
+        return self._world.now if self.process.stalled else self._resumed_at
+
+    def holds(self, number: int) -> bool:
+        """Whether it is in this view."""
+        return self.process.alive and self.view is not None and self.view.number == number
+
+    def _fail(self, rule: str, text: str) -> None:
+        self._all.fail(PROMISE, f"{rule}: {self._name} {text}")
+
+    def resumed(self, duration_ms: int) -> None:
+        """It has been told of its pause, and of nothing else yet."""
+        self._resumed_at, conf = self._world.now, self._all.scenario.corosync
+        if conf is not None and duration_ms > conf.token_ms and self._me not in self._all.goodbyes:
+            self._over = self._me.generation
+            if self.view is not None and self.process.alive:
+                self._fail("V7", f"is still in view {self.view.number} after a pause of {duration_ms} ms")
+
+    def given(self, event: CorosyncEvent) -> None:
+        """Before the core gets it."""
+        if isinstance(event, QuorumSaid):
+            self._refused = None if event.quorate else event
+            (self._granted.add if event.quorate else self._granted.discard)(event.ring)
+        elif isinstance(event, ControllerSaid) and isinstance(sent := event.message, Transmit):
+            for member in self.view.members if self.view is not None and self.view.number == sent.view else ():
+                if member != self._me and (not sent.to or member.name in sent.to):
+                    waiting = self._all.under_way.setdefault((self._me, member, sent.view), deque())
+                    waiting.append((self._world.now, sent.payload))
+
+    def asked(self, effect: CorosyncEffect, on_disk: DurableState) -> None:
+        """Before the shell does it."""
+        match effect:
+            case Multicast(Standing() as standing):
+                self._says(standing, on_disk)
+            case Multicast(Goodbye(life)):
+                self._all.goodbyes.add(life)
+            case TellExecutor(ViewState() as state):
+                self._told_executor = state.number
+            case ToController(Delivered() as message):
+                self._delivers(message)
+            case ToController(ViewInstalled() as message):
+                self._installs(message)
+            case ToController(ViewLost()):
+                self._holds(None)
+            case ToController(QuorumChanged(quorum)):
+                self._judges(quorum)
+
+    def _says(self, standing: Standing, on_disk: DurableState) -> None:
+        life = self._me = standing.sender
+        if life.generation > on_disk.generation or self._all.lives.setdefault(life, self) is not self:
+            self._fail("V3", f"speaks as life {life.generation}, which is not on its disk, or was lived before")
+        if life.generation <= self._over:
+            self._fail("V7", f"speaks as life {life.generation}, which a pause has ended")
+        if (proposal := standing.proposal) is not None:
+            first = self._all.proposals.setdefault((self._name, proposal.number), (life, proposal))
+            if proposal.number > on_disk.voted or first != (life, proposal):
+                self._fail("V2", f"proposes {proposal.number}, which is not on its disk, or a second time")
+
+    def _holds(self, view: View | None) -> None:
+        if self._told_executor != (number := 0 if view is None else view.number):
+            self._fail("V8", f"tells its controller of view {number} before its executor")
+        self.view, self.newest, self._all.changed_at = view, max(self.newest, number), self._world.now
+
+    def _installs(self, message: ViewInstalled) -> None:
+        view, before = message.view, self.view
+        said = [self._all.proposals.get((name, view.number)) for name in view.names]
+        terms = {(each[1].ring, each[1].nodes) for each in said if each is not None}
+        if tuple(each and each[0] for each in said) != view.members or len(terms) > 1:
+            self._fail("V1", f"installs {view}, which not all its members have proposed: {said}")
+        self._all.membership.installed(self._name, view)
+        self._all.installed.setdefault(self._me, []).append(view)
+        self._holds(view)
+        for member in before.members if before is not None else ():
+            assert before is not None
+            self._accounts_for(member, before, message)
+        self._judges(message.quorum)
+
+    def _accounts_for(self, member: Member, before: View, message: ViewInstalled) -> None:
+        view = message.view
+        between = [each for each in self._all.installed.get(member, ()) if before.number < each.number < view.number]
+        was_away = member not in view.members or any(self._me not in each.members for each in between)
+        if was_away and member.name not in (*message.left, *message.lost):
+            self._fail("V4", f"installs view {view.number}, and does not tell that {member.name} was away")
+        if member.name in message.left and member not in self._all.goodbyes:
+            self._fail("V5", f"says that {member.name} has left, which said no goodbye")
+        if member not in view.members and member not in self._all.goodbyes:
+            other = self._all.lives[member]
+            if other.view is not None and self._me in other.view.members:
+                other.is_dropped(other.view.number, self._name, self._world.now)
+
+    def is_dropped(self, number: int, by: str, at: int) -> None:
+        """Another member of its view has gone on without it."""
+        if not self.holds(number) or self._me in self._all.goodbyes:
+            return
+        left_ms = max(at, self.runs_since) + DROPPED_DEADTIMES * self._all.scenario.deadtime_ms - self._world.now
+        if left_ms < 0:
+            self._fail("V6", f"is still in view {number}, which {by} left without it at {at} ms")
+        self._world.after(left_ms + 1, lambda: self.is_dropped(number, by, at))
+
+    def _judges(self, quorum: Quorum) -> None:
+        if self.view is None:
+            return
+        ring = self._all.proposals[self._name, self.view.number][1].ring
+        if quorum.quorate and (ring not in self._granted or (self._refused and self._refused.ring >= ring)):
+            self._fail("Q5", f"has quorum in view {self.view.number}, which votequorum does not give to {ring}")
+        self._all.membership.judged_on_corosync(self._me, quorum)
+
+    def _delivers(self, message: Delivered) -> None:
+        if self.view is None or message.view != self.view.number or message.sender not in self.view.members:
+            self._fail("M1", f"gets a message of {message.sender} in view {message.view}, and is in {self.view}")
+        waiting = self._all.under_way.get((message.sender, self._me, message.view))
+        if not waiting or waiting.popleft()[1] != message.payload:
+            self._fail("M2", f"gets a message that is not the next one of {message.sender} in view {message.view}")
