@@ -3,6 +3,8 @@
 They say nothing of how the files look, and a key travels in them locked (`heartbeat.crypto.key_box`).
 """
 
+from typing import Literal
+
 import msgspec
 
 
@@ -72,7 +74,22 @@ class MeasureTimes(msgspec.Struct, frozen=True, tag=True):
     on: bool
 
 
-FileChange = AddNode | RemoveNode | MoveAddress | AddKey | SealWith | DropKeys | SetTimes | MeasureTimes
+class PutRingFiles(msgspec.Struct, frozen=True, tag=True):
+    """Replace corosync.conf, which is the same on all nodes. Only where Corosync is the engine; it is not told yet.
+
+    There this does what AddNode, RemoveNode, MoveAddress and SetTimes do to ha.cf.
+    """
+
+    conf: bytes
+    replaces: bytes
+    """The mark of the file of which it was made: a node with another one refuses."""
+    boxes: tuple[KeyBox, ...] = ()
+    """A new key for Corosync."""
+    leaving: int = 0
+    """The id of a node that it no longer lists: Corosync is told once that one is out of the ring."""
+
+
+FileChange = AddNode | RemoveNode | MoveAddress | AddKey | SealWith | DropKeys | SetTimes | MeasureTimes | PutRingFiles
 
 
 class MeasuredDay(msgspec.Struct):
@@ -156,6 +173,42 @@ class Death(msgspec.Struct, frozen=True):
     """In seconds since the epoch."""
 
 
+DeviceState = Literal["", "stopped", "withholds", "votes"]
+"""Of a quorum device: there is none; its daemon does not run on the node; it gives this node no vote; it does."""
+
+
+class RingLink(msgspec.Struct, frozen=True):
+    """One of Corosync's links."""
+
+    number: int
+    address: str
+    """This node's, as the list of nodes has it."""
+    connected: tuple[str, ...]
+
+
+class RingNow(msgspec.Struct, frozen=True):
+    """What a node's Corosync goes by, and its files."""
+
+    trouble: str = ""
+    """Why not all of this is known."""
+    conf: bytes = b""
+    """The same for files that say the same."""
+    key: bytes = b""
+    """The same for the same key."""
+    not_in_force: tuple[str, ...] = ()
+    """The paths that the file has otherwise."""
+    ring: tuple[str, ...] = ()
+    """Where Corosync runs, with Pacekeeper or without."""
+    links: tuple[RingLink, ...] = ()
+    is_encrypted: bool = True
+    token_ms: int = 0
+    """With what is added for each node beyond two."""
+    votes: int = 0
+    expected: int = 0
+    needed: int = 0
+    device: DeviceState = ""
+
+
 class NodeNow(msgspec.Struct, frozen=True):
     """What the nodes have to have in common, and how they see each other."""
 
@@ -176,6 +229,8 @@ class NodeNow(msgspec.Struct, frozen=True):
     """None: its version knows only IPv4, or that of a node which passed this on."""
     times: TimesNow | None = None
     """None: its version can neither measure nor change them, or that of a node which passed this on."""
+    ring: RingNow | None = None
+    """None: Corosync is not its engine."""
 
     @property
     def all_links(self) -> tuple[LinkNow, ...]:

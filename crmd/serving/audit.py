@@ -35,6 +35,7 @@ from heartbeat.file_changes import (
     FileChange,
     MeasureTimes,
     MoveAddress,
+    PutRingFiles,
     RemoveNode,
     SealWith,
     SetTimes,
@@ -99,6 +100,8 @@ def _files(change: FileChange | None) -> str:
             return f"keepalive {keepalive_ms}ms, deadtime {deadtime_ms}ms"
         case MeasureTimes(on):
             return "measure pauses and round trips" if on else "measure no more"
+        case PutRingFiles(boxes=boxes):
+            return "a new key for Corosync" if boxes else "another corosync.conf"
         case None:
             return "read them again"
 

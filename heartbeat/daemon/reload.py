@@ -26,6 +26,7 @@ from heartbeat.file_changes import (
     FilesTaken,
     MeasureTimes,
     MoveAddress,
+    PutRingFiles,
     RemoveNode,
     SealWith,
     SetTimes,
@@ -110,6 +111,8 @@ def _changed(change: FileChange, running: FilesInForce, lock: KeyLock) -> Mappin
     """The new content of the file that the change is about; none if it is so already. Raises CannotChange, BadBox."""
     if isinstance(change, RemoveNode) and change.node == running.node:
         return {}  # this node is still there to say that it leaves, and needs its own file until then
+    if isinstance(change, PutRingFiles):
+        raise CannotChange("Corosync is not the engine of this node")
     if isinstance(change, MeasureTimes):
         return {}
     if isinstance(change, AddNode | RemoveNode | MoveAddress | SetTimes):

@@ -1,0 +1,197 @@
+"""Corosync's own files on a running node: replaced on the cluster's order, and compared with what Corosync goes by.
+
+All of it blocks, so it is for a thread beside the daemon's loop.
+"""
+
+import hashlib
+import subprocess
+import tempfile
+import threading
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from heartbeat.config.corosync_conf import BYTES_MAX, BadConf, Section, decoded, mark_of, parse
+from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, Value, VoteFlag, Votequorum, within
+from heartbeat.crypto.key_box import BadBox, KeyLock
+from heartbeat.file_changes import DeviceState, PutRingFiles, RingLink, RingNow
+from ipc.whole_files import replace_file
+
+DIRECTORY = Path("/etc/corosync")
+CONF, KEY = DIRECTORY / "corosync.conf", DIRECTORY / "authkey"
+PROGRAM = Path("/usr/sbin/corosync")
+_TEST_S = 30.0
+_LEAVES_S_MAX = 3600.0
+"""A node that is to go stops its services first."""
+_LOOK_S = 0.2
+_NODES = "nodelist.node."
+
+
+def read_conf(path: Path) -> str:
+    """No more than can be parsed. Raises OSError."""
+    with path.open("rb") as file:
+        return decoded(file.read(BYTES_MAX + 1))
+
+
+def key_file(root: Section) -> Path:
+    """Where a configuration has its key."""
+    return Path(root.get("totem.keyfile", str(KEY)))
+
+
+def objections(conf: bytes) -> list[str]:
+    """What Corosync says against such a file on this machine; nothing where it takes it, or is not installed."""
+    with tempfile.NamedTemporaryFile(prefix="corosync.conf.") as file:
+        file.write(conf)
+        file.flush()
+        command = [str(PROGRAM), "-t", "-c", file.name]
+        try:
+            done = subprocess.run(command, capture_output=True, timeout=_TEST_S, check=False)
+        except FileNotFoundError:
+            return []
+        except subprocess.TimeoutExpired:
+            return [f"'corosync -t' did not end within {_TEST_S:.0f} s: can all names in the file be looked up?"]
+    if done.returncode == 0:
+        return []
+    lines = (done.stdout + done.stderr).decode(errors="replace").replace(file.name, CONF.name).splitlines()
+    said = [line.rpartition("] ")[2] for line in lines if "exiting" not in line]
+    return list(dict.fromkeys(said)) or [f"'corosync -t' ended with {done.returncode}"]
+
+
+def put(change: PutRingFiles, node: str, lock: KeyLock, *, trial: bool) -> tuple[str, ...]:
+    """Replace the files, or only see whether that can be done; returns why not. Corosync does not read them yet."""
+    try:
+        new = parse(decoded(change.conf))
+        if mark_of(parse(read_conf(CONF))) not in (change.replaces, mark_of(new)):
+            return (f"its {CONF} is another one: 'crm corosync diff' shows how, 'crm corosync push' makes all alike",)
+        box = next((box.content for box in change.boxes if box.node == node), None)
+        if change.boxes and box is None:
+            return ("the new key was not locked for this node",)
+        key = None if box is None else lock.open(box)
+        if change.leaving and change.leaving == within(_own_id):
+            return ()  # its Corosync needs a file that names it until the end
+        if trial:
+            return tuple(f"Corosync would not take the file: {line}" for line in objections(change.conf))
+        if key is not None:
+            replace_file(key_file(new), key, 0o400)
+        replace_file(CONF, change.conf)
+    except BadConf as error:
+        return (error.at(CONF),)
+    except (BadBox, CorosyncError) as error:
+        return (str(error),)
+    except OSError as error:
+        return (f"{error.filename or CONF}: {error.strerror}",)
+    if change.leaving:
+        threading.Thread(target=_reload_without, args=(change.leaving,), daemon=True).start()
+    return ()
+
+
+def _own_id() -> int:
+    with Cfg() as cfg:
+        return cfg.local_node()
+
+
+def _reload_without(leaving: int) -> None:
+    """Nobody else is left to order it. Sooner, the ring would stand still until it has given that node up."""
+    until = time.monotonic() + _LEAVES_S_MAX
+    with suppress(CorosyncError), Cmap() as cmap, Cfg() as cfg:
+        while leaving in (ring := _ring(cmap)):
+            if time.monotonic() > until:
+                return  # health tells of a file that is not in force
+            time.sleep(_LOOK_S)
+        if cfg.local_node() == min(ring, default=0):
+            cfg.reload()
+
+
+def _ring(cmap: Cmap) -> list[int]:
+    members = cmap.below("runtime.members.")
+    return [int(key.split(".")[2]) for key, value in members.items() if key.endswith(".status") and value == "joined"]
+
+
+def ring_now() -> RingNow:
+    """What this node's files and its Corosync say at this moment."""
+    try:
+        root, trouble = parse(read_conf(CONF)), ""
+    except BadConf as error:
+        root, trouble = None, error.at(CONF)
+    except OSError as error:
+        root, trouble = None, f"{CONF} can't be read: {error.strerror}"
+    try:
+        now = within(lambda: _asked(root))
+    except CorosyncError as error:
+        now, trouble = RingNow(), trouble or str(error)
+    if root is None:
+        return msgspec.structs.replace(now, trouble=trouble)
+    return msgspec.structs.replace(now, trouble=trouble, conf=mark_of(root), key=_key_mark(root))
+
+
+def _key_mark(root: Section) -> bytes:
+    try:
+        return hashlib.sha256(b"pacekeeper mark" + key_file(root).read_bytes()).digest()[:8]
+    except OSError:
+        return b""
+
+
+def _asked(root: Section | None) -> RingNow:
+    with Cmap() as cmap, Cfg() as cfg, Votequorum() as votequorum:
+        keys = cmap.below("totem.") | cmap.below("quorum.") | cmap.below(_NODES)
+        places = {int(str(value)): key.removesuffix("nodeid") for key, value in keys.items() if _is_id(key)}
+        names = {
+            node: str(keys.get(f"{place}name") or keys.get(f"{place}ring0_addr")) for node, place in places.items()
+        }
+        own, ring, votes = cfg.local_node(), _ring(cmap), votequorum.votes()
+        is_knet = keys.get("totem.transport", "knet") == "knet"
+        connected: dict[int, list[str]] = {}
+        for node in (node for node in ring if node != own and node in names and is_knet):
+            for link in cfg.links_to(node):
+                connected.setdefault(link.number, []).extend([names[node]] if link.connected else [])
+        return RingNow(
+            not_in_force=tuple(not_in_force(root, keys)) if root is not None else (),
+            ring=tuple(sorted(names.get(node, f"node {node}") for node in ring)),
+            links=tuple(
+                RingLink(number, str(keys.get(f"{places.get(own)}ring{number}_addr", "")), tuple(sorted(peers)))
+                for number, peers in sorted(connected.items())
+            ),
+            is_encrypted=is_knet and _is_encrypted(keys),
+            token_ms=int(str(cmap.get("runtime.config.totem.token") or 0)),
+            votes=votes.total,
+            expected=votes.expected,
+            needed=votes.needed,
+            device=_device(votes.flags) if "quorum.device.model" in keys else "",
+        )
+
+
+def _is_id(key: str) -> bool:
+    return key.startswith(_NODES) and key.endswith(".nodeid")
+
+
+def _is_encrypted(keys: Mapping[str, Value]) -> bool:
+    return keys.get("totem.crypto_cipher", "aes256" if keys.get("totem.secauth") == "on" else "none") != "none"
+
+
+def _device(flags: VoteFlag) -> DeviceState:
+    if not (flags & VoteFlag.QDEVICE_REGISTERED and flags & VoteFlag.QDEVICE_ALIVE):
+        return "stopped"
+    return "votes" if flags & VoteFlag.QDEVICE_CAST_VOTE else "withholds"
+
+
+def not_in_force(root: Section, keys: Mapping[str, Value]) -> Iterator[str]:
+    """The paths of membership and votes that the running Corosync, whose `keys` these are, has otherwise."""
+    said = {f"totem.{entry.key}": entry.value for section in root.below("totem") for entry in section.entries}
+    said |= {path: value for path, value in root.paths() if path.startswith("quorum.")}
+    for number, node in enumerate(root.below("nodelist.node")):
+        said |= {f"{_NODES}{number}.{entry.key}": entry.value for entry in node.entries}
+    said.pop("totem.key", None)  # it is hidden there
+    differing = [path for path, value in said.items() if not _is_same(value, keys.get(path))]
+    # Of other values nobody can tell whether they were taken out, or are Corosync's own defaults.
+    dropped = [key for key in keys if key not in said and (_is_id(key) or key.endswith(("_addr", ".two_node")))]
+    yield from dict.fromkeys("nodelist" if path.startswith(_NODES) else path for path in (*differing, *dropped))
+
+
+def _is_same(said: str, running: Value | None) -> bool:
+    if isinstance(running, int):
+        with suppress(ValueError):
+            return int(said, 16 if said.lower().startswith("0x") else 10) == running
+    return said == str(running)

@@ -1,0 +1,97 @@
+"""Corosync's files and programs on this machine."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+
+from heartbeat.config.corosync_conf import BadConf, Section, encoded, parse
+from heartbeat.config.ha_cf import read_ha_cf
+from heartbeat.corosync import ring_files
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
+from ipc.whole_files import replace_file
+from manage.ground.failure import Failure
+
+INSTALL = "apt-get install corosync"
+_PLACES = (Path("/usr/sbin"), Path("/usr/bin"))
+_TOOL_S = 120.0
+
+
+def is_engine() -> bool:
+    """Whether ha.cf says that this node runs on Corosync."""
+    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
+    return config is not None and config.engine == "corosync"
+
+
+def is_installed() -> bool:
+    """Whether it could."""
+    return ring_files.PROGRAM.exists()
+
+
+def conf_path() -> Path:
+    """crmsh's scripts name another file by this variable."""
+    return Path(os.environ.get("COROSYNC_MAIN_CONFIG_FILE") or ring_files.CONF)
+
+
+def read_text() -> str:
+    """corosync.conf. Raises Failure."""
+    try:
+        return ring_files.read_conf(conf_path())
+    except OSError as error:
+        raise Failure(exit_codes.IO_ERROR, f"cannot read {conf_path()}: {error.strerror}") from None
+
+
+def read_root() -> Section:
+    """What it says. Raises Failure."""
+    with about_conf():
+        return parse(read_text())
+
+
+def write_text(text: str) -> None:
+    """Replace it at once. Raises Failure."""
+    try:
+        replace_file(conf_path(), encoded(text))
+    except OSError as error:
+        raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {conf_path()}: {error.strerror}") from None
+
+
+@contextmanager
+def about_conf() -> Iterator[None]:
+    """What is wrong with the file or with a change of it is raised as Failure."""
+    try:
+        yield
+    except BadConf as error:
+        raise Failure(exit_codes.CONFIG, error.at(conf_path())) from None
+
+
+def real_program(name: str) -> Path | None:
+    """One of Corosync's own, also where its name stands for a tool of ours."""
+    for path in (place / each for place in _PLACES for each in (f"{name}.distrib", name)):
+        if path.is_file() and not (path.is_symlink() and path.readlink().parent not in (Path(), *_PLACES)):
+            return path
+    return None
+
+
+def run_tool(name: str, arguments: Sequence[str]) -> subprocess.CompletedProcess[str]:
+    """Run one of them. Raises Failure where it can't be run."""
+    program = real_program(name)
+    if program is None:
+        package = "corosync-qdevice" if "qdevice" in name else "corosync"
+        raise Failure(exit_codes.NOT_INSTALLED, f"{name} is not installed: apt-get install {package}")
+    try:
+        command = [str(program), *arguments]
+        return subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=_TOOL_S, check=False)
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise Failure(exit_codes.ERROR, f"{name} could not be run: {error}") from None
+
+
+def reload() -> None:
+    """Have all nodes of the ring read their files again. Raises Failure."""
+    done = run_tool("corosync-cfgtool", ["-R"])
+    if done.returncode:
+        said = tuple(f"  {line}" for line in (done.stdout + done.stderr).splitlines() if "Reloading" not in line)
+        raise Failure(exit_codes.ERROR, "Corosync has not taken its file: 'crm corosync log' says why", said)

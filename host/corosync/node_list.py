@@ -1,0 +1,214 @@
+"""corosync.conf of a cluster that begins, and with a node more, less or elsewhere. Pure; all raise BadConf.
+
+Source: corosync.conf(5), votequorum(5).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from ipaddress import ip_address
+
+from msgspec import Struct
+
+from heartbeat.config.corosync_conf import (
+    BadConf,
+    Section,
+    parse,
+    with_entry,
+    with_section,
+    with_value,
+    without_section,
+    without_value,
+)
+
+LINKS_MAX = 8
+PORT_DEFAULT = 5405
+"""Of link 0; each further link has the next one."""
+TOKEN_MS_DEFAULT = 3000
+KEY_BYTES = 256
+_ID_MAX = 65535
+"""With knet."""
+_NEW = """\
+# Written by '{writer}'. It is the same on all nodes: 'crm help corosync' says how it is changed.
+totem {{
+    version: 2
+    # A node whose file has a lower number than the others' does not join.
+    config_version: 1
+    transport: knet
+    crypto_cipher: aes256
+    crypto_hash: sha256
+    # A node that does not pass the token on for so many milliseconds is lost.
+    token: {token}
+}}
+
+quorum {{
+    provider: corosync_votequorum
+}}
+
+logging {{
+    to_syslog: yes
+    to_logfile: yes
+    logfile: /var/log/corosync/corosync.log
+    timestamp: hires
+}}
+
+nodelist {{
+}}
+"""
+
+
+class ListedNode(Struct, frozen=True):
+    """An entry of the list."""
+
+    name: str
+    """Its first address where it has none."""
+    id: int
+    """0 where it has none."""
+    addresses: Mapping[int, str]
+    """By the number of the link; names are possible."""
+    votes: int = 1
+
+
+def listed(root: Section) -> list[ListedNode]:
+    """In the order of the file."""
+    found = []
+    for section in root.below("nodelist.node"):
+        addresses = {link: address for link in range(LINKS_MAX) if (address := section.get(f"ring{link}_addr"))}
+        name = section.get("name") or next(iter(addresses.values()), "")
+        found.append(ListedNode(name, number(section, "nodeid", 0), addresses, number(section, "quorum_votes", 1)))
+    return found
+
+
+def number(section: Section, path: str, default: int) -> int:
+    """A value that has to be one."""
+    word = section.get(path)
+    if not word:
+        return default
+    if not re.fullmatch(r"[0-9]{1,19}", word):
+        raise BadConf(f"{path} '{word[:40]}': expected a whole number", section.line)
+    return int(word)
+
+
+def port_of(root: Section, link: int) -> int:
+    """The UDP port of a link."""
+    named = [each for each in root.below("totem.interface") if number(each, "linknumber", 0) == link]
+    return number(named[-1], "mcastport", PORT_DEFAULT + link) if named else PORT_DEFAULT + link
+
+
+def new_conf(cluster: str, node: str, addresses: Sequence[str], writer: str = "crm cluster init") -> str:
+    """The file of the first node; others are added to it as they join."""
+    text = with_value(_NEW.format(writer=writer, token=TOKEN_MS_DEFAULT), "totem.cluster_name", ring_name(cluster))
+    return with_node(text, node, dict(enumerate(addresses)))
+
+
+def ring_name(cluster: str) -> str:
+    """What a cluster is called in the file: mkfs.gfs2 and the quorum device take no blanks, the first no more."""
+    return re.sub(r"[^\w-]", "_", cluster, flags=re.ASCII)[:32]
+
+
+def with_node(text: str, name: str, addresses: Mapping[int, str], least_id: int = 1) -> str:
+    """One more node, with an id above all others; no name: it is called by its address."""
+    root = parse(text)
+    nodes = listed(root)
+    if any(node.name == name for node in nodes):
+        raise BadConf(f"there is a node {name} already")
+    for node in nodes:
+        if taken := [new for new in addresses.values() if any(is_same(new, own) for own in node.addresses.values())]:
+            raise BadConf(f"{taken[0]} is the address of {node.name}")
+    if nodes and nodes[0].addresses.keys() != addresses.keys():
+        raise BadConf(f"the nodes have {len(nodes[0].addresses)} links, and a new one needs an address on each")
+    identity = max((least_id, *(node.id + 1 for node in nodes)))
+    if identity > _ID_MAX:  # made of addresses, as earlier versions of Corosync did
+        identity = min(set(range(1, len(nodes) + 2)) - {node.id for node in nodes})
+    values = ({"name": name} if name else {}) | {"nodeid": str(identity)}
+    values |= {f"ring{link}_addr": address for link, address in sorted(addresses.items())}
+    if not root.below("nodelist"):
+        text = with_section(text, root, "nodelist", {})
+    return _counted(with_section(text, parse(text).below("nodelist")[-1], "node", values), +1)
+
+
+def without_node(text: str, name: str) -> str:
+    """The same text where there is no such node."""
+    root = parse(text)
+    for node, section in zip(listed(root), root.below("nodelist.node"), strict=True):
+        if node.name == name:
+            return _counted(without_section(text, section), -node.votes)
+    return text
+
+
+def _counted(text: str, more: int) -> str:
+    """Let what depends on the number of nodes follow it."""
+    root = parse(text)
+    if expected := number(root, "quorum.expected_votes", 0):
+        text = with_value(text, "quorum.expected_votes", str(max(1, expected + more)))
+    return with_two_node(text)
+
+
+def with_two_node(text: str) -> str:
+    """`two_node` where there are two, and nothing else decides between them."""
+    root = parse(text)
+    decides = root.below("quorum.device") or number(root, "quorum.auto_tie_breaker", 0)
+    if [node.votes for node in listed(root)] == [1, 1] and not decides:
+        return with_value(text, "quorum.two_node", "1")
+    # Corosync keeps a value that is merely left out when it reads the file again.
+    return with_value(text, "quorum.two_node", "0") if root.all("quorum.two_node") else text
+
+
+def holder_of(root: Section, address: str) -> tuple[ListedNode, int] | None:
+    """The node that has an address, and on which link."""
+    found = ((node, link) for node in listed(root) for link, own in node.addresses.items() if is_same(own, address))
+    return next(found, None)
+
+
+def with_address(text: str, name: str, link: int, address: str) -> str:
+    """A node is elsewhere on a link."""
+    root = parse(text)
+    if (holder := holder_of(root, address)) is not None and (holder[0].name, holder[1]) != (name, link):
+        raise BadConf(f"{address} is the address of {holder[0].name}")
+    place = [node.name for node in listed(root)].index(name)
+    return with_entry(text, root.below("nodelist.node")[place], f"ring{link}_addr", address)
+
+
+def without_link(text: str, link: int) -> str:
+    """No node has it."""
+    text = without_value(text, f"nodelist.node.ring{link}_addr")
+    for section in reversed(parse(text).below("totem.interface")):
+        if number(section, "linknumber", 0) == link:
+            text = without_section(text, section)
+    return text
+
+
+def newer(text: str) -> str:
+    """With the next version, where the file counts them: a node that missed a change of the list must not join."""
+    version = number(parse(text), "totem.config_version", 0)
+    return with_value(text, "totem.config_version", str(version + 1)) if version else text
+
+
+def votes_needed(root: Section) -> int:
+    """For quorum, by the file alone."""
+    if number(root, "quorum.two_node", 0):
+        return 1
+    nodes, device = listed(root), 0
+    if root.below("quorum.device"):
+        is_lms = root.get("quorum.device.net.algorithm") == "lms"
+        device = number(root, "quorum.device.votes", len(nodes) - 1 if is_lms else 1)
+    return number(root, "quorum.expected_votes", sum(node.votes for node in nodes) + device) // 2 + 1
+
+
+def is_same(one: str, other: str) -> bool:
+    """Whether two words are one address or name."""
+    with suppress(ValueError):
+        return ip_address(one) == ip_address(other)
+    return one == other
+
+
+def encrypting(text: str) -> str:
+    """With encryption, which only knet has."""
+    text = with_value(text, "totem.crypto_cipher", "aes256")
+    return (
+        text
+        if parse(text).get("totem.crypto_hash", "none") != "none"
+        else with_value(text, "totem.crypto_hash", "sha256")
+    )

@@ -1,0 +1,147 @@
+"""One change of corosync.conf or of Corosync's key on all members, while everything goes on.
+
+All are asked first whether they have the file that is to be changed, and whether their Corosync takes the new one. Only
+when all have written it is the ring told to read it. Wherever that ends, the command can be entered again.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable, Mapping
+
+from crmd.client import Client, ClientError
+from crmd.messages import FilesChanged
+from heartbeat.config.corosync_conf import Section, encoded, mark_of, parse
+from heartbeat.crypto.key_box import close_box
+from heartbeat.file_changes import FileChange, KeyBox, PutRingFiles, RingNow
+from host.corosync import here, node_list
+from ipc import exit_codes
+from manage.ground.failure import Failure
+
+CATCH_UP = "'crm corosync pull {here}' there, or 'crm cluster add {node}' here and there the line that this prints"
+"""What brings back a node that was off during a change."""
+_IN_FORCE_S = 30.0
+_LOOK_S = 0.2
+
+
+def rings_of(answer: FilesChanged) -> dict[str, RingNow]:
+    """What the members have told on a trial."""
+    told = {each.node: each.taken.now for each in answer.members}
+    return {node: now.ring for node, now in told.items() if now is not None and now.ring is not None}
+
+
+class Rollout:
+    """From this node's file, and the members as they are when it is made. Methods raise Failure."""
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._seen = self._order(None, trial=True)
+        self.rings = rings_of(self._seen)
+        self.text = here.read_text()
+        self.root = self._parsed(self.text)
+
+    @property
+    def off(self) -> list[str]:
+        """The listed nodes that get nothing of it."""
+        with here.about_conf():
+            return [node.name for node in node_list.listed(self.root) if node.name not in self.rings]
+
+    def change(self, edit: Callable[[str], str], *, trial: bool = False) -> None:
+        """Have all go on with what `edit` makes of the file."""
+        with here.about_conf():
+            text = edit(self.text)
+            self._refuse_loss_of_quorum(parse(text))
+        if text != self.text or any(ring.not_in_force for ring in self.rings.values()):
+            self._refuse_strangers()
+            self._put(text, trial=trial)
+            if not trial:
+                self._reload()
+
+    def remove(self, name: str, *, trial: bool = False) -> None:
+        """Take a node out of the list. It counts as soon as that node's Corosync has stopped."""
+        with here.about_conf():
+            gone = next((node for node in node_list.listed(self.root) if node.name == name), None)
+            if gone is None:
+                return
+            text = node_list.newer(node_list.without_node(self.text, name))
+        for ring in self.rings.values():
+            if name in ring.ring and ring.votes - gone.votes < ring.needed <= ring.votes:
+                raise self._without_quorum(f"when {name} has stopped")
+        self._refuse_strangers(but=name)
+        self._put(text, leaving=gone.id, trial=trial)
+
+    def rotate_key(self) -> None:
+        """A new one. Corosync takes it on all nodes together, without a pause."""
+        if self.root.all("totem.key"):
+            text = "Corosync's key stands in corosync.conf itself: take totem.key out, and put it into a file of"
+            raise Failure(exit_codes.CONFIG, f"{text} its own on all nodes (corosync-keygen)")
+        self._refuse_strangers()
+        key = os.urandom(node_list.KEY_BYTES)
+        locks = {each.node: each.taken.keys.lock for each in self._seen.members if each.taken.keys is not None}
+        boxes = tuple(KeyBox(node, close_box(key, lock)) for node, lock in locks.items())
+        text = self.text
+        if not all(ring.is_encrypted for ring in self.rings.values()) and self.root.get("totem.transport") in _KNET:
+            with here.about_conf():
+                text = node_list.encrypting(text)
+        self._put(text, boxes=boxes)
+        self._reload()
+
+    def _refuse_strangers(self, but: str = "") -> None:
+        """Their Corosync would read its old files at the same order, and fall out of the ring."""
+        known = {*self.rings, but}
+        if alone := sorted({name for ring in self.rings.values() for name in ring.ring if name not in known}):
+            text = f"on {', '.join(alone)} Corosync runs without Pacekeeper, and would keep its old files"
+            raise Failure(exit_codes.UNAVAILABLE, text, ("  there: 'crm cluster start', or 'crm cluster stop'",))
+
+    def _refuse_loss_of_quorum(self, new: Section) -> None:
+        needed = node_list.votes_needed(new)
+        if needed > node_list.votes_needed(self.root) and any(ring.votes < needed for ring in self.rings.values()):
+            raise self._without_quorum("with the new list")
+
+    def _without_quorum(self, when: str) -> Failure:
+        text = f"the members would have no quorum {when}, and would stop all services"
+        way = f"start {', '.join(self.off)} first, or remove what is gone" if self.off else "the quorum device has"
+        return Failure(exit_codes.QUORUM, f"{text}: {way}{'' if self.off else ' to vote first'}")
+
+    def _put(self, text: str, *, boxes: tuple[KeyBox, ...] = (), leaving: int = 0, trial: bool = False) -> None:
+        answer = self._order(PutRingFiles(encoded(text), mark_of(self.root), boxes, leaving), trial=trial)
+        if answer.problems:
+            way = "Corosync goes on as it was; enter it again when that is mended"
+            raise Failure(exit_codes.ERROR, f"not every member can take the change: {way}", answer.problems)
+        if not trial:
+            self.text, self.root = text, self._parsed(text)
+
+    def _reload(self) -> None:
+        before = self.rings
+        here.reload()
+        self.wait_until_in_force(before)
+
+    def wait_until_in_force(self, before: Mapping[str, RingNow]) -> None:
+        """`before`: what was not in force then may wait for a restart, as the name of the cluster does."""
+        waited = {path for ring in before.values() for path in ring.not_in_force} - {"nodelist"}
+        until = time.monotonic() + _IN_FORCE_S
+        while True:
+            self.rings = rings_of(self._order(None, trial=True))
+            late = {node: sorted(set(ring.not_in_force) - waited) for node, ring in self.rings.items()}
+            if not any(late.values()):
+                return
+            if time.monotonic() > until:
+                said = tuple(f"  {node}: {', '.join(paths)}" for node, paths in late.items() if paths)
+                text = "corosync.conf is changed, but Corosync goes on without that: 'crm corosync log' says why"
+                raise Failure(exit_codes.TIMEOUT, text, said)
+            time.sleep(_LOOK_S)
+
+    def _order(self, change: FileChange | None, *, trial: bool) -> FilesChanged:
+        try:
+            return self._client.change_files(change, trial=trial)
+        except ClientError as error:
+            raise Failure(error.rc, error.text, error.details) from None
+
+    @staticmethod
+    def _parsed(text: str) -> Section:
+        with here.about_conf():
+            return parse(text)
+
+
+_KNET = ("", "knet")
