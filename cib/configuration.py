@@ -301,6 +301,12 @@ _BUNDLES = finder("bundle")
 _REPLICAS_NAMED_MAX = 1000
 
 
+def has_bundles(document: Document) -> bool:
+    """Say whether a bundle is configured, with a resource inside or without."""
+    section = document.section("resources")
+    return section is not None and section.find("bundle") is not None
+
+
 def bundle_nodes(document: Document) -> list[str]:
     """Return the names of the nodes that bundles have, one for each container in which a resource runs."""
     section = document.section("resources")

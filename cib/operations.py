@@ -25,7 +25,7 @@ from cib.patches.patch import Patch
 from cib.requests import OperationName, Request
 from cib.tree.digest import VOLATILE
 from cib.tree.elements import Attributes, AttributesChanged, Inserted, JournalEntry, attributes_of
-from cib.values.parameter_digests import FEATURE_SET
+from cib.values.parameter_digests import WITH_REMOTE_NODES
 from cib.values.reports import Report
 from cib.values.scalars import compare_versions
 from cib.values.version import VERSION_ATTRIBUTES, CibVersion
@@ -195,8 +195,8 @@ def _edit(document: Document, request: Request, keep_status: bool) -> bool:
 
 def _check_feature_set(document: Document) -> None:
     wanted = document.root.get("crm_feature_set", "")
-    if wanted and compare_versions(wanted, FEATURE_SET) > 0:
-        raise FeatureSetError(f"the document needs feature set {wanted}, this software has {FEATURE_SET}")
+    if wanted and compare_versions(wanted, WITH_REMOTE_NODES) > 0:
+        raise FeatureSetError(f"the document needs feature set {wanted}, this software has {WITH_REMOTE_NODES}")
 
 
 def _section_of(document: Document, entry: JournalEntry) -> str:

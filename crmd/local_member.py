@@ -77,6 +77,7 @@ from crmd.peer_messages import (
     TryToReach,
     Vote,
 )
+from crmd.recorded import remote_use
 from crmd.recorded.cib_view import CibView
 from crmd.serving.private_requests import PRIVATE_TIMER, PrivateRequests
 from crmd.serving.requests import ToolRequests, ToolWrite
@@ -136,6 +137,7 @@ class LocalMember:
         self.membership = membership = KnownMembership()
         self.local_replica = LocalReplica(outbox, replica, cib)
         self.election = Election(outbox, me, settings.incarnation, now, settings.vote_bound_ms)
+        self.election.goes_ahead = lambda: remote_use.is_declared(cib)
         self.node = node = LocalExecutor(outbox, me, settings.resend_ms)
         links = count(1)
         self.connections = Connections(outbox, me, cib, membership, node.recorder, links, self._serves_for_remotes)

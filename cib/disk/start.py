@@ -18,7 +18,7 @@ from cib.operations import Validator
 from cib.replication.history import HistoryPoint, cut, extend, start
 from cib.tree.places import located
 from cib.tree.xml import elements, name_of
-from cib.values.parameter_digests import FEATURE_SET
+from cib.values.parameter_digests import WITH_REMOTE_NODES
 from cib.values.reports import Report
 from cib.values.scalars import compare_versions
 from cib.values.version import CibVersion
@@ -215,8 +215,10 @@ def file_errors(document: Document, content: bytes, validator: Validator, source
     """
     errors = [report for report in validator(document) if report.severity == "error"]
     wanted = document.root.get("crm_feature_set", "")
-    if wanted and compare_versions(wanted, FEATURE_SET) > 0:
-        text = f"attribute 'crm_feature_set' has the value '{wanted}', expected at most {FEATURE_SET}, which we have"
+    if wanted and compare_versions(wanted, WITH_REMOTE_NODES) > 0:
+        text = (
+            f"attribute 'crm_feature_set' has the value '{wanted}', expected at most our {WITH_REMOTE_NODES}"
+        )
         line = document.root.sourceline or 0
         errors.append(Report("feature_set", "error", text, "cib", line=line, attribute="crm_feature_set"))
     return located(errors, document.root, content, source)

@@ -22,6 +22,9 @@ except ImportError:
 FEATURE_SET = "3.20.5"
 """The Pacemaker feature set whose meaning of the document is implemented."""
 
+WITH_REMOTE_NODES = "3.20.5.1"
+"""That of a document whose remote nodes, guests or bundles are in use: the highest that is accepted."""
+
 SECURE_DIGEST_SINCE = "3.16.0"
 """First feature set in which secure digests cover the same names as full ones."""
 

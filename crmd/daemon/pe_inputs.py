@@ -6,7 +6,7 @@ import re
 from collections import deque
 from pathlib import Path
 
-from cib.values.parameter_digests import FEATURE_SET
+from cib.values.parameter_digests import FEATURE_SET, WITH_REMOTE_NODES
 from ipc.modes import make_directory
 
 _START = re.compile(rb"(?:<\?[^>]*\?>\s*)?<cib\b")
@@ -25,6 +25,7 @@ def as_input(document: bytes, at: int) -> bytes:
         return document
     end = document.find(b">", start.end())
     head = _OLD_TIME.sub(b"", document[start.end() : end])
+    head = head.replace(b'"%s"' % WITH_REMOTE_NODES.encode(), b'"%s"' % FEATURE_SET.encode())  # no Pacemaker has it
     added = b' execution-date="%d"' % at
     if b" crm_feature_set=" not in head:
         added += b' crm_feature_set="%s"' % FEATURE_SET.encode()

@@ -448,7 +448,7 @@ class Coordinator:
             self._outbox.write(Upkeep("what is known of a node under its new id"), requests)
             return
         self.private.end_with_machines()
-        if requests := self.remotes.upkeep():
+        if requests := self.remotes.upkeep(self._quorum):
             self._outbox.write(Upkeep("which remote nodes are used"), requests)
             return
         if now < self.remotes.awaited_until and self.remotes.are_joining:

@@ -22,7 +22,7 @@ from crmd.dc.in_flight_load import Load
 from crmd.dc.join import Join
 from crmd.dc.outbox import ActionWritten, DcOutbox, Upkeep
 from crmd.dc.pending_operations import UnderWay, under_way_since
-from crmd.dc.remote_doubts import changes_connections, connection_of
+from crmd.dc.remote_doubts import changes_connections, connection_of, starts_a_bundle
 from crmd.dc.repeated_decisions import Repetition
 from crmd.dc.resets import Resets
 from crmd.dc.result_verdict import FailureOffsets, Judgement, in_words, is_unanswered_probe, judge
@@ -359,8 +359,8 @@ class Execution:
             self.routes.say(node, CancelOrder(stamp, key, resource, meta(action, "operation", "monitor"), interval))
         elif is_delete(action):
             self.routes.say(node, ForgetOrder(stamp, key, action.resource.id if action.resource else ""))
-        elif connection_of(action) and self._join.lacks(node, REMOTE_NODES):
-            why = f"{node} is of a version that holds no connections"
+        elif self._join.lacks(node, REMOTE_NODES) and (connection_of(action) or starts_a_bundle(action)):
+            why = f"{node} is of a version without remote nodes, guests and bundles"
             code = OcfExit.OK if action.task == "stop" else OcfExit.NOT_INSTALLED
             self._record(node, operation_of(action, key), code, OperationStatus.DONE, why, 0)
         else:

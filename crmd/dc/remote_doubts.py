@@ -107,10 +107,11 @@ def _with_inputs(graph: Graph, waiting: list[int]) -> set[int]:
 
 
 def without_bundles(graph: Graph) -> Graph:
-    """The graph without the starts of bundles, for as long as some member can't run them."""
-    gone = {
-        action.id
-        for action in _actions(graph)
-        if action.task == "start" and action.kind != PSEUDO_EVENT and BUNDLE_PART in (action.attributes or {})
-    }
+    """The graph without the starts of bundles, for as long as they are not in use."""
+    gone = {action.id for action in _actions(graph) if starts_a_bundle(action)}
     return without(graph, gone) if gone else graph
+
+
+def starts_a_bundle(action: Action) -> bool:
+    """Whether an action is the start of a container, or of what belongs to it."""
+    return action.task == "start" and action.kind != PSEUDO_EVENT and BUNDLE_PART in (action.attributes or {})

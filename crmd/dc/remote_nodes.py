@@ -13,6 +13,7 @@ from cib.typed.status_view import remote_states as recorded_states
 from cib.values.attribute_names import fail_count_name
 from crmd.dc import containers, remote_doubts
 from crmd.dc.execution import Execution
+from crmd.dc.first_use import NOT_ALL, TOO_FEW, FirstUse
 from crmd.dc.join import Join
 from crmd.dc.outbox import DcOutbox, Upkeep
 from crmd.dc.remote_doubts import Doubt
@@ -39,7 +40,7 @@ from crmd.recorded.connection_results import CONNECTION
 from crmd.recorded.remote_states import STOPPED_THERE, state_of
 from crmd.remote_messages import lease_ms, silence_ms, takeover_ms
 from crmd.timers import Timer, Whose
-from heartbeat.messages import ClusterSettings
+from heartbeat.messages import ClusterSettings, Quorum
 from ipc.units import Milliseconds
 from lrmd.messages import OcfExit
 from pengine.graph import Graph
@@ -53,7 +54,7 @@ STOPPED_PAUSE_MS = 3000
 STRANGER_PAUSE_MS = 30_000
 """Between two questions whether an absent machine is there. The shorter one also holds for one without an owner that
 members are kept from by a failed start of its connection, the longer one where it has an owner."""
-_NOT_ALL = "not all members are of a version that runs remote nodes"
+_UNUSED = (NOT_ALL, TOO_FEW)
 
 
 class RemoteNodes:
@@ -77,6 +78,7 @@ class RemoteNodes:
         self._routes = execution.routes
         self._resets = resets
         self._settings = settings
+        self._first_use = FirstUse(cib, join)
         self._now = Milliseconds(0)
         self._routes.lost = lambda node: self._lost(node, self._now)
         self._early: list[tuple[str, OfRemote]] = []
@@ -202,10 +204,10 @@ class RemoteNodes:
         """What may be done of a graph."""
         remotes = self._cib.remote_nodes()
         states = {each.name: each for each in recorded_states(self._cib.document)}
-        self._waited_for, self.advice = {}, ()
+        self._waited_for, self.advice = {}, self._first_use.advice
         if changes := remote_doubts.maintenance_changes(graph):
             self._outbox.write(Upkeep("the maintenance of remote nodes"), remote_states.maintenance(changes))
-        if self._join.some_lack(REMOTE_NODES):
+        if self._first_use.why_not:
             graph = remote_doubts.without_bundles(graph)
         if not (remotes or states):
             return graph
@@ -221,7 +223,7 @@ class RemoteNodes:
         lighter = remote_doubts.without_doubts(graph, doubts, len(self._cib.node_names()) + len(remotes))
         if lighter is not graph:
             self._waited_for = {node: self._how_it_stands(node) for node in doubts}
-        self.advice = self._advice(states, doubts)
+        self.advice += self._advice(states, doubts)
         lighter = self._spare(lighter, now, quorate=quorate)
         self._set_timer(now)
         return lighter
@@ -342,13 +344,17 @@ class RemoteNodes:
 
     # absent ones, and time
 
-    def upkeep(self) -> list[Request]:
+    def upkeep(self, quorum: Quorum) -> list[Request]:
         """What has to be written before a decision: remote nodes are used once all members know how."""
-        if self._join.some_lack(REMOTE_NODES):
+        if requests := self._first_use.upkeep(quorum):
+            return requests
+        if why := self._first_use.why_not:
+            if not (quorum.quorate or self._cib.options().no_quorum_policy == "ignore"):
+                return []
             states = (state_of(self._cib, node) for node in self._cib.remote_nodes())
-            unused = (each.name for each in states if not each.in_ccm and not each.absent)
-            return [request for node in unused for request in remote_states.absent(node, _NOT_ALL)]
-        waiting = (each.name for each in self._absent() if each.absent == _NOT_ALL)
+            unused = (each.name for each in states if not each.in_ccm and each.absent != why)
+            return [request for node in unused for request in remote_states.absent(node, why)]
+        waiting = (each.name for each in self._absent() if each.absent in _UNUSED)
         return [request for node in waiting for request in remote_states.back(self._cib, node)]
 
     def _absent(self) -> list[RemoteStateView]:
@@ -386,7 +392,7 @@ class RemoteNodes:
         if member in self._barred().get(node, ()):
             self._outbox.write(Upkeep("that a remote node is reached"), self._cib.clear_failures(member, node))
             self._execution.abort(f"{member} reaches {node} again", now)
-        if state_of(self._cib, node).absent not in ("", _NOT_ALL):
+        if state_of(self._cib, node).absent not in ("", *_UNUSED):
             self._outbox.write(Upkeep("that a remote node is back"), remote_states.back(self._cib, node))
             self._execution.abort(f"{node} answers again", now)
 
@@ -428,7 +434,7 @@ class RemoteNodes:
 
     def _set_timer(self, now: Milliseconds) -> None:
         soon = {node: not self._routes.machine(node).owner for node in self._barred()}
-        soon |= {each.name: each.absent == STOPPED_THERE for each in self._absent() if each.absent != _NOT_ALL}
+        soon |= {each.name: each.absent == STOPPED_THERE for each in self._absent() if each.absent not in _UNUSED}
         latest = {node: now + (STOPPED_PAUSE_MS if is_soon else STRANGER_PAUSE_MS) for node, is_soon in soon.items()}
         self._knock_at = {node: min(at, self._knock_at.get(node, at)) for node, at in latest.items()}
         machines = self._routes.machines.values()

@@ -3,6 +3,7 @@
 The rules (docs/design/election.md has the argument):
 
 - The acting DC stays where there is one; otherwise the controller that has run longest wins, then the lowest name.
+  While remote nodes are in use, all who know of it go ahead of the others.
 - The collector is the first member whose controller runs. It calls for the votes and tells the voters who won. When it
   is silent for a bound the next one is tried; after two, and in a small view at once, all vote to all and each counts.
 - Silent members are waited for up to a bound, and longer while the votes are those of a minority.
@@ -13,6 +14,7 @@ The rules (docs/design/election.md has the argument):
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 import msgspec
@@ -32,6 +34,8 @@ ALL_TO_ALL_MAX = 5
 """Up to so many members need no collector: they send hardly more messages without, and wait for one less."""
 COLLECTORS = 2
 MINUTE_MS = 60_000
+AHEAD = 1_000_000
+"""More members than any DC leads."""
 
 
 class Candidacy(msgspec.Struct, frozen=True):
@@ -115,6 +119,8 @@ class Election:
         """Of the newest round, until it has a winner here."""
         self.standing = Candidacy(is_dc=False, served=0)
         """Kept up to date by the aggregate; read when a round begins."""
+        self.goes_ahead: Callable[[], bool] = lambda: False
+        """Whether no released member may win. Those count too, so the vote says it in their terms."""
         self.comes_late = False
         """The next view is older than this controller: all have to hear of it, for its election may be over."""
 
@@ -213,6 +219,8 @@ class Election:
     def _begin(self, round_: int, reason: str, now: Milliseconds) -> _Count:
         # Read before RoundBegan makes the controller resign.
         standing, minutes = self.standing, (now - self._started) // MINUTE_MS
+        if self.goes_ahead():
+            standing = Candidacy(is_dc=True, served=AHEAD + standing.served)
         vote = Vote(self._view, round_, self._incarnation, standing.is_dc, standing.served, minutes)
         collected = len(self._members) > ALL_TO_ALL_MAX and not self.comes_late
         count = _Count(now, now, {self._me: vote}, self._running()[:COLLECTORS] if collected else [])

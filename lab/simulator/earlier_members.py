@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from crmd.controller import Controller
 from crmd.dc.private_changes import PrivateChanges
+from crmd.member.election import Election
 from crmd.member.follower import Follower
 from crmd.peer_messages import (
     NO_TERM,
@@ -32,6 +33,7 @@ from lrmd.messages import ResourceTable
 from stonith.messages import ResetYourself
 
 if TYPE_CHECKING:
+    from ipc.units import Milliseconds
     from lab.simulator.machine import SimulatedMachine
 
 _SINCE = (FilesOrder, FilesAnswer, ResetYourself, PrivateChanged, OfRemote, ToRemote, TryToReach, Reached)
@@ -40,6 +42,7 @@ _SINCE = (FilesOrder, FilesAnswer, ResetYourself, PrivateChanged, OfRemote, ToRe
 def earlier_members(*names: str) -> AbstractContextManager[None]:
     """Let these nodes be such members while the context lasts. A message that they could not read is an error."""
     request, heard = Follower.request, Controller._peer_message  # noqa: SLF001  (the door of all peers)
+    begin = Election._begin  # noqa: SLF001
     gather, recorded = PrivateChanges.gather, PrivateChanges.recorded
 
     def ask_as_before(side: Follower, term: Term, table: ResourceTable | None, stopping: bool) -> JoinRequest:
@@ -56,6 +59,15 @@ def earlier_members(*names: str) -> AbstractContextManager[None]:
             message = JoinAck(message.term)
         heard(controller, sender, message)
 
+    def begin_as_before(election: Election, round_: int, reason: str, now: Milliseconds) -> object:
+        goes_ahead = election.goes_ahead
+        if election._me in names:  # noqa: SLF001
+            election.goes_ahead = lambda: False
+        try:
+            return begin(election, round_, reason, now)
+        finally:
+            election.goes_ahead = goes_ahead
+
     def gather_as_before(changes: PrivateChanges) -> tuple[PrivateSet, ...]:
         return () if changes._term.dc in names else gather(changes)  # noqa: SLF001
 
@@ -68,6 +80,7 @@ def earlier_members(*names: str) -> AbstractContextManager[None]:
 
     return replaced(
         (FencingWatch, "tells_of_resets", tells_as_before),
+        (Election, "_begin", begin_as_before),
         (Follower, "request", ask_as_before),
         (Controller, "_peer_message", hear_as_before),
         (PrivateChanges, "gather", gather_as_before),

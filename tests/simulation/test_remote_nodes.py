@@ -4,8 +4,10 @@ from dataclasses import replace
 
 import pytest
 
+from cib.requests import Request
+from cib.values.parameter_digests import FEATURE_SET, WITH_REMOTE_NODES
 from crmd.dc.execution import Execution
-from crmd.messages import Fence
+from crmd.messages import ApplyCib, Fence
 from crmd.peer_messages import RemoteState
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.earlier_members import earlier_members
@@ -146,6 +148,54 @@ def test_remote_nodes_wait_until_all_members_know_them(earlier):
 
     assert cluster.unsettled() == ""
     assert [each.boots for each in cluster.remotes.values()] == [1, 1]
+
+
+def feature_sets(stage):
+    return {stage.controller(each.name).document.root.get("crm_feature_set") for each in stage.live()}
+
+
+def test_an_earlier_member_that_comes_later_gets_no_connection_and_wins_no_election():
+    stage = running()
+    stage.clients.prefer("r1", "a")
+    stage.run(3_000)
+
+    with earlier_members("a"):
+        for name in MEMBERS:
+            stage.kill_controller(name)
+        stage.run(20_000)
+
+    assert stage.acting_dc() != "a"
+    assert stage.remotes["r1"].owner in ("b", "c")
+    assert (stage.where("db"), stage.started("db"), fenced(stage)) == (["r1"], 1, [])
+    assert any(line.startswith("a is of a version without") for line in stage.state("b").advice)
+
+
+def test_the_document_keeps_earlier_members_from_deciding_only_while_it_has_remote_nodes():
+    stage = running()
+    assert feature_sets(stage) == {WITH_REMOTE_NODES}
+
+    sections = ("constraints", "resources")
+    stage.ask("a", ApplyCib(1, tuple(Request("replace", section=each, xml=f"<{each}/>".encode()) for each in sections)))
+    stage.run_until(lambda: FEATURE_SET in feature_sets(stage))
+
+    assert stage.where("db") == []
+
+
+def test_one_of_two_nodes_does_not_begin_to_use_a_machine_of_which_the_other_knows_nothing():
+    stage = Stage("a", "b", cib=cib(REMOTES, fencing=False).replace('<node id="c" uname="c"/>', ""), remotes=REMOTES)
+    stage.boot("a", *REMOTES)
+    stage.run(10)
+    stage.install("a")
+    stage.run(10_000)
+    assert stage.where("db") == []
+    assert any("more than half of the nodes" in line for line in stage.state("a").advice)
+
+    stage.boot("b")
+    stage.run(10)
+    stage.install("a", "b")
+
+    stage.run_until(lambda: stage.where("db") == ["r1"])
+    assert feature_sets(stage) == {WITH_REMOTE_NODES}
 
 
 @pytest.mark.parametrize("count", [30, pytest.param(300, marks=pytest.mark.long(seconds=20, watches=("remoted/",)))])

@@ -1,0 +1,75 @@
+"""When remote nodes, guests and bundles begin to be used: once no released member can decide without knowing of them.
+
+That is so when all members know how, and the configuration says that they are in use (`crmd.recorded.remote_use`).
+One of two nodes may go on alone with what its disk has. So for a remote machine, which outlives the fencing of the
+other one, both have to have it.
+"""
+
+from __future__ import annotations
+
+from cib.configuration import has_bundles
+from cib.requests import Request
+from cib.typed.status_view import remote_states
+from crmd.dc.join import Join
+from crmd.peer_messages import REMOTE_NODES
+from crmd.recorded import remote_use
+from crmd.recorded.cib_view import CibView
+from heartbeat.messages import Quorum
+
+NOT_ALL = "not all members are of a version that runs remote nodes"
+TOO_FEW = "its first use waits until more than half of the nodes are up"
+
+
+class FirstUse:
+    """Keeps the document's word true in one term."""
+
+    def __init__(self, cib: CibView, join: Join) -> None:
+        self._cib = cib
+        self._join = join
+        self._asked_at: object = None
+        """The configuration that was to be changed last: a write that is refused is not repeated."""
+
+    def upkeep(self, quorum: Quorum) -> list[Request]:
+        """What has to be on the disks before a decision."""
+        cib = self._cib
+        is_declared, version = remote_use.is_declared(cib), cib.document.version.configuration
+        if not quorum.config_writes or version == self._asked_at or is_declared == self._is_configured():
+            return []
+        is_wanted = self._is_up() or not (is_declared or self._obstacle())
+        if is_wanted == is_declared:
+            return []
+        self._asked_at = version
+        return remote_use.declare(in_use=is_wanted)
+
+    @property
+    def why_not(self) -> str:
+        """Why none may be started; empty: they may."""
+        if remote_use.is_declared(self._cib) or not self._is_configured():
+            return ""
+        return self._obstacle() or TOO_FEW
+
+    @property
+    def advice(self) -> tuple[str, ...]:
+        """What people should know."""
+        if not remote_use.is_declared(self._cib):
+            return (f"No bundle is started: {self.why_not}.",) if has_bundles(self._cib.document) else ()
+        names = (each.member.name for each in self._join.members)
+        return tuple(
+            f"{name} is of a version without remote nodes, guests and bundles. It gets none of them, and decides "
+            "nothing when the others are gone: update it."
+            for name in names
+            if self._join.lacks(name, REMOTE_NODES)
+        )
+
+    def _is_configured(self) -> bool:
+        return bool(self._cib.remote_nodes()) or has_bundles(self._cib.document)
+
+    def _is_up(self) -> bool:
+        return any(each.in_ccm for each in remote_states(self._cib.document))
+
+    def _obstacle(self) -> str:
+        if self._join.some_lack(REMOTE_NODES):
+            return NOT_ALL
+        nodes = self._cib.node_names()
+        has_machines = not all(each.launcher for each in self._cib.remote_nodes().values())
+        return TOO_FEW if has_machines and 2 * sum(map(self._join.joined, nodes)) <= len(nodes) else ""
