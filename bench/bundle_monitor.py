@@ -2,10 +2,13 @@
 
 usage: python -m bench.bundle_monitor [--monitors N] [--only ours|peer] [--peer-remoted FILE]
 
-One node; both get the same image, which has pacemaker-remoted, and the same configuration. The figure is the
-`exec-time` that each records in the CIB: from its executor's launch of the agent until its end. Ours includes entering
-the container; Pacemaker's executor is inside already, and the way from there to the controller is not counted.
-Only a monitor's first result is recorded, so each measurement is of a monitor with another interval.
+One node; both get the same image, which has pacemaker-remoted, and the same configuration. There are two figures:
+
+- The `exec-time` that each records in the CIB, in whole milliseconds: from its executor's launch of the agent until its
+  end. Only a monitor's first result is recorded, so each measurement is of a monitor with another interval.
+- The time from one run to the next at an interval of 1 ms, by one clock outside of both: the agent writes into a pipe.
+  This has all that an executor does before and after, and a pause: Pacemaker's lasts that 1 ms, ours until the next
+  whole millisecond.
 
 Debian's pacemaker-remote can't be installed beside pacemaker. Unpack it (`apt-get download pacemaker-remote`,
 `dpkg -x`) and name its daemon with --peer-remoted. Without it ours is measured alone, in an image that lacks it.
@@ -13,9 +16,12 @@ Debian's pacemaker-remote can't be installed beside pacemaker. Unpack it (`apt-g
 
 import argparse
 import os
+import select
 import sys
 import time
+from itertools import pairwise
 from pathlib import Path
+from typing import NamedTuple
 
 from lxml import etree
 
@@ -32,14 +38,22 @@ FIRST_INTERVAL_S = 600
 LOOK_S = 0.5
 """Long enough for a monitor to be over before a tool takes part of the processor."""
 LIMIT_S = 40
+ROUNDS = 500
 AGENT = """#!/bin/sh
 case $1 in
 meta-data) echo '<resource-agent name="Small"><parameters/><actions/></resource-agent>' ;;
 start) touch /tmp/runs ;;
 stop) rm -f /tmp/runs ;;
-monitor) [ -e /tmp/runs ] || exit 7 ;;
+monitor) [ -e /tmp/runs ] || exit 7; echo >/seen/runs ;;
 esac
 """
+
+
+class Figures(NamedTuple):
+    """In milliseconds."""
+
+    recorded: list[float]
+    whole: list[float]
 
 
 def main() -> int:
@@ -60,8 +74,7 @@ def main() -> int:
     if options.only != "ours":
         say(f"left out: Pacemaker and Corosync: {reason}" if reason else versions())
     image = _image(None if reason else options.peer_remoted)
-    ours: list[int] = []
-    peer: list[int] = []
+    ours = peer = Figures([], [])
     try:
         if options.only != "peer":
             with Lab.create([NODE]) as lab:
@@ -76,8 +89,9 @@ def main() -> int:
     except LabError as error:
         sys.stderr.write(f"bundle_monitor: {error}\n")
         return 1
-    row = ("exec-time of a monitor, ms", cell(ours), cell(peer), ratio(ours, peer))
-    say("\n" + table([("", "Pacekeeper", "Pacemaker", "Pacemaker takes"), row]))
+    names = ("exec-time of a monitor, ms", "from one to the next, ms")
+    rows = [(name, cell(we), cell(they), ratio(we, they)) for name, we, they in zip(names, ours, peer, strict=True)]
+    say("\n" + table([("", "Pacekeeper", "Pacemaker", "Pacemaker takes"), *rows]))
     return 0
 
 
@@ -88,18 +102,32 @@ def _image(remoted: Path | None) -> bytes:
     return containers.busybox({"usr/lib/ocf/resource.d/lab/Small": AGENT}, more)
 
 
-def _measure(cluster: Ours | Peer, image: bytes, count: int) -> list[int]:
+def _measure(cluster: Ours | Peer, image: bytes, count: int) -> Figures:
     node = cluster.lab[NODE]
     cluster.boot(NODE, service.document(ids={"1": NODE}))
     containers.set_up(node)
     containers.add_image(node, containers.IMAGE, image)
     cluster.start([NODE])
     cluster.settle(NODE, online=1)
-    times = []
-    for interval_s in range(FIRST_INTERVAL_S, FIRST_INTERVAL_S + count + 1):
-        _cibadmin(cluster, "--replace", "--scope", "resources", "--xml-text", _resources(interval_s))
-        times.append(_exec_time(cluster, interval_s))
-    return times[1:]  # The first shares the processor with the container's start.
+    seen = cluster.lab.shared_directory()
+    os.mkfifo(seen / "runs")
+    with open(seen / "runs", "r+b", buffering=0) as runs:
+        times: list[float] = []
+        for interval_s in range(FIRST_INTERVAL_S, FIRST_INTERVAL_S + count + 1):
+            _configure(cluster, f"{interval_s}s", seen)
+            times.append(_exec_time(cluster, interval_s))
+        _configure(cluster, "1ms", seen)
+        return Figures(times[1:], _rounds(runs.fileno()))  # The first shares the processor with the container's start.
+
+
+def _rounds(runs: int) -> list[float]:
+    moments = []
+    while len(moments) <= ROUNDS + ROUNDS // 4:
+        if not select.select([runs], [], [], LIMIT_S)[0]:
+            raise LabError("the monitor in the bundle does not recur")
+        moments.append(time.monotonic())
+        os.read(runs, 4096)
+    return [(later - earlier) * 1000 for earlier, later in pairwise(moments)][-ROUNDS:]
 
 
 def _exec_time(cluster: Ours | Peer, interval_s: int) -> int:
@@ -121,13 +149,15 @@ def _cibadmin(cluster: Ours | Peer, *arguments: str) -> str:
     return cluster.lab[NODE].run(["cibadmin", *arguments]).stdout
 
 
-def _resources(interval_s: int) -> str:
-    inside = service.primitive("small", 'class="ocf" provider="lab" type="Small"', f"{interval_s}s")
-    return (
+def _configure(cluster: Ours | Peer, interval: str, seen: Path) -> None:
+    inside = service.primitive("small", 'class="ocf" provider="lab" type="Small"', interval)
+    resources = (
         f'<resources><bundle id="b"><podman image="{containers.IMAGE}"/>'
         f'<network ip-range-start="{service.ADDRESS}" host-netmask="16" host-interface="eth0"/>'
+        f'<storage><storage-mapping id="seen" source-dir="{seen}" target-dir="/seen"/></storage>'
         f"{inside}</bundle></resources>"
     )
+    _cibadmin(cluster, "--replace", "--scope", "resources", "--xml-text", resources)
 
 
 if __name__ == "__main__":

@@ -19,6 +19,7 @@ from ipc.output import rotation_waits
 from lrmd.agent_environment import EXIT_REASON_PREFIX
 from lrmd.agent_requests import BEGUN, ENDED, FAILED, FREE, GO, REPLY, REQUEST, SPAWN, SPOILT, AgentCommand
 from lrmd.classes.agent_class import Launch
+from lrmd.containers.read_only_python import read_only_python
 
 OUTPUT_BYTES = 4096
 """What is kept of each of the two outputs: the end, and the last exit reason wherever it stands."""
@@ -130,9 +131,10 @@ class AgentProcesses:
             f"import sys; sys.path[:] = {sys.path!r}; from lrmd.agent_worker import main; main({theirs.fileno()})"
         )
         flags = ["-I"] if sys.flags.isolated else []
-        with rotation_waits():
+        with rotation_waits(), read_only_python() as python:
             self._worker = subprocess.Popen(
                 [sys.executable, *flags, "-c", bootstrap],
+                executable=python,
                 stdin=subprocess.DEVNULL,
                 pass_fds=[theirs.fileno()],
                 start_new_session=True,
@@ -178,7 +180,7 @@ class AgentProcesses:
             os.set_blocking(tail.fd, False)
             self._require_loop().add_reader(tail.fd, self._readable, tail)
         theirs = [request, standard_input, output_end, errors_end, gate_end]
-        packet = REQUEST.pack(SPAWN, run_id) + launch.module.encode()
+        packet = REQUEST.pack(SPAWN, run_id) + f"{launch.module}:{launch.home}".encode()
         self._unsent.append((packet, [*theirs, os.dup(output), os.dup(errors)]))
         self._send()
 

@@ -7,11 +7,12 @@ import msgspec
 REQUEST = struct.Struct("<cQ")
 """Executor to worker: kind and run id."""
 SPAWN = b"S"
-"""An agent is to run. The name of our module follows, if it is one, and DESCRIPTORS come with it."""
+"""An agent is to run. The name of our module follows, if it is one, then a colon and its home; DESCRIPTORS come
+with it."""
 FREE, SPOILT = b"O", b"X"
 """The executor will have nothing more to do with a run's process, which may be used again; or may not, since it was
 sent a signal that may not have arrived yet."""
-MODULE_BYTES = 100
+MODULE_BYTES = 200
 FOR_AGENT = 5
 """Descriptors for the agent: request, standard input, output, errors, gate."""
 DESCRIPTORS = FOR_AGENT + 2

@@ -2,7 +2,7 @@
 
 The executor itself never forks: a process with an event loop, threads and a big heap is a bad parent. This one starts
 programs (`program_start`), and keeps processes in which our own agents run (`warm_process`), forked when it has
-imported what was asked for so far. It decides nothing. Its socket's other end is the executor's; when that is gone, it
+imported what was asked for so far; a call that names a home has a process that serves no other. It decides nothing. Its socket's other end is the executor's; when that is gone, it
 stays only until the agents that it has started have ended, and reads what they print, because a pipe without a reader
 would kill them in the middle of their work.
 
@@ -25,8 +25,9 @@ import sys
 import termios
 import time
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from typing import NoReturn
 
 import msgspec
 
@@ -70,6 +71,7 @@ class _Child:
     imports: int = 0
     """How many modules the worker had imported when it forked this one."""
     free_since: float = 0.0
+    home: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,6 +115,8 @@ class AgentWorker:
         self._channels: dict[int, _Child] = {}
         """Warm processes by their channel's descriptor."""
         self._free: list[_Child] = []
+        self._at_home: dict[str, _Child] = {}
+        """Free ones that serve one home; they end by themselves with it."""
         self._done: dict[int, _Child] = {}
         """Warm processes whose call has ended, by its run id, until it is over for the executor as well."""
         self._waiting: deque[_Call] = deque()
@@ -181,8 +185,11 @@ class AgentWorker:
             _close_all(descriptors)
             self._reply(FAILED, run_id, 0, errno.EMFILE)
             return
-        module = data[REQUEST.size :].decode()
+        module, _, home = data[REQUEST.size :].decode().partition(":")
         call = _Call(run_id, descriptors[:FOR_AGENT], descriptors[FOR_AGENT:])
+        if home:
+            self._call_at_home(call, module, home)
+            return
         if _import(module):
             self._imports += 1
             for child in list(self._free):
@@ -206,6 +213,23 @@ class AgentWorker:
         self._watch(_Child(pid, call.run_id, call.outputs))
         self._reply(BEGUN, call.run_id, pid, 0)
         return True
+
+    def _call_at_home(self, call: _Call, module: str, home: str) -> None:
+        for output in call.outputs:
+            os.fchmod(output, 0o666)  # a script of any user may open its own by name, as `>/dev/stderr` does
+        if (child := self._at_home.pop(home, None)) is not None and self._give(child, call):
+            return
+        _import(module)
+        try:
+            child = self._new_process(importlib.import_module(module).serve)
+        except OSError as error:
+            self._fail(call, error)
+            return
+        child.home = home
+        with contextlib.suppress(OSError):  # as it does itself; a signal to its group may come sooner
+            os.setpgid(child.pid, child.pid)
+        if not self._give(child, call):
+            self._fail(call, OSError(errno.ESRCH, "it has ended"))
 
     def _reply(self, kind: bytes, run_id: int, pid: int, detail: int) -> None:
         self._control.send(REPLY.pack(kind, run_id, pid, detail))
@@ -241,28 +265,39 @@ class AgentWorker:
             self._let_go(self._free[0])
 
     def _fork(self) -> None:
-        ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         try:
-            pid = os.fork()
+            child = self._new_process(warm_process.serve)
         except OSError as error:
-            ours.close()
-            theirs.close()
             self._moved_on = time.monotonic()
             if self._waiting:
                 self._fail(self._waiting.popleft(), error)
             return
+        self._set_free(child)
+
+    def _new_process(self, serve: Callable[[socket.socket], NoReturn]) -> _Child:
+        """Raises OSError."""
+        ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        try:
+            pid = os.fork()
+        except OSError:
+            ours.close()
+            theirs.close()
+            raise
         if pid == 0:
-            warm_process.serve(theirs)
+            serve(theirs)
         theirs.close()
         ours.setblocking(False)
         child = _Child(pid, channel=ours, imports=self._imports)
         self._watch(child)
         self._channels[ours.fileno()] = child
         self._poller.register(ours, select.POLLIN)
-        self._set_free(child)
+        return child
 
     def _set_free(self, child: _Child) -> None:
-        if child.imports < self._imports:
+        if child.home:
+            if child.channel is None or self._at_home.setdefault(child.home, child) is not child:
+                self._let_go(child)
+        elif child.imports < self._imports:
             self._let_go(child)  # it would have to import what later ones have
         elif child.channel is not None:
             child.free_since = time.monotonic()
@@ -272,17 +307,22 @@ class AgentWorker:
     def _hand_out(self) -> None:
         """Give calls to processes as long as there are both."""
         while self._waiting and self._free:
-            child, call = self._free.pop(), self._waiting[0]
-            assert child.channel is not None
-            try:
-                socket.send_fds(child.channel, [b"c"], call.for_agent)
-            except ConnectionError:  # somebody has killed it; its end is noticed
-                continue
+            if self._give(self._free.pop(), self._waiting[0]):
+                self._moved_on = time.monotonic()
+
+    def _give(self, child: _Child, call: _Call) -> bool:
+        """False: it takes no more calls, or somebody has killed it; its end is noticed."""
+        assert child.channel is not None
+        try:
+            socket.send_fds(child.channel, [b"c"], call.for_agent)
+        except ConnectionError:
+            return False
+        if self._waiting and self._waiting[0] is call:
             self._waiting.popleft()
-            _close_all(call.for_agent)
-            self._moved_on = time.monotonic()
-            child.run_id, child.outputs = call.run_id, call.outputs
-            self._reply(BEGUN, call.run_id, child.pid, 0)
+        _close_all(call.for_agent)
+        child.run_id, child.outputs = call.run_id, call.outputs
+        self._reply(BEGUN, call.run_id, child.pid, 0)
+        return True
 
     def _call_ended(self, child: _Child) -> None:
         """A warm process has said how its call ended, or says no more."""
@@ -311,6 +351,8 @@ class AgentWorker:
             child.channel = None
         if child in self._free:
             self._free.remove(child)
+        if self._at_home.get(child.home) is child:
+            del self._at_home[child.home]
 
     # ends
 

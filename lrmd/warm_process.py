@@ -51,16 +51,16 @@ def serve(worker: socket.socket) -> NoReturn:
     code = _GENERIC
     try:
         os.setsid()
-        _close_all_but(worker.fileno())
+        close_all_but(worker.fileno())
         os.environ.clear()
         gc.enable()  # what was there before the fork is frozen
         untouched = _traces()
         for _ in range(CALLS):
-            _restore_signals()
+            restore_signals()
             _, descriptors = receive(worker, 1)
             if not descriptors:
                 break
-            code = _call(descriptors)
+            code = _perform(pass_gate(descriptors))
             if not _let_go_of_outputs() or _traces() != untouched:
                 break
             worker.send(bytes((code & 0xFF,)))
@@ -86,19 +86,18 @@ def receive(connection: socket.socket, size: int) -> tuple[bytes, list[int]]:
     return data, descriptors
 
 
-def _call(descriptors: Sequence[int]) -> int:
-    """Wait at the gate, then do what is asked; the exit code."""
+def pass_gate(descriptors: Sequence[int]) -> AgentCommand:
+    """Wait at a call's gate, and take its input and outputs; what is asked."""
     request, *standard, gate = descriptors
-    with open(request, "rb") as file:
-        file.seek(0)
-        wanted = _execution.decode(file.read())
+    wanted = _execution.decode(os.pread(request, os.fstat(request).st_size, 0))
+    os.close(request)
     if os.read(gate, 1) != GO[:1]:
         os._exit(_GENERIC)
     os.close(gate)
     for target, source in enumerate(standard):
         os.dup2(source, target)
         os.close(source)
-    return _perform(wanted)
+    return wanted
 
 
 def _perform(wanted: AgentCommand) -> int:
@@ -178,13 +177,15 @@ def _traces() -> tuple[object, ...]:
     return has_child, threading.active_count(), os.listdir("/proc/self/fd"), os.getcwd(), spaces
 
 
-def _restore_signals() -> None:
+def restore_signals() -> None:
+    """As agents find them."""
     for number in SIGNALS:
         signal.signal(number, signal.SIG_DFL)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
 
 
-def _close_all_but(kept: int) -> None:
+def close_all_but(kept: int) -> None:
+    """The three standard descriptors stay as well."""
     for entry in os.listdir("/proc/self/fd"):
         if int(entry) > 2 and int(entry) != kept:
             with contextlib.suppress(OSError):

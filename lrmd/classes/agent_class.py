@@ -32,6 +32,8 @@ class Launch:
     standard_input: bytes = b""
     standard: str = ""
     """The class whose exit codes it speaks, where that is not the one that was ordered."""
+    home: str = ""
+    """With it the module's `serve` has a process of its own, which may stay for later calls with the same home."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,5 @@
 """Confines this process as the first process of a container is: control groups, limits, label, namespaces, rights.
 
-Its filter of system calls can't be had without stopping it, and is not taken over.
-
 Source: setns(2), capabilities(7), cgroups(7), proc_pid_attr(5).
 """
 
@@ -9,9 +7,10 @@ import contextlib
 import ctypes
 import os
 import resource
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from lrmd.containers import call_filters
 from lrmd.containers.first_process import FirstProcess
 
 _SPACES = ("cgroup", "ipc", "uts", "net", "pid", "time", "mnt", "user")
@@ -27,13 +26,14 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 def owner(first: FirstProcess) -> tuple[int, int]:
     """Its user and group, as this process numbers them. Raises OSError."""
-    status = _status(first)
+    status = first.status()
     return int(status["Uid"][1]), int(status["Gid"][1])
 
 
-def take_over(first: FirstProcess) -> None:
+def take_over(first: FirstProcess, filters: Sequence[bytes]) -> None:
     """Children that are forked afterwards are in the container, and never had more rights than it. Raises OSError."""
-    spaces = {name: os.open(f"ns/{name}", os.O_RDONLY, dir_fd=first.files) for name in _other_spaces(first)}
+    others = (name for name in _SPACES if not first.shares(name))
+    spaces = {name: os.open(f"ns/{name}", os.O_RDONLY, dir_fd=first.files) for name in others}
     if "mnt" not in spaces:
         raise OSError(f"process {first.pid} is in no container")
     root = os.open("root", os.O_RDONLY | os.O_DIRECTORY, dir_fd=first.files)
@@ -49,8 +49,13 @@ def take_over(first: FirstProcess) -> None:
     os.chroot(".")
     for descriptor in (root, *spaces.values()):
         os.close(descriptor)
-    _rights(_status(first), last_capability)
+    status = first.status()
+    # As the runtimes do it: filters come last where that takes no capability, so they need not allow the rest.
+    is_last = status["NoNewPrivs"] == ["1"]
+    call_filters.install(() if is_last else filters)
+    _rights(status, last_capability)
     _control(_SET_DUMPABLE, 0)  # nobody in there looks into a child before it is another program
+    call_filters.install(filters if is_last else ())
 
 
 def control_groups(theirs: str, ours: str, mounts: str) -> Iterator[Path]:
@@ -67,13 +72,6 @@ def control_groups(theirs: str, ours: str, mounts: str) -> Iterator[Path]:
                 break
         else:
             raise OSError(f"its control group {controllers}:{group} is not mounted here")
-
-
-def _other_spaces(first: FirstProcess) -> list[str]:
-    known = [name for name in _SPACES if os.path.exists(f"/proc/self/ns/{name}")]
-    return [
-        name for name in known if os.readlink(f"ns/{name}", dir_fd=first.files) != os.readlink(f"/proc/self/ns/{name}")
-    ]
 
 
 def _limits(first: FirstProcess) -> None:
@@ -119,11 +117,6 @@ def _rights(status: dict[str, list[str]], last_capability: int) -> None:
             _control(_CAP_AMBIENT, _AMBIENT_RAISE, number)
     if status["NoNewPrivs"] == ["1"]:
         _control(_SET_NO_NEW_PRIVS, 1)
-
-
-def _status(first: FirstProcess) -> dict[str, list[str]]:
-    lines = (line.partition(":") for line in first.read("status").split("\n"))
-    return {name: values.split() for name, _, values in lines}
 
 
 def _control(option: int, first: int, second: int = 0) -> None:

@@ -4,6 +4,7 @@ import contextlib
 import os
 import select
 import subprocess
+from collections.abc import Mapping
 from pathlib import Path
 
 from lrmd.run_directory import process_start_time
@@ -23,31 +24,48 @@ class FirstProcess:
         self.pid = pid
         self.ends = os.pidfd_open(pid)
         """Readable when it has ended."""
+        self.files = self._memory = -1
         try:
             self.files = os.open(f"/proc/{pid}", os.O_RDONLY | os.O_DIRECTORY)
+            self._memory = os.open("statm", os.O_RDONLY, dir_fd=self.files)
         except OSError:
-            os.close(self.ends)
+            self.close()
             raise
+        self.identity = f"{_boot()} {pid} {process_start_time(pid)}"
+        """No other process ever has it."""
 
     def close(self) -> None:
         """Let go of it."""
-        os.close(self.ends)
+        for descriptor in (self.ends, self.files, self._memory):
+            if descriptor >= 0:
+                os.close(descriptor)
+
+    def close_files(self) -> None:
+        """From its directory a way leads to all of the host's /proc. Afterwards only its life and end can be seen."""
         os.close(self.files)
+        self.files = -1
 
     def read(self, name: str) -> str:
         """A file of /proc/PID. Raises OSError."""
         with open(os.open(name, os.O_RDONLY, dir_fd=self.files), "rb") as file:
             return os.fsdecode(file.read())
 
+    def status(self) -> dict[str, list[str]]:
+        """The words of /proc/PID/status. Raises OSError."""
+        lines = (line.partition(":") for line in self.read("status").split("\n"))
+        return {name: values.split() for name, _, values in lines}
+
+    def shares(self, space: str) -> bool:
+        """Whether it is in this process's namespace of that kind, or the kernel has none. Raises OSError."""
+        ours = f"/proc/self/ns/{space}"
+        return not os.path.exists(ours) or os.readlink(f"ns/{space}", dir_fd=self.files) == os.readlink(ours)
+
     def lives(self) -> bool:
         """False from the beginning of its end, which lasts until all others in the container are gone."""
         try:
-            os.stat("ns/mnt", dir_fd=self.files)
-        except (FileNotFoundError, ProcessLookupError):
+            return os.pread(self._memory, 2, 0) != b"0 "  # its memory is the first that it gives up
+        except ProcessLookupError:
             return False
-        except PermissionError:
-            return not self.ends_within(0)
-        return True
 
     def ends_within(self, seconds: float) -> bool:
         """Wait for its end."""
@@ -59,21 +77,21 @@ class FirstProcess:
 def remembered(note: Path) -> FirstProcess | None:
     """The one that was found before, if it still runs."""
     try:
-        boot, pid, start_time = note.read_text().split()
-        first = FirstProcess(int(pid))
-    except (OSError, ValueError):
+        identity = note.read_text().strip()
+        first = FirstProcess(int(identity.split()[1]))
+    except (OSError, ValueError, IndexError):
         return None
-    if boot == _boot() and str(process_start_time(first.pid)) == start_time and first.lives():
+    if first.identity == identity and first.lives():
         return first
     first.close()
     return None
 
 
-def find(container: str, note: Path, path: str) -> FirstProcess | None:
-    """None where the container does not run; `path` is searched for the runtime. Raises CannotTell."""
+def find(container: str, note: Path, environment: Mapping[str, str]) -> FirstProcess | None:
+    """None where the container does not run; `environment` is for the runtime. Raises CannotTell."""
     if (first := remembered(note)) is not None:
         return first
-    pid = _ask(container, path)
+    pid = _ask(container, environment)
     try:
         first = FirstProcess(pid) if pid else None
     except (FileNotFoundError, ProcessLookupError):
@@ -82,18 +100,18 @@ def find(container: str, note: Path, path: str) -> FirstProcess | None:
         return None
     with contextlib.suppress(OSError):  # then the runtime is asked again
         note.parent.mkdir(mode=0o700, exist_ok=True)
-        note.write_text(f"{_boot()} {pid} {process_start_time(pid)}\n")
+        note.write_text(f"{first.identity}\n")
     return first
 
 
-def _ask(container: str, path: str) -> int:
+def _ask(container: str, environment: Mapping[str, str]) -> int:
     """The containers of bundles are called BUNDLE-RUNTIME-NUMBER."""
     runtime = container.rpartition("-")[0].rpartition("-")[2]
     if runtime not in RUNTIMES:
         raise CannotTell(f"{container} is no container of {' or '.join(RUNTIMES)}")
     command = [runtime, "inspect", "--type", "container", "--format", "{{.State.Pid}}", container]
     try:
-        done = subprocess.run(command, capture_output=True, text=True, check=False, env={**os.environ, "PATH": path})
+        done = subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
     except OSError as error:
         raise CannotTell(f"{runtime}: {error.strerror}") from None
     if done.returncode == 0 and done.stdout.strip().isdigit():

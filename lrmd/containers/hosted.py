@@ -27,6 +27,8 @@ TOOL_LIMIT_S = 60.0
 ANSWER_BYTES = 64 * 1024 * 1024
 _ENTERING = "lrmd.containers.entering"
 _OPTIONS = "run_opts"
+_UNKNOWN = "unknown"
+"""In the place of a first process's identity, before an operation has found it."""
 
 
 def described_as(operation: Operation) -> AgentName:
@@ -88,10 +90,11 @@ class HostedContainers:
         resource, node = inner_name(operation.resource)
         if node and container in self._calls and self._node(container) != node:
             (self._root / container / directory.NODE).write_text(node)
-        words = (str(self._root / container), str(self._notes / container), f"{agent.provider}/{agent.type}")
+        identity = self._watched[container].identity if self.watch(container) else _UNKNOWN
+        words = (f"{self._root}/{container}", f"{self._notes}/{container}", identity, f"{agent.provider}/{agent.type}")
         for_runtime = {name: value for name, value in self._base.items() if not name.startswith("OCF_")}
         environment = {**for_runtime, **ocf_environment(replace(operation, resource=resource))}
-        return Launch((container, *words, operation.action), environment, module=_ENTERING)
+        return Launch((container, *words, operation.action), environment, module=_ENTERING, home=identity)
 
     def watch(self, container: str) -> bool:
         """Whether the first process that an operation has found still runs; if so, its end will be told."""

@@ -1,12 +1,22 @@
 """Podman for the tests of the lab."""
 
+import subprocess
+from pathlib import Path
+
 import pytest
 
 from lab.namespaces.containers import IMAGE, add_image, busybox, files, missing, set_up, with_libraries
 
-__all__ = ["IMAGE", "add_image", "busybox", "files", "require_podman", "set_up", "with_libraries"]
+__all__ = ["IMAGE", "add_image", "busybox", "download", "files", "require_podman", "set_up", "with_libraries"]
 
 
 def require_podman() -> None:
     if reason := missing():
         pytest.skip(reason)
+
+
+def download(directory: Path, *packages: str) -> None:
+    """Debian's, without installing them."""
+    done = subprocess.run(["apt-get", "download", *packages], cwd=directory, capture_output=True, text=True, check=False)
+    if done.returncode:
+        pytest.skip(f"needs Debian's {', '.join(packages)}: {done.stderr.strip()}")

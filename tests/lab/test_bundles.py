@@ -24,7 +24,7 @@ meta-data) echo '<resource-agent name="Inside"><parameters/><actions/></resource
 start)
     { env; echo node=$(crm_node -n); } >/tmp/environment
     for space in /proc/1/ns/*; do [ "$(readlink $space)" = "$(readlink /proc/self/ns/${space##*/})" ] || exit 1; done
-    rights() { grep -E '^(Uid|Gid|Groups|Cap|NoNewPrivs)' /proc/$1/status; cat /proc/$1/limits /proc/$1/cgroup; }
+    rights() { grep -E '^(Uid|Gid|Groups|Cap|NoNewPrivs|Seccomp)' /proc/$1/status; cat /proc/$1/limits /proc/$1/cgroup; }
     [ "$(rights 1)" = "$(rights self)" ] && attrd_updater -n started -U "$OCF_RESOURCE_INSTANCE" && touch $state ;;
 stop) rm -f $state ;;
 monitor) [ -e /tmp/hang ] && touch /tmp/hangs && sleep 600; [ -e $state ] || exit 7 ;;
@@ -112,6 +112,7 @@ def test_an_agent_runs_as_its_container_does_and_has_the_tools(make_cluster: Clu
         code, text = inside(refused)
         assert code == 4
         assert "is not permitted in a bundle" in text
+    assert inside("grep Seccomp: /proc/1/status") == (0, "Seccomp:\t2\n")
     assert inside("crm_node -n", "--user=55")[0] == 4
     assert failures(node) == []
 

@@ -1,0 +1,48 @@
+"""This Python on a read-only mount that is in no table of mounts.
+
+A process keeps the way by which its program was opened. Who gets at /proc/PID/exe of one that was started by this way
+can't change the host's Python.
+
+Source: open_tree(2), mount_setattr(2); Linux has the latter since 5.12.
+"""
+
+import ctypes
+import mmap
+import os
+import shutil
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from lrmd.containers.first_process import RUNTIMES
+
+_OPEN_TREE, _MOUNT_SETATTR = ctypes.c_long(428), ctypes.c_long(442)
+_AT_FDCWD, _AT_EMPTY_PATH, _CLONE, _READ_ONLY = -100, 0x1000, 1, 1
+
+
+@contextmanager
+def read_only_python() -> Iterator[str]:
+    """What to execute meanwhile; the usual path where there are no containers, or no such mount can be had."""
+    program = Path(sys.executable).resolve()
+    if not any(map(shutil.which, RUNTIMES)) or _finds_libraries_by_its_path(program):
+        yield sys.executable
+        return
+    call = ctypes.CDLL(None).syscall
+    tree = call(_OPEN_TREE, _AT_FDCWD, bytes(program.parent), _CLONE | os.O_CLOEXEC)
+    wanted = (ctypes.c_uint64 * 4)(_READ_ONLY)
+    try:
+        is_made = tree >= 0 and call(_MOUNT_SETATTR, tree, b"", _AT_EMPTY_PATH, wanted, ctypes.c_size_t(32)) == 0
+        path = f"/proc/{os.getpid()}/fd/{tree}/{program.name}"
+        yield path if is_made and os.access(path, os.X_OK) else sys.executable
+    finally:
+        if tree >= 0:
+            os.close(tree)
+
+
+def _finds_libraries_by_its_path(program: Path) -> bool:
+    try:
+        with program.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
+            return content.find(b"$ORIGIN") >= 0 or content.find(b"${ORIGIN}") >= 0
+    except OSError:
+        return True
