@@ -35,6 +35,7 @@ from crmd.messages import (
     FenceRecords,
     FencingChecked,
     FilesChanged,
+    FromBundle,
     ListDivergences,
     LookAround,
     Messaging,
@@ -57,6 +58,7 @@ from heartbeat.file_changes import FileChange
 from heartbeat.messages import Status
 from ipc import exit_codes
 from ipc.blocking import BlockingConnection, DaemonUnreachable, FramedSocket, Unreachable
+from ipc.bundle_mounts import ASKER_VARIABLE
 from ipc.directories import NodeDirectories
 from ipc.on_demand import on_demand
 
@@ -327,12 +329,16 @@ def _open(directories: NodeDirectories) -> BlockingConnection:
     until = time.monotonic() + BUSY_S
     while True:
         try:
-            return BlockingConnection(directories.crmd_socket, DEFAULT_TIMEOUT_S)
+            connection = BlockingConnection(directories.crmd_socket, DEFAULT_TIMEOUT_S)
         except DaemonUnreachable as error:
             # More connect at the moment than the kernel keeps for the controller.
             if not isinstance(error.__cause__, BlockingIOError) or time.monotonic() > until:
                 raise NotConnected(str(error)) from error
             time.sleep(BUSY_PAUSE_S)
+        else:
+            if node := os.environ.get(ASKER_VARIABLE):
+                _send(connection, FromBundle(0, node))
+            return connection
 
 
 def _send(connection: FramedSocket, request: ClientRequest) -> None:

@@ -271,6 +271,14 @@ class ActFor(msgspec.Struct, frozen=True, tag=True):
     """Of the other machine, for the log."""
 
 
+class FromBundle(msgspec.Struct, frozen=True, tag=True):
+    """All that follows on this connection comes from the inside of a container. It has no answer."""
+
+    id: int
+    node: str
+    """The replica's."""
+
+
 ClientRequest = (
     QueryCib
     | QueryNode
@@ -289,6 +297,7 @@ ClientRequest = (
     | ListDivergences
     | ReadMetadata
     | ActFor
+    | FromBundle
     | AskMessaging
     | AskDisks
     | AskOutline

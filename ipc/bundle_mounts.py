@@ -8,6 +8,8 @@ USUAL_DIRECTORY = "/var/lib/pacekeeper/bundles"
 USUAL_AGENTS = "/usr/lib/ocf"
 ASKER_VARIABLE = "PACEKEEPER_BUNDLE_NODE"
 """Tells a tool that it works for the inside of a container, and which node that is."""
+REPLICATION = "_REPL_INFO"
+"""How the properties end in which the agents of MySQL, MariaDB and Redis keep who is the primary."""
 
 
 def mount_options(container: str, directory: str = USUAL_DIRECTORY, agents: str = USUAL_AGENTS) -> str:

@@ -2,9 +2,9 @@
 
 The executor itself never forks: a process with an event loop, threads and a big heap is a bad parent. This one starts
 programs (`program_start`), and keeps processes in which our own agents run (`warm_process`), forked when it has
-imported what was asked for so far; a call that names a home has a process that serves no other. It decides nothing. Its socket's other end is the executor's; when that is gone, it
-stays only until the agents that it has started have ended, and reads what they print, because a pipe without a reader
-would kill them in the middle of their work.
+imported what was asked for so far; a call that names a home has a process that serves no other. It decides
+nothing. Its socket's other end is the executor's; when that is gone, it stays only until the agents that it has started
+have ended, and reads what they print, because a pipe without a reader would kill them in the middle of their work.
 
 An agent waits at its gate (a pipe) until the executor has written down its pid, so that a successor finds it. Where
 the executor dies before that, the gate ends and the agent was never run.

@@ -10,7 +10,7 @@ import itertools
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from crmd.messages import ClientRequest, Failed, Subscribe, UpdateAttribute
+from crmd.messages import ClientRequest, Failed, FromBundle, Subscribe, UpdateAttribute
 from crmd.remote_messages import ToolBytes
 from crmd.serving.machine_channels import CHANNELS_MAX, REQUEST_BYTES_MAX, WAITING_MAX
 from crmd.wire import MalformedClientMessage, decode_request, encode, number_of
@@ -27,6 +27,8 @@ class _Tool:
     unanswered: dict[int, ClientRequest] = field(default_factory=dict)
     watches: bool = False
     """The present owner has its subscription, which no other can go on with."""
+    origin: FromBundle | None = None
+    """Each owner is told it first."""
 
 
 class ToolRelay:
@@ -50,7 +52,7 @@ class ToolRelay:
         self._owner = owner
         self._holding = None if owner else asyncio.get_running_loop().call_later(HOLD_S, self.give_up)
         for channel, tool in self._tools.items():
-            for request in tool.unanswered.values():
+            for request in filter(None, (tool.origin, *tool.unanswered.values())):
                 self._pass_on(channel, tool, request)
 
     def give_up(self) -> None:
@@ -99,6 +101,9 @@ class ToolRelay:
         if len(payload) > REQUEST_BYTES_MAX:
             text = "nothing so long is taken from a remote node; enter it on a member of the cluster"
             _fail(tool, request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
+        elif isinstance(request, FromBundle):
+            tool.origin = tool.origin or request
+            self._pass_on(channel, tool, request)
         elif len(tool.unanswered) >= WAITING_MAX:
             _fail(tool, request.id, exit_codes.TRY_AGAIN, "too many requests have no answer; wait for them first")
         elif self._owner is None and self._holding is None:

@@ -151,6 +151,7 @@ class ControllerDaemon:
         """The wall clock in seconds that the policy engine was last told."""
         self._persistence = Persistence(place.store, directories.cib, self._pump.post, log.note, self._broken)
         self._apart = ApartWorker(separate_validator(), self._pump.post, self._broken)
+        self._masked = MaskedCib(lambda: self._core.document)
         self._api = ClientApi(
             self,
             self._ask,
@@ -161,13 +162,13 @@ class ControllerDaemon:
             connections_that_fit(log.note),
             lambda: ask_status(directories),
             lambda request: outline(request, self._core.document, self._incidents.seen),
+            self._masked,
         )
-        self._masked = MaskedCib(lambda: self._core.document)
         self._machines = MachineLinks(
             directories,
             lambda: self._core.document,
             self._pump.post,
-            lambda channel: self._api.serve_machine(channel, self._masked),
+            self._api.serve_machine,
             self._broken,
         )
         files = IncidentFiles(directories.state / INCIDENTS)

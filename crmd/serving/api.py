@@ -42,6 +42,7 @@ from crmd.messages import (
     Failed,
     Fence,
     FenceHistory,
+    FromBundle,
     ListDivergences,
     LookAround,
     Messaging,
@@ -116,7 +117,7 @@ class ClientApi:
     `ask` hands a request to the controller, with the user, the program and the phrase that says who it is;
     `divergences` reads what was set aside, `defect` is told of an exception that a request caused and that should not
     be; its connection is ended. `note` writes to the log, `waiting` says how many events the controller has before it,
-    and `messaging` asks the messaging layer.
+    and `messaging` asks the messaging layer. `masked` is what remote machines and containers read.
     """
 
     def __init__(
@@ -130,7 +131,9 @@ class ClientApi:
         connections_max: int = CONNECTIONS_MAX,
         messaging: Callable[[], Awaitable[Status | None]] = lambda: asyncio.sleep(0),
         outline: Callable[[AskOutline], Outline] = lambda request: Outline(request.id, ""),
+        masked: MaskedCib | None = None,
     ) -> None:
+        self._masked = masked
         self._outline = outline
         self._messaging = messaging
         self._defect = defect
@@ -213,9 +216,10 @@ class ClientApi:
         if client is not None:
             await self._serve(client)
 
-    async def serve_machine(self, channel: MachineChannel, masked: MaskedCib) -> None:
+    async def serve_machine(self, channel: MachineChannel) -> None:
         """Answer a tool on a remote machine, until it is gone."""
-        client = await self._reception.admit_machine(channel, masked)
+        assert self._masked is not None
+        client = await self._reception.admit_machine(channel, self._masked)
         if client is not None:
             await self._serve(client)
 
@@ -270,7 +274,8 @@ class ClientApi:
             client.send(Failed(error.id, exit_codes.PROTOCOL, f"the request is not understood: {error}"))
             return
         try:
-            allowed = of_machine(request, client.machine, client.masked.original) if client.masked else request
+            masked = client.masked
+            allowed = of_machine(request, client.machine, masked.original, client.bundle) if masked else request
             if isinstance(allowed, Failed):
                 self._refused(client, request, allowed)
                 client.send(allowed)
@@ -301,6 +306,8 @@ class ClientApi:
                 client.send(Divergences(request.id, await self._divergences()))
             case ActFor():
                 await self._act_for(client, request)
+            case FromBundle():
+                self._from_bundle(client, request)
             case UpdateAttribute(node="") if client.remote:
                 text = "this machine is no node of the cluster: say which one is meant"
                 client.send(Failed(request.id, exit_codes.USAGE, text))
@@ -352,7 +359,7 @@ class ClientApi:
         client.subscriptions.append(subscription)
 
     def _hides_from(self, client: ToolClient) -> bool:
-        return bool(client.machine) or (bool(client.user) and self._replica.part(client.user) is not None)
+        return client.masked is not None or (bool(client.user) and self._replica.part(client.user) is not None)
 
     async def _act_for(self, client: ToolClient, request: ActFor) -> None:
         if client.user:
@@ -360,6 +367,12 @@ class ClientApi:
             return
         await self._reception.hand_over(client, request)
         client.send(Done(request.id))
+
+    def _from_bundle(self, client: ToolClient, request: FromBundle) -> None:
+        """From here on it has the rights of that node; whose access lists held before, still hold."""
+        assert self._masked is not None
+        client.machine, client.masked = client.machine or self._node, self._masked
+        client.bundle = client.bundle or request.node
 
     async def _for_root(self, client: ToolClient, request: ClientRequest, deed: Deed, words: str) -> None:
         if not client.remote and may(client.connection.who, deed):

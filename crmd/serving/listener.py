@@ -109,7 +109,9 @@ class ToolClient:
     remote: bool = False
     """Whether it is on another machine, which is no node of the cluster."""
     machine: str = ""
-    """The remote node on which it is."""
+    """The remote node on which it is, or the host of its container."""
+    bundle: str = ""
+    """The node that its container is."""
     masked: MaskedCib | None = None
     """What it reads there."""
 

@@ -1,16 +1,19 @@
-"""What tools on a remote machine may do (pure): what agents need, and nothing by which it could take the cluster."""
+"""What tools on a remote machine or in a container may do (pure): what agents need, and nothing to take the cluster."""
 
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
 
 from msgspec.structs import replace
 
 from cib.access.lists import EXEMPT
 from cib.configuration import known_node_id, node_name
 from cib.document import Document
-from cib.tree.xml import finder
+from cib.requests import Request
+from cib.tree.xml import Element, add_element, finder, new_element, parse_input, serialise
 from crmd.messages import (
+    ApplyCib,
     AskClusterState,
     AskDisks,
     AskMessaging,
@@ -19,6 +22,7 @@ from crmd.messages import (
     ClientRequest,
     Failed,
     FenceHistory,
+    FromBundle,
     ListDivergences,
     QueryCib,
     QueryPrivate,
@@ -27,6 +31,7 @@ from crmd.messages import (
     WaitIdle,
 )
 from ipc import exit_codes
+from ipc.bundle_mounts import REPLICATION
 
 CERTIFICATE = "certificate"
 """As `crmd.remote_access.machines` has it, which loads TLS."""
@@ -39,53 +44,132 @@ _PAIRS = {
     "forever": ("nodes", finder("instance_attributes/nvpair")),
     "reboot": ("status", finder("transient_attributes/*/nvpair")),
 }
+_REPLICA = re.compile(r"-\d+$")
+_REPLICATION_SET = re.compile(r"\w{1,64}_replication|cib-bootstrap-options", re.ASCII)
+_PROPERTIES = finder("cluster_property_set/nvpair")
+_KNOWN_THERE = finder("lrm/lrm_resources/lrm_resource")
+_BUNDLES = finder("bundle")
 
 
-def of_machine(request: ClientRequest, machine: str, document: Document) -> ClientRequest | Failed:
-    """The request as it is to be carried out, or its refusal."""
+class _Forbidden(Exception):
+    """Its text goes on from "may not"."""
+
+
+def of_machine(request: ClientRequest, machine: str, document: Document, bundle: str = "") -> ClientRequest | Failed:
+    """The request as it is to be carried out, or its refusal. `bundle`: the node that asks from a container there."""
+    try:
+        return _permitted(request, _Asker(machine, bundle, document))
+    except _Forbidden as what:
+        where = f"in the bundle {bundle[:64]}" if bundle else f"on the remote node {machine}"
+        text = f"tools {where} may not {what}; enter it on a member of the cluster"
+        return Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
+
+
+@dataclass(frozen=True, slots=True)
+class _Asker:
+    machine: str
+    bundle: str
+    document: Document
+
+    def node(self) -> str:
+        """Its own. Raises _Forbidden."""
+        if self.bundle:
+            self._definition()
+        return self.bundle or self.machine
+
+    def is_near(self, node: str) -> bool:
+        """Whether that is its own node, its host, or another replica of its bundle."""
+        is_replica = bool(self.bundle) and _REPLICA.sub("", node) == self._definition().get("id") != node
+        return is_replica or node in (self.machine, self.bundle)
+
+    def has(self, resource: str) -> bool:
+        """Whether that is the resource in its container, or one that its machine runs or has probed."""
+        if self.bundle:
+            return any(each.get("id") == resource for each in self._definition().iterchildren("primitive"))
+        return resource in self._known_there()
+
+    def _definition(self) -> Element:
+        name, number = _REPLICA.sub("", self.bundle), self.bundle.rpartition("-")[2]
+        known, section = self._known_there(), self.document.section("resources")
+        for each in _BUNDLES(section) if section is not None else ():
+            if each.get("id") == name and any(f"{name}-{part.tag}-{number}" in known for part in each):
+                return each
+        raise _Forbidden(f"change anything: {self.machine} has no such container")
+
+    def _known_there(self) -> set[str]:
+        states = _nodes(self.document, "status", self.machine)
+        return {each.get("id", "").partition(":")[0] for state in states for each in _KNOWN_THERE(state)}
+
+
+def _permitted(request: ClientRequest, asker: _Asker) -> ClientRequest | Failed:
+    """Raises _Forbidden."""
     if getattr(request, "user", "") not in ("", *EXEMPT):
-        return _refused(request, machine, "act for another user")
+        raise _Forbidden("act for another user")
     match request:
         case UpdateAttribute():
-            request = replace(request, node=node_name(document, request.node or machine))
-            if known_node_id(document, request.node) is None:
+            request = replace(request, node=node_name(asker.document, request.node or asker.machine))
+            if request.node != asker.bundle and known_node_id(asker.document, request.node) is None:
                 return Failed(request.id, exit_codes.NO_SUCH, f"node {request.node[:64]!a} is not known")
-            what = _forbidden(request, machine, document)
-            return _refused(request, machine, what) if what else request
+            _check_attribute(request, asker)
+            return request
         case CleanupResource():
-            if request.node not in ("", machine):
-                return _refused(request, machine, "clean up on other nodes")
-            return replace(request, node=machine)
-        case QueryCib() | Subscribe() | QueryPrivate() | FenceHistory(cleanup=False) | WaitIdle():
+            if request.node not in ("", asker.node()):
+                raise _Forbidden("clean up on other nodes")
+            return replace(request, node=asker.node())
+        case ApplyCib(requests=(Request(op="modify", section="crm_config", xpath="") as change,), force=False):
+            return replace(request, requests=(_replication(change, asker),))
+        case QueryCib() | Subscribe() | QueryPrivate() | FenceHistory(cleanup=False) | WaitIdle() | FromBundle():
             return request
         case AskClusterState() | AskMessaging() | AskOutline() | AskDisks() | ListDivergences():
             return request
-    return _refused(request, machine, "do that: they read, set attributes, and clean up on their own node")
+    raise _Forbidden("do that: they read, set attributes, and clean up on their own node")
 
 
-def _forbidden(request: UpdateAttribute, machine: str, document: Document) -> str:
+def _check_attribute(request: UpdateAttribute, asker: _Asker) -> None:
     name = request.name
     if not _NAME.fullmatch(name) or len(request.value or "") > VALUE_MAX:
-        return f"set an attribute of such a name, or one longer than {VALUE_MAX} characters"
+        raise _Forbidden(f"set an attribute of such a name, or one longer than {VALUE_MAX} characters")
     if request.lifetime == "forever":
-        if request.node != machine:
-            return "change permanent attributes of other nodes"
+        if not asker.is_near(request.node):
+            raise _Forbidden("change permanent attributes of other nodes")
         # The id of a value is made of the names of its set and its own, and could be that of a certificate's.
         if name.lower().endswith(CERTIFICATE) or request.set_name:
-            return "change a certificate, or name a set of permanent attributes"
-    elif request.node != machine and _STEERING.fullmatch(name):
-        return f"change the attribute {name} of other nodes"
-    names = _names(document, request) if request.value is not None else []
-    return f"give a node more than {ATTRIBUTES_MAX} attributes" * (len(names) >= ATTRIBUTES_MAX and name not in names)
+            raise _Forbidden("change a certificate, or name a set of permanent attributes")
+    if (_STEERING.fullmatch(name) or request.node == asker.bundle) and request.node != asker.node():
+        raise _Forbidden(f"change the attribute {name} of other nodes")
+    names = _names(asker.document, request) if request.value is not None else []
+    if len(names) >= ATTRIBUTES_MAX and name not in names:
+        raise _Forbidden(f"give a node more than {ATTRIBUTES_MAX} attributes")
+
+
+def _replication(change: Request, asker: _Asker) -> Request:
+    """The one property that it may set, built anew from the words that were checked. Raises _Forbidden, CibError."""
+    given = parse_input(change.xml, "the change")
+    pairs = list(given.iter("nvpair"))
+    name, value = (pairs[0].get(key, "") if len(pairs) == 1 else "" for key in ("name", "value"))
+    set_id = given.get("id", "")
+    is_own = name.endswith(REPLICATION) and _NAME.fullmatch(name) and asker.has(name.removesuffix(REPLICATION))
+    if not is_own or len(value) > VALUE_MAX:
+        raise _Forbidden(f"change a property but RESOURCE{REPLICATION} of a resource of their own")
+    section = asker.document.section("crm_config")
+    present = _PROPERTIES(section) if section is not None else []
+    if same := [each for each in present if each.get("name") == name]:
+        return Request(
+            "modify", "crm_config", xml=serialise(new_element("nvpair", id=same[0].get("id", ""), value=value))
+        )
+    identifier = f"{set_id}-{name}"
+    if not _REPLICATION_SET.fullmatch(set_id) or any(each.get("id") == identifier for each in present):
+        raise _Forbidden(f"keep {name} in a set of that name")
+    made = new_element("cluster_property_set", id=set_id)
+    add_element(made, "nvpair", id=identifier, name=name, value=value)
+    return Request("modify", "crm_config", xml=serialise(made), allow_create=True)
 
 
 def _names(document: Document, request: UpdateAttribute) -> list[str]:
     place, pairs = _PAIRS[request.lifetime]
+    return [pair.get("name", "") for node in _nodes(document, place, request.node) for pair in pairs(node)]
+
+
+def _nodes(document: Document, place: str, name: str) -> list[Element]:
     section = document.section(place)
-    found = (node for node in (section if section is not None else ()) if node.get("uname") == request.node)
-    return [pair.get("name", "") for node in found for pair in pairs(node)]
-
-
-def _refused(request: ClientRequest, machine: str, what: str) -> Failed:
-    text = f"tools on the remote node {machine} may not {what}; enter it on a member of the cluster"
-    return Failed(request.id, exit_codes.INSUFFICIENT_PRIVILEGES, text)
+    return [node for node in (section if section is not None else ()) if node.get("uname") == name]

@@ -1,4 +1,4 @@
-"""The CIB as remote machines read it (pure): without the values that look secret.
+"""The CIB as remote machines and containers read it (pure): without the values that look secret.
 
 Queries are made of a copy that lacks them. Masking the answer would not do: an XPath can ask for a letter at a time.
 """

@@ -1,7 +1,7 @@
 """What a tool does when a host's executor runs it for the inside of a bundle's container.
 
 It runs as root on the host. So it takes only the options that are named here, none of which touches a file or runs an
-agent, and changes no more of the configuration than agents keep there.
+agent. What it may read and change in the cluster is not decided here, but by the controller, as for remote machines.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ PERMITTED = {
     "--all --lifetime --private --wait -S",
     "crm_node": "--name --cluster-id --list --partition --quorum --name-for-id --corosync",
     "crm_resource": "--list --list-raw --list-operations --list-all-operations --query-xml --query-xml-raw --locate "
-    "--constraints --stack --why --get-parameter --cleanup --refresh --fail --resource --node --meta --utilization "
+    "--constraints --stack --why --get-parameter --cleanup --refresh --resource --node --meta --utilization "
     "--operation --interval --timeout",
     "crm_mon": "--one-shot --include --exclude --node --resource --group-by-node --inactive --failcounts --operations "
     "--timing-details --tickets --fence-history --neg-locations --show-node-attributes --hide-headers --show-detail "
@@ -33,15 +33,11 @@ PERMITTED = {
     "cibadmin": "--query --md5-sum --md5-sum-versioned --xml-text --xml-pipe --timeout --scope --xpath --no-children "
     "--node-path --local --sync-call",
 }
-_OF_THE_CLUSTER = frozenset({"certificate", "maintenance", "shutdown", "standby", "terminate"})
-"""Attributes of nodes that are orders to the cluster, as are those that begin with #."""
-_REPLICATION = "_REPL_INFO"
-"""How the properties end in which the agents of MySQL, MariaDB and Redis keep who is the primary."""
 _OF_NODES = ("nodes", "status", "reboot", "forever")
 
 
 def confine(tool: str, options: tuple[Option, ...], given: Parsed, node: str) -> None:
-    """Let `node` be the one that is meant where none is named. Raises Failure for what a container may not ask."""
+    """Let `node` be the one that is meant where none is named. Raises Failure for an option that is not named."""
     allowed = {*_EVERYWHERE.split(), *PERMITTED.get(tool, "").split()}
     for option in options:
         if given.has(option.key) and allowed.isdisjoint(option.names):
@@ -51,8 +47,6 @@ def confine(tool: str, options: tuple[Option, ...], given: Parsed, node: str) ->
     if tool not in ("crm_attribute", "crm_master", "crm_failcount", "attrd_updater"):
         return
     of_node = tool != "crm_attribute" or _is_of_node(given)
-    if any(given.has(key) for key in ("update", "update-both", "delete")):
-        _check_change(given, of_node=of_node)
     for_host = os.environ.get("OCF_RESKEY_CRM_meta_container_attribute_target") == "host"  # noqa: SIM112
     if of_node and not given.get("node") and (tool == "crm_failcount" or not for_host):
         given.given.append(("node", node))
@@ -64,16 +58,6 @@ def _is_of_node(given: Parsed) -> bool:
     return any(given.get(key) for key in ("lifetime", "node", "pattern")) or any(
         given.has(key) for key in ("promotion", "utilization")
     )
-
-
-def _check_change(given: Parsed, *, of_node: bool) -> None:
-    name = given.get("name")
-    if given.has("pattern") or given.has("id"):
-        raise _refused("a change by --pattern or --id")
-    if of_node and (name in _OF_THE_CLUSTER or name.startswith("#")):
-        raise _refused(f"a change of {name}")
-    if not of_node and not (name.endswith(_REPLICATION) and given.get("type", "crm_config") == "crm_config"):
-        raise _refused(f"a change of {name or 'the configuration'}")
 
 
 def _refused(what: str) -> Failure:

@@ -10,7 +10,7 @@ import sys
 from functools import partial
 
 from cib.requests import Request
-from cib.tree.xml import Element, children, descendants, new_element, parse_xml, select_elements, to_line
+from cib.tree.xml import Element, add_element, children, descendants, new_element, parse_xml, select_elements, to_line
 from cib.values.scalars import interval_ms_or
 from cib.values.xpath_literal import literal
 from crmsh.caller.frame import Tool, ToolCall
@@ -28,6 +28,7 @@ from crmsh.tools.attribute_request import (
     tell_value,
 )
 from ipc import exit_codes
+from ipc.bundle_mounts import REPLICATION
 from manage.actions.editing import edit, read_copy
 from manage.actions.failcounts import delete_failcount, failcounts_of
 from manage.actions.nodes import Lifetime, change_attribute, delete_attribute, node_element, set_attribute
@@ -174,15 +175,29 @@ def _change_option(call: ToolCall, wanted: AttributeRequest, backend: Backend) -
         text = "Please choose from one of the matches below and supply the 'id' with --attr-id"
         raise Failure(exit_codes.MULTIPLE, text)
     value = None if wanted.delete else wanted.value
-    if found and _is_for_controller(wanted, backend) and value is not None and not value.startswith("value+"):
-        pair = new_element("nvpair", {"id": found[0].get("id", ""), "value": value})
-        backend.apply([Request("modify", section=wanted.section, xml=to_line(pair).encode())])
-        return
+    if _is_for_controller(wanted, backend) and value is not None and not value.startswith("value+"):
+        if wanted.section == "crm_config" and wanted.name.endswith(REPLICATION) and not wanted.identifier:
+            backend.apply([_replication(wanted, found, value)])
+            return
+        if found:
+            pair = new_element("nvpair", {"id": found[0].get("id", ""), "value": value})
+            backend.apply([Request("modify", section=wanted.section, xml=to_line(pair).encode())])
+            return
     edit(backend, lambda copy: _write_option(copy, wanted))
     if wanted.delete and not wanted.quiet:
         # What the caller named by its id is not told again; the other tools' users read what was found by the name.
         identifier = found[0].get("id") if found and not wanted.identifier else "(null)"
         call.say(f"Deleted {wanted.section} option: id={identifier} name={wanted.name}\n")
+
+
+def _replication(wanted: AttributeRequest, found: list[Element], value: str) -> Request:
+    """Such a property is set in the one form that is also taken from remote machines and containers."""
+    set_id = wanted.set_id or DEFAULT_SET_IDS[_KEYWORDS[wanted.section]]
+    pair = {"id": found[0].get("id", "") if found else f"{set_id}-{wanted.name}", "name": wanted.name, "value": value}
+    change = new_element("nvpair", pair) if found else new_element(_SET_TAGS[wanted.section], id=set_id)
+    if not found:
+        add_element(change, "nvpair", pair)
+    return Request("modify", section=wanted.section, xml=to_line(change).encode(), allow_create=not found)
 
 
 def _write_option(copy: WorkingCopy, wanted: AttributeRequest) -> None:

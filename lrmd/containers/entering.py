@@ -107,7 +107,7 @@ class _Entering:
                     return status
             first.ends_within(_END_S)
         code = _WITHOUT_CONTAINER.get(action, OcfExit.GENERIC)
-        _end(code, f"the container {container} does not run" if code else "")
+        return _end(code, f"the container {container} does not run" if code else "")
 
     def _enter(self, first: FirstProcess, directory: Path, note: Path, identity: str) -> None:
         """Raises OSError."""

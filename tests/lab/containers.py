@@ -17,6 +17,8 @@ def require_podman() -> None:
 
 def download(directory: Path, *packages: str) -> None:
     """Debian's, without installing them."""
-    done = subprocess.run(["apt-get", "download", *packages], cwd=directory, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        ["apt-get", "download", *packages], cwd=directory, capture_output=True, text=True, check=False
+    )
     if done.returncode:
         pytest.skip(f"needs Debian's {', '.join(packages)}: {done.stderr.strip()}")

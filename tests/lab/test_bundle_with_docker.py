@@ -10,7 +10,7 @@ from tests.lab.test_bundles import AGENT, INSIDE
 pytestmark = [pytest.mark.lab, pytest.mark.emulated, pytest.mark.timeout(3600)]
 
 UNPACK = """cd /lab; rm -f /usr/local/bin/docker*; groupadd --system --force docker
-for package in *.deb; do dpkg-deb --fsys-tarfile $package | tar -C / --extract --keep-directory-symlink; rm $package; done
+for each in *.deb; do dpkg-deb --fsys-tarfile $each | tar -C / --extract --keep-directory-symlink; rm $each; done
 mkdir -p /etc/docker; echo '{"storage-driver": "vfs"}' >/etc/docker/daemon.json"""
 LINES = f"""property stonith-enabled=false
 op_defaults timeout=120s

@@ -16,22 +16,29 @@ from tests.lab.containers import IMAGE
 
 pytestmark = pytest.mark.lab
 
-WATCHES = ("lrmd/containers/", "pengine/run/bundles.py", "crmd/dc/containers.py", "crmsh/caller/in_bundle.py")
+WATCHES = (
+    "lrmd/containers/",
+    "pengine/run/bundles.py",
+    "crmd/dc/containers.py",
+    "crmsh/caller/in_bundle.py",
+    "crmd/serving/machine_rights.py",
+)
 INSIDE = """#!/bin/sh
 state=$HA_RSCTMP/$OCF_RESOURCE_INSTANCE
 case $1 in
-meta-data) echo '<resource-agent name="Inside"><parameters/><actions/></resource-agent>' ;;
+meta-data) echo '<resource-agent name="In"><parameters><parameter name="password"/></parameters></resource-agent>' ;;
 start)
     { env; echo node=$(crm_node -n); } >/tmp/environment
     for space in /proc/1/ns/*; do [ "$(readlink $space)" = "$(readlink /proc/self/ns/${space##*/})" ] || exit 1; done
-    rights() { grep -E '^(Uid|Gid|Groups|Cap|NoNewPrivs|Seccomp)' /proc/$1/status; cat /proc/$1/limits /proc/$1/cgroup; }
+    rights() { grep -E '^(Uid|Gid|Groups|Cap|NoNew|Seccomp)' /proc/$1/status; cat /proc/$1/limits /proc/$1/cgroup; }
     [ "$(rights 1)" = "$(rights self)" ] && attrd_updater -n started -U "$OCF_RESOURCE_INSTANCE" && touch $state ;;
 stop) rm -f $state ;;
 monitor) [ -e /tmp/hang ] && touch /tmp/hangs && sleep 600; [ -e $state ] || exit 7 ;;
 esac
 """
 AGENT = "/usr/lib/ocf/resource.d/lab/Inside"
-PLAIN = f"""primitive in ocf:lab:Inside op monitor interval=1s timeout=600s
+REPLICATION = "crm_attribute --type crm_config --name in_REPL_INFO -s redis_replication"
+PLAIN = f"""primitive in ocf:lab:Inside params password=hunter2 op monitor interval=1s timeout=600s
 bundle b podman image={IMAGE} network=none options="--user=1234:99 --cap-add=NET_RAW" primitive in
 """
 PROMOTABLE = f"""primitive st ocf:heartbeat:Stateful op monitor interval=2s role=Promoted \
@@ -110,8 +117,11 @@ def test_an_agent_runs_as_its_container_does_and_has_the_tools(make_cluster: Clu
     assert "GuestOnline: [ b-0 ]" in inside("crm_mon")[1]
     for refused in ("cibadmin -E -f", "crm_mon --output-to /run/page", "crm_attribute -n stonith-enabled -v false"):
         code, text = inside(refused)
-        assert code == 4
-        assert "is not permitted in a bundle" in text
+        assert (code, "not permitted in a bundle" in text or "in the bundle b-0 may not" in text) == (4, True), text
+    assert inside(f"crm_attribute -N {host.name} -n standby -v on")[0] == 4
+    assert inside(f"{REPLICATION} -v one; {REPLICATION} -v two; {REPLICATION} -qG") == (0, "two\n")
+    assert inside("crm_resource -r in -g password") == (0, "******\n")
+    assert "hunter2" not in inside("cibadmin -Q; crm_resource -r in -q; crm_mon --output-as=xml")[1]
     assert inside("grep Seccomp: /proc/1/status") == (0, "Seccomp:\t2\n")
     assert inside("crm_node -n", "--user=55")[0] == 4
     assert failures(node) == []

@@ -6,6 +6,7 @@ import signal
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -76,6 +77,7 @@ class Executor:
         )
         self.processes.start_worker()
         self.processes.attach(self.loop)
+        self.worker = self.processes._worker  # noqa: SLF001
 
     def begin(self, action: str, agent: str = "Agent") -> int:
         identity = "unknown"
@@ -118,13 +120,13 @@ def executor(tmp_path: Path, monkeypatch) -> Iterator[Executor]:
     made = Executor(tmp_path)
     yield made
     made.processes.close()
-    made.processes._worker.wait(30)
+    made.worker.wait(30)
     made.loop.close()
 
 
 @pytest.fixture
 def staying(executor: Executor) -> Executor:
-    if not os.statvfs(f"/proc/{executor.processes._worker.pid}/exe").f_flag & os.ST_RDONLY:
+    if not os.statvfs(f"/proc/{executor.worker.pid}/exe").f_flag & os.ST_RDONLY:
         pytest.skip("this Python can't be run from a read-only mount")
     return executor
 
@@ -157,12 +159,11 @@ def test_an_agent_has_its_time_after_a_signal_and_ends_with_its_container(execut
         for number, code in ((signal.SIGTERM, 3), (signal.SIGKILL, -signal.SIGKILL)):
             executor.run("status"), executor.run("status")
             run_id = executor.begin("start")
-            executor.until(lambda: not subprocess.call(["pgrep", "-xg", str(executor.leaders[run_id]), "sleep"]))  # noqa: B023
+            sleeps = partial(subprocess.call, ["pgrep", "-r", "RSD", "-xg", str(executor.leaders[run_id]), "sleep"])
+            executor.until(lambda: sleeps() == 0)  # noqa: B023
             os.killpg(executor.leaders[run_id], number)
             assert executor.end(run_id)[0] == code
-            executor.until(
-                lambda: subprocess.call(["pgrep", "-r", "RSD", "-xg", str(executor.leaders[run_id]), "sleep"])
-            )
+            executor.until(sleeps)
         run_id = executor.begin("start")
         executor.until((tmp_path / "begun").exists)
         os.kill(pid, signal.SIGKILL)

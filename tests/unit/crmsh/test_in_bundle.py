@@ -35,12 +35,9 @@ def test_every_option_that_is_permitted_exists(tool, capsys):
         "crm_node -n --output-to=file", "crm_node -fR node1", "crm_mon -1x file", "crm_mon -h file", "crm_mon -d",
         "cibadmin -Q -x file", "cibadmin -Q -U root", "cibadmin -M -X <cib/>", "crm_resource -r a --force-start",
         "crm_resource --validate", "crm_resource -r a -p ip -v 1", "crm_resource -r a -B",
-        "crm_attribute -n maintenance-mode -v true", "crm_attribute -t rsc_defaults -n a_REPL_INFO -v 1",
-        "crm_attribute -N db7 -n certificate -v 00", "crm_attribute -N db7 -P . -D", "crm_attribute -N db7 -i x -D",
-        "attrd_updater -N node1 -n terminate -U true", "attrd_updater -P . -D",
     ],
 )  # fmt: skip
-def test_files_agents_and_the_configuration_are_out_of_reach(line, capsys, tmp_path):
+def test_files_and_agents_of_the_host_are_out_of_reach(line, capsys, tmp_path):
     tool, *words = line.split()
     assert MAINS[tool](words) == 4
     assert "is not permitted in a bundle" in capsys.readouterr().err

@@ -17,12 +17,18 @@ from crmd.serving.masked_cib import MaskedCib
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
 
 CIB = Document.from_bytes(b"""<cib admin_epoch="0" epoch="1" num_updates="0"><configuration>
-<nodes><node id="1" uname="n1"/><node id="db7" uname="db7" type="remote"/></nodes>
+<nodes><node id="1" uname="n1"/><node id="db7" uname="db7" type="remote"/>
+<node id="b-1" uname="b-1" type="remote"/><node id="c-0" uname="c-0" type="remote"/></nodes>
+<crm_config><cluster_property_set id="x_replication"><nvpair id="x_replication-p_REPL_INFO" name="no-quorum-policy"/>
+<nvpair id="old" name="cache_REPL_INFO" value="b-1"/></cluster_property_set></crm_config>
 <resources><primitive id="p"><instance_attributes id="i"><nvpair id="a" name="Passwd" value="hunter2"/>
-<nvpair id="b" name="ip" value="10.0.0.1"/></instance_attributes></primitive></resources>
+<nvpair id="b" name="ip" value="10.0.0.1"/></instance_attributes></primitive>
+<bundle id="b"><podman image="i"/><primitive id="cache"/></bundle><bundle id="c"><podman image="i"/></bundle>
+</resources>
 <alerts><alert id="x"><recipient id="r" value="https://chat.example.com/hunter2"/></alert></alerts></configuration>
 <status><node_state id="db7" uname="db7"><transient_attributes id="db7"><instance_attributes id="s">
-<nvpair id="s-a" name="a" value="1"/></instance_attributes></transient_attributes></node_state></status></cib>""")
+<nvpair id="s-a" name="a" value="1"/></instance_attributes></transient_attributes><lrm><lrm_resources>
+<lrm_resource id="b-podman-0"/><lrm_resource id="p:1"/></lrm_resources></lrm></node_state></status></cib>""")
 
 
 def attribute(node, name, lifetime="reboot", value="1", **more):
@@ -69,6 +75,57 @@ def test_what_agents_need_is_carried_out_for_the_right_node(asked, node):
 )
 def test_all_else_is_refused(asked):
     assert isinstance(of_machine(asked, "db7", CIB), asks.Failed)
+
+
+def option(name, set_id="redis_replication", more=""):
+    xml = f'<cluster_property_set id="{set_id}"{more}><nvpair id="any" name="{name}" value="v"/></cluster_property_set>'
+    return asks.ApplyCib(1, (Request("modify", "crm_config", xml=xml.encode(), allow_create=True),))
+
+
+@pytest.mark.parametrize(
+    ("asked", "node"),
+    [
+        (attribute("b-0", "standby", "forever"), "b-0"),
+        (attribute("b-1", "pgsql-data-status", "forever"), "b-1"),
+        (attribute("", "master-cache", "forever"), "db7"),
+        (attribute("n1", "lsn"), "n1"),
+        (asks.CleanupResource(1, "cache"), "b-0"),
+    ],
+)
+def test_a_container_has_the_rights_of_its_node_and_keeps_attributes_near_it(asked, node):
+    assert of_machine(asked, "db7", CIB, "b-0") == msgspec.structs.replace(asked, node=node)
+
+
+@pytest.mark.parametrize(
+    ("asked", "bundle"),
+    [
+        *((attribute(node, "standby", lifetime), "b-0") for node in ("", "b-1") for lifetime in ("reboot", "forever")),
+        (attribute("", CERTIFICATE_ATTRIBUTE, "forever"), "b-0"),
+        (attribute("c-0", "rack", "forever"), "b-0"),
+        (attribute("c-0", "rack", "forever"), "c-0"),
+        (attribute("n1", "terminate"), "n1"),
+        (asks.CleanupResource(1, "p", "db7"), "b-0"),
+        (asks.CleanupResource(1, "p"), "n1"),
+        (option("p_REPL_INFO"), "b-0"),
+        (option("cache_REPL_INFO"), ""),
+        (option("stonith-enabled"), ""),
+        (option("p_REPL_INFO", "other"), ""),
+        (option("p_REPL_INFO", "x_replication"), ""),
+    ],
+)
+def test_what_is_not_its_own_is_refused(asked, bundle):
+    assert of_machine(asked, "db7", CIB, bundle).rc == 4
+
+
+def test_of_a_change_of_the_primary_only_the_value_is_taken():
+    def taken(*words, bundle="", **more):
+        return of_machine(option(*words, **more), "db7", CIB, bundle).requests[0].xml.decode()
+
+    assert taken("cache_REPL_INFO", bundle="b-0") == '<nvpair id="old" value="v"/>'
+    assert taken("p_REPL_INFO", more=' score="1"') == (
+        '<cluster_property_set id="redis_replication">'
+        '<nvpair id="redis_replication-p_REPL_INFO" name="p_REPL_INFO" value="v"/></cluster_property_set>'
+    )
 
 
 def test_a_node_that_has_enough_attributes_gets_no_further_one(monkeypatch):
