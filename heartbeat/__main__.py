@@ -13,9 +13,13 @@ from pathlib import Path
 
 from heartbeat.by_systemd import notify
 from heartbeat.checks import check_files
+from heartbeat.config.engine import keep_engine, kept_engine
 from heartbeat.config.log_places import agents_log, facility_of, logfile_of
+from heartbeat.corosync.running import RingUnusable, ask_ring
 from heartbeat.daemon.log import Log
-from heartbeat.daemon.loop import HeartbeatDaemon, NodePlace
+from heartbeat.daemon.loop import HeartbeatDaemon
+from heartbeat.daemon.on_corosync import CorosyncDaemon
+from heartbeat.daemon.shell import NodePlace
 from heartbeat.daemon.state_file import StateUnreadable, read_state
 from heartbeat.lock_file import take_lock
 from heartbeat.realtime import keep_small
@@ -63,8 +67,17 @@ def main(arguments: list[str], command_of: CommandOf = module_command) -> int:
     for line in checked.lines:
         log.note(Note("notice", "config.problem", line))
     try:
-        daemon = HeartbeatDaemon(place, config, checked.keys, saved, log, command_of)
+        daemon: HeartbeatDaemon | CorosyncDaemon
+        if config.engine == "corosync":
+            daemon = CorosyncDaemon(place, config, checked.keys, saved, ask_ring(name), log, command_of)
+        else:
+            daemon = HeartbeatDaemon(place, config, checked.keys, saved, log, command_of)
+        if kept_engine(directories.state) != config.engine:  # its first start: any other was refused above
+            keep_engine(directories.state, config.engine)
         return asyncio.run(daemon.run(_when_ready(log)))
+    except RingUnusable as error:
+        _fail(str(error))
+        return NOT_CONFIGURED
     except OSError as error:
         return _fail(str(error))
     finally:

@@ -66,6 +66,14 @@ def runs(directories: NodeDirectories, *, otherwise: bool) -> bool:
     return OURS in _systemctl("show", "--property=Description", UNIT).stdout
 
 
+def has_unit(unit: str) -> bool:
+    """Whether systemd runs this machine and knows it, if only as masked."""
+    return SYSTEMD.is_dir() and _systemctl("show", "--value", "--property=LoadState", unit).stdout.strip() not in (
+        "",
+        "not-found",
+    )
+
+
 def look(unit: str = UNIT) -> Unit:
     """Ask systemd. The job comes first: what it was to bring about is there when it has ended."""
     if not SYSTEMD.is_dir():

@@ -16,6 +16,7 @@ from heartbeat.config.classic_lines import NOTHING_NAMED, ForImport
 from heartbeat.config.engine import last_engine
 from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
 from heartbeat.config.links import Link, describe
+from heartbeat.corosync import service
 from heartbeat.messages import Status, StatusQuery
 from heartbeat.network.links import LinkError, check_links, planned
 from ipc.blocking import BlockingConnection, DaemonUnreachable
@@ -147,6 +148,9 @@ def check_all(directories: NodeDirectories, node: str) -> CheckedFiles:
     checked = check_files(directories, node, only_ipv4=_only_ipv4(directories))
     right, lines = _check_apart(directories, checked.named)
     others = _compare_with_members(directories, node, checked.config) if checked.config is not None else []
+    if checked.config is not None and checked.config.engine == "corosync" and (obstacle := service.obstacle(node)):
+        right = False
+        others.append(Problem("error", directories.config / "ha.cf", 0, f"engine corosync: {obstacle}"))
     lines = (*checked.lines, *lines, *map(render, others))
     return CheckedFiles(checked.config, checked.keys, lines) if right else CheckedFiles(None, None, lines)
 

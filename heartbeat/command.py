@@ -17,6 +17,9 @@ import msgspec
 from heartbeat import arbiter_command, by_systemd
 from heartbeat.checks import check_all
 from heartbeat.config.comparison import worded
+from heartbeat.config.ha_cf import read_ha_cf
+from heartbeat.corosync import service
+from heartbeat.corosync.running import RingUnusable
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import LinkStatus, Quorum, Status, StatusQuery, StopNode, Stopped
 from heartbeat.realtime import starved_ms
@@ -207,6 +210,8 @@ def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
     except OSError as error:
         _complain(f"heartbeat: {error.filename}: cannot be made: {error.strerror}")
         return NO_PERMISSION if isinstance(error, PermissionError) else FAILED
+    if (result := _start_corosync(options, directories)) != OK:
+        return result
     command, environment = _daemon(options, directories)
     if options.foreground:
         os.chdir("/")
@@ -214,6 +219,18 @@ def _start(options: argparse.Namespace, directories: NodeDirectories) -> int:
     if by_systemd.runs(directories, otherwise=bool(options.node or options.bind)):
         return _start_by_systemd(directories)
     return _start_in_background(command, environment, directories)
+
+
+def _start_corosync(options: argparse.Namespace, directories: NodeDirectories) -> int:
+    """Where it is the engine."""
+    config = read_ha_cf(directories.config / "ha.cf", _node(options)).config
+    try:
+        if config is not None and config.engine == "corosync":
+            service.start_for(_node(options))
+    except (OSError, RingUnusable) as error:
+        _complain(f"heartbeat: {error}\nheartbeat: nothing was started")
+        return NOT_CONFIGURED if isinstance(error, RingUnusable) else FAILED
+    return OK
 
 
 def _start_by_systemd(directories: NodeDirectories) -> int:
@@ -235,7 +252,10 @@ def _check(options: argparse.Namespace, directories: NodeDirectories, *, quiet: 
         hidden = [path for path in files if _is_hidden(path)]
         return NO_PERMISSION if hidden else NOT_CONFIGURED
     if not quiet:
-        _say(f"{directories.config}: the configuration of {len(checked.config.nodes)} nodes can be used")
+        whose = (
+            "for engine corosync" if checked.config.engine == "corosync" else f"of {len(checked.config.nodes)} nodes"
+        )
+        _say(f"{directories.config}: the configuration {whose} can be used")
     return OK
 
 

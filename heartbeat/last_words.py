@@ -17,7 +17,7 @@ import os
 import socket
 import sys
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
 import msgspec
@@ -39,13 +39,17 @@ SUCCESSOR_MS = 2000
 """An executor that died just before heartbeat did may have a successor that is not there yet."""
 
 
-def main(arguments: list[str]) -> None:
+Voice = Callable[[bytes], None]
+"""Says a word otherwise than on the plan's links."""
+
+
+def main(arguments: list[str], voice: Voice | None = None) -> None:
     """Wait for the end of the messaging process; then say what is to be said. The lock is held until this one ends."""
     follow_rotation()
     with socket.socket(fileno=int(arguments[0])) as connection:
         plan = await_end(connection)
     if plan is not None and plan.emptying:
-        Speaker(plan, NodeDirectories.from_environment().run).speak()
+        Speaker(plan, NodeDirectories.from_environment().run, voice).speak()
 
 
 def await_end(connection: socket.socket) -> LastWordsPlan | None:
@@ -71,7 +75,8 @@ def await_end(connection: socket.socket) -> LastWordsPlan | None:
 class Speaker:
     """Sends each word once, in order: a second time it would be taken for a replay."""
 
-    def __init__(self, plan: LastWordsPlan, run: Path) -> None:
+    def __init__(self, plan: LastWordsPlan, run: Path, voice: Voice | None = None) -> None:
+        self._voice = voice
         self._plan = plan
         self._run = run
         self._free_since: int | None = None
@@ -132,6 +137,8 @@ class Speaker:
             time.sleep(QUICK_MS / 1000)
 
     def _send(self, word: bytes) -> None:
+        if self._voice is not None:
+            self._voice(word)
         for sock, targets in self._sockets:
             for target in targets:
                 with contextlib.suppress(OSError):

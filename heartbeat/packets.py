@@ -9,7 +9,7 @@ from typing import Literal
 import msgspec
 
 from heartbeat.file_changes import NarrowPath
-from heartbeat.messages import Member, PeerState, View
+from heartbeat.messages import Engine, Member, PeerState, View
 
 NodeStatus = Literal["starting", "active", "leaving"]
 """Not yet (or no more) in a view; in a view; saying goodbye: in no view from now on, and nothing runs here."""
@@ -19,6 +19,7 @@ UNDERSTANDS_LAST_WORDS = 1
 UNDERSTANDS_IPV6 = 2
 """And the packets by which sizes are tried."""
 UNDERSTANDS_ECHO = 3
+UNDERSTANDS_ENGINES = 4
 
 NO_ARBITER, COUNTS_ON_ARBITER, WITHOUT_ARBITER = 0, 1, 2
 """How a node stands to the arbiter (`heartbeat.tiebreak`): it has none, and goes on alone as without one; it goes on
@@ -184,3 +185,11 @@ class Echo(msgspec.Struct, frozen=True, tag="e", array_like=True):
     asked_at_us: int
     """By the clock of the node that asks."""
     is_answer: bool
+
+
+class OtherEngine(msgspec.Struct, frozen=True, tag="o", array_like=True):
+    """Answers a heartbeat that came to a node which runs on another engine. It is no sign of life."""
+
+    sender: Member
+    to: Member
+    engine: Engine

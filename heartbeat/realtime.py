@@ -44,13 +44,19 @@ def become_realtime(priority: int | None) -> list[Note]:
     if refused:
         text = f"Memory is not locked ({refused}): a beat may be late while this machine swaps"
         notes.append(Note("warning", "realtime.memory", text))
-    try:
-        policy = os.SCHED_RR | os.SCHED_RESET_ON_FORK
-        os.sched_setscheduler(0, policy, os.sched_param(priority or PRIORITY_DEFAULT))
-    except OSError as error:
-        text = f"No real-time class ({error.strerror}): a beat may be late while this machine is busy"
+    if refused := take_realtime_class(priority or PRIORITY_DEFAULT):
+        text = f"No real-time class ({refused}): a beat may be late while this machine is busy"
         notes.append(Note("warning", "realtime.class", text))
     return notes
+
+
+def take_realtime_class(priority: int) -> str:
+    """For the thread that calls it; the reason why not, or an empty string."""
+    try:
+        os.sched_setscheduler(0, os.SCHED_RR | os.SCHED_RESET_ON_FORK, os.sched_param(priority))
+    except OSError as error:
+        return error.strerror or str(error)
+    return ""
 
 
 def _lock_memory() -> str:

@@ -25,6 +25,13 @@ def settings_of(running: HaConfig, file: HaConfig) -> tuple[Setting, ...]:
 
 def alike_values(config: HaConfig) -> dict[str, str]:
     """By directive, in words that are equal where the meaning is."""
+    if config.engine == "corosync":
+        return {
+            "initdead": _duration(config.initdead),
+            "crmd-restart-bound": _duration(config.crmd_restart_bound),
+            "stop-grace": _duration(config.stop_grace),
+            "streamport": str(config.streamport or config.udpport),
+        }
     groups = {link.group for link in config.links if isinstance(link, Mcast)}
     return {
         "keepalive": _duration(config.keepalive),

@@ -11,12 +11,12 @@ import socket
 import struct
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from ctypes import CFUNCTYPE, POINTER, Structure, byref, c_char, c_int, c_size_t, c_uint8, c_uint32, c_uint64, c_void_p
 from dataclasses import dataclass
 from enum import IntEnum, IntFlag
-from typing import Any, ClassVar, Literal, Self, TypeVar
+from typing import ClassVar, Literal, Self, TypeVar
 
 from heartbeat.corosync.events import Departure, GroupChanged, RingChanged
 from heartbeat.corosync.messages import Process, RingId
@@ -396,6 +396,7 @@ class _Iovec(Structure):
 _Deliver = CFUNCTYPE(None, c_uint64, c_void_p, c_uint32, c_uint32, c_void_p, c_size_t)
 _Confchg = CFUNCTYPE(None, c_uint64, c_void_p, *(POINTER(_GroupAddress), c_size_t) * 3)
 _TotemConfchg = CFUNCTYPE(None, c_uint64, _RingId, c_uint32, POINTER(c_uint32))
+_Addresses = Sequence[_GroupAddress]
 _INITIAL_RING = 1
 _AGREED = 2
 _REASONS: dict[int, Literal["leave", "procdown"]] = {2: "leave", 5: "procdown"}
@@ -426,14 +427,16 @@ class Group(_Handle):
         def deliver(_handle: int, _name: int, node: int, pid: int, data: int, size: int) -> None:
             self._called.append(functools.partial(delivered, Process(node, pid), ctypes.string_at(data, size)))
 
-        def group(_handle: int, _name: int, members: Any, count: int, left: Any, gone: int, *_: object) -> None:
+        def group(
+            _handle: int, _name: int, members: _Addresses, count: int, left: _Addresses, gone: int, *_: object
+        ) -> None:
             event = GroupChanged(
                 tuple(sorted(Process(each.nodeid, each.pid) for each in members[:count])),
                 tuple(Departure(Process(e.nodeid, e.pid), _REASONS.get(e.reason, "nodedown")) for e in left[:gone]),
             )
             self._called.append(functools.partial(changed, event))
 
-        def ring(_handle: int, identity: _RingId, count: int, nodes: Any) -> None:
+        def ring(_handle: int, identity: _RingId, count: int, nodes: Sequence[int]) -> None:
             event = RingChanged(RingId(identity.seq, identity.nodeid), tuple(sorted(nodes[:count])))
             self._called.append(functools.partial(changed, event))
 

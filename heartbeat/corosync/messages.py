@@ -5,6 +5,8 @@ import msgspec
 from heartbeat.messages import Member, PeerState
 
 GROUP = "pacekeeper"
+LAST_WORDS_GROUP = "pacekeeper-last-words"
+"""All daemons listen there to who speaks for a dead one (`heartbeat.corosync.last_words`)."""
 
 PAYLOAD_BYTES_MAX = 64 * 1024
 """What is longer goes by a stream, or in pieces of this size where there is none."""

@@ -10,13 +10,13 @@ import struct
 
 from heartbeat.config.authkeys import AuthKeys, Key
 from heartbeat.crypto.seal import BadSeal, Seal, derive_seal
-from heartbeat.messages import Member
+from heartbeat.messages import Engine, Member
 
 NONCE_BYTES = 32
 FRAME_BYTES_MAX = 32 * 1024
 """A chunk of the session, with what the seal adds; a longer frame is refused before it is read."""
 
-_MAGIC = b"PKS\x01"
+_MAGICS: dict[Engine, bytes] = {"heartbeat": b"PKS\x01", "corosync": b"PKC\x01"}
 _HELLO = struct.Struct(">4sBQ32sB")
 
 
@@ -27,13 +27,16 @@ class HandshakeFailed(ValueError):
 class StreamHandshake:
     """One side of a connection until both have shown that they know the secret."""
 
-    def __init__(self, keys: AuthKeys, me: Member, nonce: bytes, expected: str | None) -> None:
+    def __init__(
+        self, keys: AuthKeys, me: Member, nonce: bytes, expected: str | None, engine: Engine = "heartbeat"
+    ) -> None:
         """`expected`: the name of the peer that this side connected to; None: the other side connected here."""
         assert len(nonce) == NONCE_BYTES
         self._keys = keys
         self._me = me
+        self._engine = engine
         self._expected = expected
-        self.hello = _encode_hello(keys.active.number if expected is not None else 0, me, nonce)
+        self.hello = _encode_hello(keys.active.number if expected is not None else 0, me, nonce, engine)
         """What to send first."""
         self._seals: tuple[Seal, Seal] | None = None
         self.peer: Member | None = None
@@ -42,7 +45,11 @@ class StreamHandshake:
 
     def take_hello(self, data: bytes) -> bytes:
         """Take the other side's hello; returns the sealed proof to send. Raises HandshakeFailed."""
-        number, peer = _decode_hello(data)
+        number, peer, engine = _decode_hello(data)
+        if engine != self._engine:
+            raise HandshakeFailed(
+                f"{peer.name!a} runs on engine {engine}, and {self._me.name} on engine {self._engine}"
+            )
         if self._expected is not None and peer.name != self._expected:
             raise HandshakeFailed(f"{peer.name} answered where {self._expected} was expected")
         if peer.name == self._me.name:
@@ -92,17 +99,18 @@ class StreamSeals:
         return payload
 
 
-def _encode_hello(number: int, me: Member, nonce: bytes) -> bytes:
+def _encode_hello(number: int, me: Member, nonce: bytes, engine: Engine) -> bytes:
     name = me.name.encode()
-    return _HELLO.pack(_MAGIC, number, me.generation, nonce, len(name)) + name
+    return _HELLO.pack(_MAGICS[engine], number, me.generation, nonce, len(name)) + name
 
 
-def _decode_hello(data: bytes) -> tuple[int, Member]:
+def _decode_hello(data: bytes) -> tuple[int, Member, Engine]:
     try:
         magic, number, generation, _nonce, length = _HELLO.unpack_from(data)
         name = data[_HELLO.size :].decode("utf-8")
     except (struct.error, UnicodeDecodeError):
         raise HandshakeFailed("it does not speak our protocol") from None
-    if magic != _MAGIC or len(data) - _HELLO.size != length or not name:
+    engine = next((engine for engine, own in _MAGICS.items() if own == magic), None)
+    if engine is None or len(data) - _HELLO.size != length or not name:
         raise HandshakeFailed("it does not speak our protocol")
-    return number, Member(name, generation)
+    return number, Member(name, generation), engine

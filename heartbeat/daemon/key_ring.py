@@ -9,7 +9,7 @@ from heartbeat.crypto.datagram_seal import SALT_BYTES, DatagramOpener, DatagramS
 from heartbeat.daemon.last_words_process import LastWordsProcess
 from heartbeat.messages import Member
 from heartbeat.network.streams import StreamHub
-from heartbeat.packets import Echo, Packet, SizePacket
+from heartbeat.packets import Echo, OtherEngine, Packet, SizePacket
 from heartbeat.tiebreak.messages import Ask
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -46,7 +46,7 @@ class KeyRing:
         if self._me is not None and self._sealer is not None:
             self._will.seal(self._sealer, self._me, _encode)
 
-    def seal(self, packet: Packet | SizePacket | Echo | Ask) -> bytes | None:
+    def seal(self, packet: Packet | SizePacket | Echo | OtherEngine | Ask) -> bytes | None:
         """The datagram that carries it; None while this node is nobody."""
         return None if self._sealer is None else self._sealer.seal(_encode(packet))
 

@@ -6,11 +6,9 @@ import socket
 import subprocess
 from collections.abc import Callable, Iterable
 from itertools import repeat
-from pathlib import Path
 
 import msgspec
 
-from heartbeat import last_words
 from heartbeat.crypto.datagram_seal import DatagramSealer
 from heartbeat.daemon.log import Log
 from heartbeat.last_words_plan import DISMISSAL, EMPTYING_WORDS, FINAL_WORDS, HOLDS_MS, LastWordsPlan
@@ -35,8 +33,9 @@ END_S_MAX = 1.0
 class LastWordsProcess:
     """Invariant: the process has the newest testament, and the lock that keeps a later life silent while it speaks."""
 
-    def __init__(self, directories: NodeDirectories, priority: int | None, log: Log) -> None:
-        """`priority`: of the real-time class to speak in."""
+    def __init__(self, directories: NodeDirectories, priority: int | None, log: Log, program: str) -> None:
+        """`priority`: of the real-time class to speak in. `program`: the file that is run."""
+        self._program = program
         self._directories = directories
         self._priority = priority
         self._log = log
@@ -129,7 +128,7 @@ class LastWordsProcess:
         try:
             with its, rotation_waits():
                 self._process = subprocess.Popen(
-                    [*command[:-2], str(Path(last_words.__file__)), str(its.fileno())],
+                    [*command[:-2], self._program, str(its.fileno())],
                     stdin=subprocess.DEVNULL,
                     stdout=output,
                     stderr=output,

@@ -2,7 +2,7 @@
 
 import os
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from heartbeat.config.ha_cf import HaConfig
@@ -15,25 +15,27 @@ from ipc.version import VERSION
 
 
 def node_now(
-    config: HaConfig,
-    links: Iterable[UdpLink],
-    streams: StreamHub,
+    nodes: tuple[str, ...],
+    links: Iterable[tuple[LinkNow, bool]],
     state: Path,
     refused: tuple[RefusedSender, ...],
     deaths: tuple[Death, ...],
 ) -> NodeNow:
-    """Look at the clock, the links and the connections beside them, and the disk."""
+    """Look at the clock and the disk. `links`: each with whether it is of IPv6."""
+    links = tuple(links)
+    ipv4, ipv6 = (tuple(link for link, is_ipv6 in links if is_ipv6 == wanted) for wanted in (False, True))
+    clock_ms = time.time_ns() // 1_000_000
+    return NodeNow(VERSION, clock_ms, nodes, ipv4, disk_trouble(state), refused, deaths, ipv6)
+
+
+def links_now(config: HaConfig, links: Iterable[UdpLink], streams: StreamHub) -> Iterator[tuple[LinkNow, bool]]:
+    """Look at the links of ha.cf and the connections beside them."""
     since = Milliseconds(boot_clock() - config.deadtime)
-    ipv4: list[LinkNow] = []
-    ipv6: list[LinkNow] = []
     for link in links:
         if not link.retired:
             named = tuple(address for address, _ in link.targets if link.directed)
             heard, connected = link.peers_heard(since), streams.peers_beside(link)
-            told = LinkNow(link.name, link.local, heard, connected, named, link.narrow_paths())
-            (ipv6 if link.plan.is_ipv6 else ipv4).append(told)
-    clock_ms = time.time_ns() // 1_000_000
-    return NodeNow(VERSION, clock_ms, config.nodes, tuple(ipv4), disk_trouble(state), refused, deaths, tuple(ipv6))
+            yield LinkNow(link.name, link.local, heard, connected, named, link.narrow_paths()), link.plan.is_ipv6
 
 
 # Whether what a node has to remember still fits on its disk.

@@ -67,9 +67,12 @@ class Ready:
 
 
 def read_again(
-    take: TakeFiles, running: FilesInForce, lock: KeyLock, open_pings: Callable[[HaConfig], Pings]
+    take: TakeFiles, running: FilesInForce, lock: KeyLock, open_pings: Callable[[HaConfig], Pings] | None
 ) -> Ready | FilesTaken:
-    """Make the change that is asked for, if any, and prepare what the files say then. It may take a while."""
+    """Make the change that is asked for, if any, and prepare what the files say then. It may take a while.
+
+    `open_pings`: None on an engine that has none.
+    """
     directory = running.directories.config
     try:
         changed = {} if take.change is None else _changed(take.change, running, lock)
@@ -80,6 +83,9 @@ def read_again(
     checked = check_files(running.directories, running.node, changed, running.only_ipv4)
     if checked.config is None or checked.keys is None:
         return FilesTaken(take.number, ok=False, problems=checked.lines)
+    if checked.config.engine != running.config.engine:
+        text = f"engine {checked.config.engine}: this node runs on {running.config.engine} until it is stopped"
+        return FilesTaken(take.number, ok=False, problems=(f"{directory / 'ha.cf'}: {text}",))
     answer = _answer(take, running, checked, checked.config, checked.keys, lock)
     if take.trial:
         return answer
@@ -94,7 +100,7 @@ def read_again(
         links.undo()
         return FilesTaken(take.number, ok=False, problems=(f"{directory}: cannot be written: {error.strerror}",))
     config = compare_config(running.config, checked.config, times=isinstance(take.change, SetTimes)).config
-    pings = None if config.ping == running.config.ping else open_pings(config)
+    pings = None if open_pings is None or config.ping == running.config.ping else open_pings(config)
     return Ready(config, checked.keys, links, pings, answer)
 
 
@@ -111,6 +117,12 @@ def _changed(change: FileChange, running: FilesInForce, lock: KeyLock) -> Mappin
     """The new content of the file that the change is about; none if it is so already. Raises CannotChange, BadBox."""
     if isinstance(change, RemoveNode) and change.node == running.node:
         return {}  # this node is still there to say that it leaves, and needs its own file until then
+    if running.config.engine == "corosync":
+        if isinstance(change, AddNode | RemoveNode):
+            return {}  # ha.cf fits any nodes
+        if isinstance(change, MoveAddress | SetTimes | MeasureTimes):
+            what = "addresses" if isinstance(change, MoveAddress) else "times"
+            raise CannotChange(f"with engine corosync the {what} are those of corosync.conf: 'crm corosync' changes it")
     if isinstance(change, PutRingFiles):
         raise CannotChange("Corosync is not the engine of this node")
     if isinstance(change, MeasureTimes):

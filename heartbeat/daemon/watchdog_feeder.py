@@ -8,10 +8,11 @@ import asyncio
 import os
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.daemon.watchdog import FEED_S, Watchdog, arm
-from heartbeat.node import HeartbeatNode
+from heartbeat.layer import MessagingLayer
 from heartbeat.realtime import boot_clock
 from ipc.note import Note
 from ipc.reboot import WATCHDOG_VARIABLE
@@ -26,7 +27,7 @@ class WatchdogFeeder:
     """Feeds it for as long as the node's core allows that."""
 
     def __init__(
-        self, run: Path, node: HeartbeatNode, note: Callable[[Note], None], reboot: Callable[[str], None]
+        self, run: Path, node: MessagingLayer[Any], note: Callable[[Note], None], reboot: Callable[[str], None]
     ) -> None:
         self._run, self._node, self._note, self._reboot = run, node, note, reboot
         self._watchdog: Watchdog | None = None

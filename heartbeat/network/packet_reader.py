@@ -9,7 +9,7 @@ from msgspec import Raw
 from msgspec.structs import replace
 
 from heartbeat.messages import Member
-from heartbeat.packets import Echo, Heartbeat, Packet, SizePacket
+from heartbeat.packets import Echo, Heartbeat, OtherEngine, Packet, SizePacket
 
 LARGE_BYTES = 512
 
@@ -18,7 +18,7 @@ _HEARS = 1 + Heartbeat.__struct_fields__.index("hears")
 _NOBODY = Raw(msgspec.msgpack.encode(()))
 _HEARTBEAT = Raw(msgspec.msgpack.encode(Heartbeat.__struct_config__.tag))
 
-_decode = msgspec.msgpack.Decoder(Packet | SizePacket | Echo).decode
+_decode = msgspec.msgpack.Decoder(Packet | SizePacket | Echo | OtherEngine).decode
 _split = msgspec.msgpack.Decoder(list[Raw]).decode
 
 
@@ -28,11 +28,11 @@ class PacketReader:
     def __init__(self) -> None:
         self._hears: dict[str, tuple[Raw, tuple[Member, ...]]] = {}
 
-    def read(self, peer: str, payload: bytes) -> Packet | SizePacket | Echo:
+    def read(self, peer: str, payload: bytes) -> Packet | SizePacket | Echo | OtherEngine:
         """What an authenticated datagram of this peer says. Raises MsgspecError."""
         parts = _split(payload) if len(payload) >= LARGE_BYTES else []
         if len(parts) <= _HEARS or parts[0] != _HEARTBEAT:
-            packet: Packet | SizePacket | Echo = _decode(payload)
+            packet: Packet | SizePacket | Echo | OtherEngine = _decode(payload)
             return packet
         written, parts[_HEARS] = parts[_HEARS], _NOBODY
         known = self._hears.get(peer)

@@ -9,18 +9,20 @@ and used when no older one is left.
 import asyncio
 import contextlib
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
+from typing import Protocol
 
 import msgspec
 
-from heartbeat.addresses import TCP_HEADER_BYTES, ip_header_bytes, is_link_local, with_port
+from heartbeat.addresses import TCP_HEADER_BYTES, ip_header_bytes, is_ipv6, is_link_local, with_port
 from heartbeat.config.authkeys import AuthKeys, Key
 from heartbeat.crypto.seal import BadSeal
 from heartbeat.crypto.stream_seal import FRAME_BYTES_MAX, NONCE_BYTES, HandshakeFailed, StreamHandshake, StreamSeals
-from heartbeat.messages import Member
+from heartbeat.file_changes import NarrowPath
+from heartbeat.messages import Engine, Member
 from heartbeat.network.interfaces import SocketAddress, family_of, is_local, socket_address
-from heartbeat.network.links import UdpLink
+from heartbeat.network.links import LastHeard
 from heartbeat.session.messages import PeerLinkDown, PeerLinkUp, Segment, SegmentReceived
 from ipc.frames import FrameReader, FrameTooLarge, encode_frame
 from ipc.units import Milliseconds
@@ -44,6 +46,18 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder(Segment).decode
 
 
+class StreamLink(Protocol):
+    """What streams run beside: a link of ha.cf (`links.UdpLink`), or of Corosync."""
+
+    name: str
+    device: str
+    index: int
+    port: int
+    local: str
+    heard: dict[str, LastHeard]
+    narrow: dict[str, NarrowPath]
+
+
 class StreamHub:
     """All stream connections of this node's current life."""
 
@@ -55,7 +69,9 @@ class StreamHub:
         give: Give,
         refuse: Refuse,
         random_bytes: Callable[[int], bytes],
+        engine: Engine = "heartbeat",
     ) -> None:
+        self._engine = engine
         self._keys = keys
         self._streamport = streamport
         self.user_timeout_ms = user_timeout_ms
@@ -63,7 +79,7 @@ class StreamHub:
         self._refuse = refuse
         self._random_bytes = random_bytes
         self._me: Member | None = None
-        self._links: list[UdpLink] = []
+        self._links: Sequence[StreamLink] = []
         self._ends: dict[int, StreamEnd] = {}
         """Established connections by link number."""
         self._unproven: set[StreamEnd] = set()
@@ -80,7 +96,7 @@ class StreamHub:
 
     # what the daemon calls
 
-    async def listen(self, links: list[UdpLink]) -> None:
+    async def listen(self, links: Sequence[StreamLink]) -> None:
         """Listen on the local address of each link, and nowhere else. Raises OSError.
 
         Connections beside other links end, and those from an address that this node has no more, which would hang.
@@ -115,7 +131,7 @@ class StreamHub:
         self._ends.clear()
         self._tried.clear()
 
-    def heard(self, link: UdpLink, peer: Member, now: Milliseconds) -> None:
+    def heard(self, link: StreamLink, peer: Member, now: Milliseconds) -> None:
         """A datagram of this peer came on this link: connect, if that is ours to do and not done."""
         where, address = (link.name, peer.name), link.heard[peer.name].address
         if self._addresses.get(where, address) != address:
@@ -173,7 +189,7 @@ class StreamHub:
         """How many connections are established."""
         return len(self._ends)
 
-    def peers_beside(self, link: UdpLink) -> tuple[str, ...]:
+    def peers_beside(self, link: StreamLink) -> tuple[str, ...]:
         """With whom a connection runs beside this link, sorted."""
         return tuple(sorted({end.peer.name for end in self._ends.values() if end.udp is link and end.peer is not None}))
 
@@ -222,12 +238,12 @@ class StreamHub:
 
     # the details
 
-    def _port(self, link: UdpLink) -> int:
+    def _port(self, link: StreamLink) -> int:
         return self._streamport or link.port
 
-    def _place(self, link: UdpLink, address: str) -> SocketAddress:
+    def _place(self, link: StreamLink, address: str) -> SocketAddress:
         """Where the node with this address on a link takes connections, as a socket tells it."""
-        if link.plan.is_ipv6:
+        if is_ipv6(address):
             return address, self._port(link), 0, link.index if is_link_local(address) else 0
         return address, self._port(link)
 
@@ -239,7 +255,7 @@ class StreamHub:
     def _handshake(self, expected: str | None) -> StreamHandshake | None:
         if self._me is None:
             return None
-        return StreamHandshake(self._keys, self._me, self._random_bytes(NONCE_BYTES), expected)
+        return StreamHandshake(self._keys, self._me, self._random_bytes(NONCE_BYTES), expected, self._engine)
 
     def _accepted(self) -> "StreamEnd":
         handshake = self._handshake(None) if len(self._unproven) < UNPROVEN_MAX else None
@@ -248,14 +264,14 @@ class StreamHub:
             self._unproven.add(end)
         return end
 
-    async def _connect(self, link: UdpLink, name: str) -> None:
+    async def _connect(self, link: StreamLink, name: str) -> None:
         heard = link.heard.get(name)
         handshake = self._handshake(name)
         if heard is None or handshake is None:
             return
         loop = asyncio.get_running_loop()
         path = link.narrow.get(name)
-        sock = socket.socket(link.plan.family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC)
+        sock = socket.socket(family_of(link.local), socket.SOCK_STREAM | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC)
         try:
             with contextlib.suppress(PermissionError):
                 sock.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, link.device.encode() + b"\0")
@@ -273,7 +289,7 @@ class StreamHub:
         self._unproven.add(end)
         await loop.create_connection(lambda: end, sock=sock)
 
-    def link_of(self, own: SocketAddress, address: str, peer: str) -> UdpLink | None:
+    def link_of(self, own: SocketAddress, address: str, peer: str) -> StreamLink | None:
         """The UDP link that an accepted connection runs beside; None when the peer was not heard there yet.
 
         Where it came in counts first: a peer may have one link-local address on several interfaces.
@@ -287,7 +303,7 @@ class StreamEnd(asyncio.Protocol):
     """One connection: handshake first, then sealed segments."""
 
     def __init__(
-        self, hub: StreamHub, handshake: StreamHandshake | None, udp: UdpLink | None, user_timeout_ms: int
+        self, hub: StreamHub, handshake: StreamHandshake | None, udp: StreamLink | None, user_timeout_ms: int
     ) -> None:
         self.peer: Member | None = None
         self.number = 0

@@ -4,7 +4,7 @@ import msgspec
 
 from heartbeat.events import SendDatagram
 from heartbeat.messages import Member, PeerState
-from heartbeat.packets import UNDERSTANDS_ECHO, Heartbeat, NodeStatus, ViewId
+from heartbeat.packets import UNDERSTANDS_ENGINES, Heartbeat, NodeStatus, ViewId
 from heartbeat.timing import Timing
 from heartbeat.views import versions
 from ipc.timers import SetTimer
@@ -113,7 +113,7 @@ class Announcer:
             hears=words.hears,
             ready=words.ready,
             controller=words.controller,
-            understands=UNDERSTANDS_ECHO,
+            understands=UNDERSTANDS_ENGINES,
             resets_after_ms=words.resets_after_ms,
             answers=aside.answers,
             arbiter=aside.arbiter,

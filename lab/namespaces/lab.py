@@ -25,7 +25,9 @@ from types import TracebackType
 
 import msgspec
 
+from heartbeat.messages import Engine
 from lab import console
+from lab.namespaces import corosync
 from lab.namespaces.fencing import NoAnswer, PowerSwitch
 from lab.namespaces.last_words import last_words
 from lab.namespaces.lifeline import Lifeline
@@ -72,9 +74,21 @@ class Lab:
     """A set of nodes on one switch; use as a context manager, or `close` it."""
 
     def __init__(
-        self, directory: Path, names: Sequence[str], *, kept: "KeptLab | None" = None, kind: type[Node] = Node
+        self,
+        directory: Path,
+        names: Sequence[str],
+        *,
+        kept: "KeptLab | None" = None,
+        kind: type[Node] = Node,
+        engine: Engine | None = None,
     ) -> None:
-        """Lay the cables; nodes are off. `kept`: take over a lab that outlived the process that made it."""
+        """Lay the cables; nodes are off. `kept`: take over a lab that outlived the process that made it.
+
+        `engine`: that of the files which the lab writes; None: as the environment says (`corosync.ENGINE_VARIABLE`).
+        """
+        self.engine = engine or corosync.usual_engine()
+        self.corosync = corosync.CorosyncOptions()
+        """To be changed before the files are written."""
         self.directory = directory
         self._kind = kind
         self.journal = directory / "journal"
@@ -111,14 +125,14 @@ class Lab:
         self.client = Node(CLIENT, CLIENT_ADDRESS, directory / "client", self._switch, "p-client")
 
     @classmethod
-    def create(cls, names: Sequence[str], kind: type[Node] = Node) -> "Lab":
+    def create(cls, names: Sequence[str], kind: type[Node] = Node, *, engine: Engine | None = None) -> "Lab":
         """A lab in a new directory below the temporary directory. Raises LabError when it can't run here."""
         reason = available()
         if reason:
             raise LabError(f"no lab of namespaces on this machine: {reason}")
         directory = Path(tempfile.mkdtemp(prefix=PREFIX))
         try:
-            return cls(directory, names, kind=kind)
+            return cls(directory, names, kind=kind, engine=engine)
         except BaseException:
             shutil.rmtree(directory, ignore_errors=True)
             raise
@@ -224,7 +238,9 @@ class Lab:
             self.write_node_files(node, ha_cf, authkeys, haresources)
 
     def write_node_files(self, node: Node, ha_cf: str, authkeys: str, haresources: str | None = None) -> None:
-        """Put the classic three files on one node, authkeys with the mode that it must have."""
+        """Put the classic three files on one node, authkeys with the mode that it must have; and Corosync's."""
+        if self.engine == "corosync":
+            ha_cf = corosync.lay(node, ha_cf, self.nodes, self.corosync)
         config = node.file("/etc/ha.d")
         config.mkdir(parents=True, exist_ok=True)
         (config / "ha.cf").write_text(ha_cf)

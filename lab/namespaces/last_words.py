@@ -4,6 +4,7 @@ import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
+from lab.namespaces import corosync
 from lab.namespaces.node import Node
 
 LINES = 80
@@ -14,7 +15,8 @@ def last_words(nodes: Iterable[Node], journal: Path) -> str:
     """The end of the journal of all agents, and each node's status and log."""
     told = ["--- journal", *_end(journal.read_text())]
     for node in nodes:
-        for command in ("crm_mon -1rf", f"tail -n {LINES} /var/log/ha-log") if node.is_on else ():
+        logs = ["/var/log/ha-log", *([corosync.LOG] if node.is_on and node.file(corosync.LOG).exists() else [])]
+        for command in ("crm_mon -1rf", *(f"tail -n {LINES} {log}" for log in logs)) if node.is_on else ():
             try:
                 ran = node.run(command.split(), check=False, timeout=ANSWER_S)
                 told += [f"--- {node.name}: {command}", *_end(ran.stdout + ran.stderr)]

@@ -15,6 +15,7 @@ from typing import IO
 
 import msgspec
 
+from heartbeat.config.engine import kept_engine
 from ipc.directories import NodeDirectories
 from lab.namespaces.lifeline import Lifeline
 from lab.namespaces.network import Bridge
@@ -210,10 +211,11 @@ class Node:
                 continue
 
     def daemon_pids(self, daemon: str) -> list[int]:
-        """Processes of `heartbeat`, `crmd`, `lrmd` or `pengine` on this node."""
+        """Processes of `heartbeat`, `crmd`, `lrmd`, `pengine` or `corosync` on this node."""
         found = []
         for pid, command in self.processes():
-            if "-m" in command[:-1] and command[command.index("-m") + 1].partition(".")[0] == daemon:
+            module = command[command.index("-m") + 1].partition(".")[0] if "-m" in command[:-1] else ""
+            if module == daemon or (daemon == "corosync" and command and Path(command[0]).name == daemon):
                 found.append(pid)
         return sorted(found)
 
@@ -303,8 +305,10 @@ class Node:
         self.run(["heartbeat", "start"])
 
     def stop(self, timeout: float = HANGS_S) -> None:
-        """`heartbeat stop`: leave in good order."""
+        """`heartbeat stop`: leave in good order. A Corosync below it goes too, as with `crm cluster stop`."""
         self.run(["heartbeat", "stop"], timeout=timeout)
+        if self.daemon_pids("corosync") and kept_engine(self.directories().state) == "corosync":
+            self.run([sys.executable, "-Ic", "from heartbeat.corosync import service; service.stop()"], timeout=timeout)
 
     def directories(self) -> NodeDirectories:
         """The node's directories as seen from outside, for the client API."""

@@ -25,6 +25,7 @@ CONFIGURATION = "etc/ha.d"
 HOME = "/root"
 SHARED = "/tmp"
 
+_SYSRQ = Path("/proc/sysrq-trigger")
 _OWN = ("/proc", "/sys", "/dev", "/run")
 _MS_RDONLY, _MS_REMOUNT, _MS_BIND = 0x1, 0x20, 0x1000
 _MOUNT_OPTIONS = {
@@ -69,6 +70,8 @@ def prepare(plan: RootPlan) -> None:
         _mount("overlay", f"/{name}", "overlay", 0, f"lowerdir=/{name},upperdir={upper},workdir={work}")
     _mount("tmpfs", "/run", "tmpfs", _MS_NOSUID_NODEV, "mode=755")
     _mount("proc", "/proc", "proc", 0)
+    if _SYSRQ.exists():  # sbd and others reboot by it, and no namespace contains that
+        _mount("/dev/null", str(_SYSRQ), "", _MS_BIND)
     _mount("sysfs", "/sys", "sysfs", 0)
     if Path("/dev/shm").is_dir():
         _mount("tmpfs", "/dev/shm", "tmpfs", _MS_NOSUID_NODEV, "mode=1777")

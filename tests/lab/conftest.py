@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from heartbeat.messages import Engine
+from lab.namespaces import corosync
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import HANGS_S
@@ -112,6 +114,22 @@ class TestCluster:
 ClusterMaker = Callable[..., TestCluster]
 
 
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """A test with the marker `both_engines` runs on each. With `seconds`, its run on Corosync is a long one."""
+    marker = metafunc.definition.get_closest_marker("both_engines")
+    if marker is not None:
+        long = [pytest.mark.long(watches=("heartbeat/corosync/",), **marker.kwargs)] if marker.kwargs else []
+        metafunc.parametrize("lab_engine", ["heartbeat", pytest.param("corosync", marks=long)], indirect=True)
+
+
+@pytest.fixture(autouse=True)
+def lab_engine(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Engine:
+    """That of the labs which this test makes."""
+    if hasattr(request, "param"):
+        monkeypatch.setenv(corosync.ENGINE_VARIABLE, request.param)
+    return corosync.usual_engine()
+
+
 @pytest.fixture(scope="session", autouse=True)
 def installed_as_it_is_here() -> None:
     """Nodes run what is installed, which may be older than the checkout."""
@@ -163,9 +181,13 @@ def clusters() -> Iterator[ClusterMaker]:
     with ExitStack() as stack:
         made: list[TestCluster] = []
 
-        def make(count: int = 2, *, fencing: bool = True, start: bool = True) -> TestCluster:
+        def make(
+            count: int = 2, *, fencing: bool = True, start: bool = True, engine: Engine | None = None
+        ) -> TestCluster:
             names = [f"node{number}" for number in range(1, count + 1)]
-            lab = stack.enter_context(Lab.create(names))
+            lab = stack.enter_context(Lab.create(names, engine=engine))
+            if lab.engine == "corosync" and (missing := corosync.missing()):
+                pytest.skip(missing)
             lab.write_cluster_files(ha_cf(names), KEYS)
             lab.write_cib(cib(lab, fencing=fencing, first=names[0]))
             lab.boot()

@@ -240,7 +240,10 @@ def test_a_process_that_died_before_it_left_a_plan_has_nothing_to_say() -> None:
 
 def test_nobody_is_made_ready_to_speak_for_a_process_that_left_in_good_order(tmp_path: Path) -> None:
     will = LastWordsProcess(
-        NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path), None, Log("a", tmp_path / "log", None, None, tmp_path)
+        NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path),
+        None,
+        Log("a", tmp_path / "log", None, None, tmp_path),
+        "",
     )
     will.seal(DatagramSealer(keys(), ALICE, SALT), ALICE, msgspec.msgpack.encode)
     will.dismiss()

@@ -1,0 +1,269 @@
+"""The daemon's handles to Corosync, each in a thread of its own: the library blocks, and the daemon's loop must not.
+
+A thread hands what comes to the loop, in order, and reads no further while the loop is behind: then it waits at
+Corosync. Nothing is handed over after `close`.
+"""
+
+import asyncio
+import contextlib
+import select
+import socket
+import threading
+import time
+from abc import ABC, abstractmethod
+from collections import deque
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from functools import partial
+
+from heartbeat.corosync.events import GroupChanged, QuorumSaid, RingChanged
+from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, Group, NotRunning, Quorum, VoteFlag, Votequorum
+from heartbeat.corosync.messages import Process, RingId
+from heartbeat.corosync.running import Ring, RingUnusable, read_ring
+from heartbeat.realtime import take_realtime_class
+
+HANDED_MAX = 32
+"""So many things may wait for the loop; it takes more than that in one turn."""
+UNDER_WAY_MAX = 16
+"""So many messages are sent before the first has come back. The library spins when Corosync lets hundreds wait."""
+AGAIN_S_MIN, AGAIN_S_MAX = 0.002, 0.05
+LINKS_EVERY_S = 1.0
+
+_CLOSED_LOOK_S = 0.1
+
+Connected = Mapping[int, frozenset[int]]
+"""By node, the links that reach it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Owner:
+    """What all handles have of the daemon."""
+
+    loop: asyncio.AbstractEventLoop
+    priority: int | None
+    """Of the loop's real-time class: it would wait for a thread of a lower one that holds the interpreter."""
+    lost: Callable[[str], None]
+    """A handle has lost its Corosync, with the reason."""
+
+
+class _Worker(ABC):
+    def __init__(self, name: str, owner: Owner) -> None:
+        self._owner = owner
+        self._is_closed = False
+        self._room = threading.Semaphore(HANDED_MAX)
+        self._bell, self._rung = socket.socketpair(type=socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
+        self._thread = threading.Thread(target=self._run, name=name, daemon=True)
+
+    def begin(self) -> None:
+        """Start the thread."""
+        self._thread.start()
+
+    def wake(self) -> None:
+        """Have it look again."""
+        with contextlib.suppress(OSError):  # it has enough to wake it, or has ended
+            self._bell.send(b"!")
+
+    def close(self) -> None:
+        """Give the handle back, as soon as the library lets the thread."""
+        self._is_closed = True
+        self._bell.close()
+
+    def wait(self, seconds: float | None) -> None:
+        """For the end that follows `close`."""
+        self._thread.join(seconds)
+
+    @abstractmethod
+    def _work(self) -> None:
+        """Until it is closed. Raises CorosyncError."""
+
+    def _run(self) -> None:
+        if self._owner.priority is not None:
+            take_realtime_class(self._owner.priority)
+        try:
+            with self._rung:
+                self._work()
+        except CorosyncError as error:
+            reason = "its connection is gone" if isinstance(error, NotRunning) else str(error)
+            self._hand(partial(self._owner.lost, reason))
+        except Exception as mistake:
+            self._hand(partial(_raise, mistake))
+
+    def _hand(self, deed: Callable[[], None]) -> None:
+        while not self._room.acquire(timeout=_CLOSED_LOOK_S):
+            if self._is_closed:
+                return
+        with contextlib.suppress(RuntimeError):  # the loop has ended
+            self._owner.loop.call_soon_threadsafe(self._do, deed)
+
+    def _do(self, deed: Callable[[], None]) -> None:
+        self._room.release()
+        if not self._is_closed:
+            deed()
+
+    def _rest(self, seconds: float | None, *descriptors: int) -> bool:
+        """Until one of them has something. Returns whether it was woken."""
+        poll = select.poll()
+        for descriptor in (self._rung.fileno(), *descriptors):
+            poll.register(descriptor, select.POLLIN)
+        ready = dict(poll.poll(None if seconds is None else max(0.0, seconds) * 1000))
+        if self._rung.fileno() in ready:
+            self._rung.recv(4096)
+        return self._rung.fileno() in ready
+
+
+def _raise(mistake: Exception) -> None:
+    raise mistake
+
+
+class GroupHandle(_Worker):
+    """One stay in a group."""
+
+    def __init__(
+        self,
+        name: str,
+        owner: Owner,
+        delivered: Callable[[Process, bytes], None],
+        changed: Callable[[GroupChanged | RingChanged], None],
+        before: "GroupHandle | None" = None,
+    ) -> None:
+        """`before`: the stay that has to end first."""
+        super().__init__("group", owner)
+        self._name, self._delivered, self._changed, self._before = name, delivered, changed, before
+        self._outbox: deque[bytes] = deque()
+        self._asked_bytes = 0
+        self._sent_bytes = 0
+        """Each is counted by one thread alone."""
+        self._under_way = 0
+        self._node = 0
+
+    @property
+    def waiting_bytes(self) -> int:
+        """Of what Corosync has not taken yet."""
+        return self._asked_bytes - self._sent_bytes
+
+    def send(self, data: bytes) -> None:
+        """Behind all that was given before."""
+        self._asked_bytes += len(data)
+        self._outbox.append(data)
+        self.wake()
+
+    def _work(self) -> None:
+        if self._before is not None:
+            self._before.wait(None)
+            self._before = None
+        if self._is_closed:
+            return
+        with Group(self._name, self._came, lambda event: self._hand(partial(self._changed, event))) as group:
+            self._node = group.local_node()
+            while not group.join():
+                self._rest(AGAIN_S_MAX)
+                if self._is_closed:
+                    return
+            self._stay(group)
+            while not group.leave():
+                while group.dispatch():
+                    pass
+                time.sleep(AGAIN_S_MAX)
+
+    def _stay(self, group: Group) -> None:
+        descriptor, again_s = group.fileno(), AGAIN_S_MIN
+        while not self._is_closed:
+            is_taken = self._send_some(group)
+            again_s = AGAIN_S_MIN if is_taken else min(2 * again_s, AGAIN_S_MAX)
+            if not group.dispatch():
+                self._rest(None if is_taken else again_s, descriptor)
+
+    def _send_some(self, group: Group) -> bool:
+        """False: Corosync said "try again"."""
+        while self._outbox and self._under_way < UNDER_WAY_MAX and not self._is_closed:
+            if not group.send(self._outbox[0]):
+                return False
+            self._sent_bytes += len(self._outbox.popleft())
+            self._under_way += 1
+        return True
+
+    def _came(self, sender: Process, data: bytes) -> None:
+        if sender.node == self._node and self._under_way:
+            self._under_way -= 1
+        self._hand(partial(self._delivered, sender, data))
+
+
+class QuorumHandle(_Worker):
+    """Votequorum's word. When it is woken, it looks whether `two_node` has changed."""
+
+    def __init__(self, owner: Owner, said: Callable[[QuorumSaid], None]) -> None:
+        super().__init__("quorum", owner)
+        self._said = said
+        self._last: QuorumSaid | None = None
+
+    def _work(self) -> None:
+        with Votequorum() as votes, Quorum(partial(self._say, votes)) as quorum:
+            descriptor = quorum.fileno()
+            while not self._is_closed:
+                if not quorum.dispatch() and self._rest(None, descriptor) and self._last is not None:
+                    self._say(votes, self._last.ring, self._last.quorate)
+
+    def _say(self, votes: Votequorum, ring: RingId, quorate: bool) -> None:
+        word = QuorumSaid(ring, quorate, VoteFlag.TWO_NODE in votes.votes().flags)
+        if word != self._last:
+            self._last = word
+            self._hand(partial(self._said, word))
+
+
+class RingHandle(_Worker):
+    """Corosync's configuration when it changes, and its links. It objects where Corosync is asked to end."""
+
+    def __init__(
+        self,
+        owner: Owner,
+        node: str,
+        reloaded: Callable[[Ring | RingUnusable], None],
+        linked: Callable[[Connected], None],
+    ) -> None:
+        super().__init__("ring", owner)
+        self._node, self._reloaded, self._linked = node, reloaded, linked
+        self._is_stale = True
+        self._others: tuple[int, ...] = ()
+
+    def _work(self) -> None:
+        with Cmap() as cmap, Cfg() as cfg:
+            cfg.object_to_shutdowns()
+            for prefix in ("config.", "runtime.config.totem."):
+                cmap.track(prefix, self._outdated)
+            descriptors = cmap.fileno(), cfg.fileno()
+            told: Connected = {}
+            while not self._is_closed:
+                if cmap.dispatch() or cfg.dispatch():
+                    continue
+                if self._is_stale and not cmap.get("config.reload_in_progress"):
+                    self._read(cmap, cfg)
+                    continue
+                if (connected := {node: _connected(cfg, node) for node in self._others}) != told:
+                    told = connected
+                    self._hand(partial(self._linked, connected))
+                self._rest(LINKS_EVERY_S, *descriptors)
+
+    def _outdated(self) -> None:
+        self._is_stale = True
+
+    def _read(self, cmap: Cmap, cfg: Cfg) -> None:
+        self._is_stale = False
+        ring: Ring | RingUnusable
+        try:
+            ring = read_ring(cmap, cfg, self._node)
+            self._others = tuple(node for node in ring.addresses if node != ring.settings.node)
+        except RingUnusable as error:
+            ring = error
+        while cmap.dispatch():
+            pass
+        if not self._is_stale:  # else it may be half of one file and half of the next
+            self._hand(partial(self._reloaded, ring))
+
+
+def _connected(cfg: Cfg, node: int) -> frozenset[int]:
+    try:
+        return frozenset(link.number for link in cfg.links_to(node) if link.connected)
+    except NotRunning:
+        raise
+    except CorosyncError:  # it was taken out of the list in this instant
+        return frozenset()

@@ -1,0 +1,35 @@
+"""The process of `heartbeat.last_words` on Corosync: it says the same sealed words in a group that all daemons hear."""
+
+import contextlib
+import sys
+
+from heartbeat import last_words
+from heartbeat.corosync.library import CorosyncError, Group
+from heartbeat.corosync.messages import LAST_WORDS_GROUP
+
+
+class GroupVoice:
+    """A word that Corosync does not take is lost, as a datagram may be. One that is started anew is spoken through."""
+
+    def __init__(self) -> None:
+        self._open = contextlib.ExitStack()
+        self._group: Group | None = None
+        self._has_joined = False
+
+    def say(self, word: bytes) -> None:
+        """To all that listen, once."""
+        try:
+            if self._group is None:
+                self._group = self._open.enter_context(Group(LAST_WORDS_GROUP, lambda *_: None, lambda _: None))
+            self._has_joined = self._has_joined or self._group.join()
+            if self._has_joined:
+                self._group.send(word)
+            while self._group.dispatch():
+                pass
+        except CorosyncError:
+            self._open.close()
+            self._group, self._has_joined = None, False
+
+
+if __name__ == "__main__":
+    last_words.main(sys.argv[1:], GroupVoice().say)

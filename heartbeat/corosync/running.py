@@ -1,0 +1,103 @@
+"""What the running Corosync goes by, read from its keys (cmap_keys(7)), and whether a node can live on it."""
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from heartbeat.addresses import parsed
+from heartbeat.config import ha_cf_values
+from heartbeat.corosync.events import RingNode, RingSettings
+from heartbeat.corosync.library import Cfg, Cmap, Value, within
+
+CONFIGURATION = "/etc/corosync/corosync.conf"
+PROVIDER = "corosync_votequorum"
+
+_NODE_KEY = re.compile(r"nodelist\.node\.(\d+)\.(\w+)")
+_LINK_KEY = re.compile(r"ring(\d)_addr")
+
+
+class RingUnusable(ValueError):
+    """Corosync runs with a configuration that is none for this node; the text says what to change."""
+
+    def __init__(self, text: str, expected: str) -> None:
+        super().__init__(f"{CONFIGURATION}, as Corosync has read it: {text}; expected {expected}")
+
+
+@dataclass(frozen=True, slots=True)
+class Ring:
+    """All that the daemon needs of it."""
+
+    settings: RingSettings
+    addresses: Mapping[int, Mapping[int, str]]
+    """By node and link."""
+    is_encrypted: bool
+
+
+def ask_ring(name: str) -> Ring:
+    """As `read_ring`, with handles of its own and within a bound."""
+
+    def ask() -> Ring:
+        with Cmap() as cmap, Cfg() as cfg:
+            return read_ring(cmap, cfg, name)
+
+    return within(ask)
+
+
+def read_ring(cmap: Cmap, cfg: Cfg, name: str) -> Ring:
+    """`name`: this node's. Raises RingUnusable, CorosyncError."""
+    keys: dict[str, Value] = {}
+    for prefix in ("nodelist.", "totem.", "quorum.provider", "runtime.config.totem."):
+        keys |= cmap.below(prefix)
+    settings = settings_of(keys, cfg.local_node(), name)
+    addresses = {}
+    for entry in _entries(keys):
+        links = sorted(int(link[1]) for link in map(_LINK_KEY.fullmatch, entry) if link)
+        node = int(entry["nodeid"])
+        addresses[node] = dict(zip(links, cfg.addresses_of(node), strict=False))
+    return Ring(settings, addresses, is_encrypted(keys))
+
+
+def settings_of(keys: Mapping[str, Value], local: int, name: str) -> RingSettings:
+    """`local`: this node's id. Raises RingUnusable."""
+    if keys.get("quorum.provider") != PROVIDER:
+        raise RingUnusable(
+            "nobody counts votes, so each half of a split would go on", f"provider: {PROVIDER} in quorum"
+        )
+    nodes = tuple(map(_node, _entries(keys)))
+    names = [node.name for node in nodes]
+    if twice := [each for each in names if [other.lower() for other in names].count(each.lower()) > 1]:
+        raise RingUnusable(f"two nodes have the name {twice[0]}", "each node once in nodelist")
+    own = next((node.name for node in nodes if node.id == local), None)
+    if own != name:
+        listed = f"this machine is {own} there" if own else "this machine is not in nodelist"
+        raise RingUnusable(listed, f"'name: {name}', as `uname -n` prints it, for nodeid {local}")
+    token, consensus = (int(keys[f"runtime.config.totem.{time}"]) for time in ("token", "consensus"))
+    return RingSettings(local, nodes, token, consensus)
+
+
+def is_encrypted(keys: Mapping[str, Value]) -> bool:
+    """Source: crypto_cipher and secauth in corosync.conf(5)."""
+    cipher = keys.get("totem.crypto_cipher", "aes256" if keys.get("totem.secauth") == "on" else "none")
+    return cipher != "none" and keys.get("totem.transport", "knet") == "knet"
+
+
+def _entries(keys: Mapping[str, Value]) -> list[dict[str, Value]]:
+    entries: dict[int, dict[str, Value]] = {}
+    for key, value in keys.items():
+        if found := _NODE_KEY.fullmatch(key):
+            entries.setdefault(int(found[1]), {})[found[2]] = value
+    return [entries[place] for place in sorted(entries)]
+
+
+def _node(entry: Mapping[str, Value]) -> RingNode:
+    """Without a name, the host name of its first link is that, as for Pacemaker."""
+    address = str(entry.get("ring0_addr", ""))
+    name = str(entry.get("name", address if parsed(address) is None else ""))
+    if "nodeid" not in entry:
+        raise RingUnusable(f"the node {name or address} has no nodeid", "one for each node")
+    if not name:
+        raise RingUnusable(f"the node {entry['nodeid']} has no name", "'name:' with what `uname -n` prints there")
+    try:
+        return RingNode(int(entry["nodeid"]), ha_cf_values.node_name(name))
+    except ha_cf_values.BadValue as error:
+        raise RingUnusable(f"the node {entry['nodeid']} has the name {name!r}", error.expected) from None

@@ -1,0 +1,153 @@
+"""Corosync's process on this machine: looked at before a start, started, and stopped. Source: corosync(8).
+
+Where systemd has a unit for it, that is used: one that somebody started by hand would end with his login.
+"""
+
+import contextlib
+import os
+import re
+import select
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+from heartbeat import by_systemd
+from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, NotRunning, load_all, within
+from heartbeat.corosync.running import CONFIGURATION, RingUnusable, ask_ring
+
+UNIT = "corosync.service"
+PID_FILE = Path("/run/corosync.pid")
+START_S_MAX = 30.0
+STOP_S_MAX = 30.0
+
+_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+_LOOK_S = 0.02
+_ROUTINE = re.compile(r"\b(notice|info|debug) +\[")
+_LINES_TOLD = 5
+
+
+def is_running() -> bool:
+    """Raises CorosyncError where it is there and does not answer."""
+
+    def ask() -> None:
+        with Cmap():
+            pass
+
+    try:
+        within(ask)
+    except NotRunning:
+        return False
+    return True
+
+
+def obstacle(node: str) -> str:
+    """Why this node could not live on Corosync, as far as that is known without starting it; empty: nothing is."""
+    try:
+        load_all()
+        if os.geteuid() != 0:
+            return ""  # nobody else is told anything by it
+        if is_running():
+            ask_ring(node)
+            return ""
+        tried = subprocess.run(
+            [_program(), "-t"], capture_output=True, text=True, errors="replace", check=False, timeout=START_S_MAX
+        )
+    except (OSError, RingUnusable, subprocess.TimeoutExpired) as error:
+        return str(error)
+    return f"Corosync does not take {CONFIGURATION}: {_trouble(tried.stderr)}" if tried.returncode else ""
+
+
+def start_for(node: str) -> None:
+    """See to it that a Corosync runs on which this node can live; another one is not left running by this.
+
+    Raises CorosyncError, RingUnusable.
+    """
+    was_running = is_running()
+    if not was_running:
+        start()
+    try:
+        ask_ring(node)
+    except RingUnusable:
+        if not was_running:
+            stop()
+        raise
+
+
+def start() -> None:
+    """Returns when it answers. Raises CorosyncError."""
+    if by_systemd.has_unit(UNIT):
+        if reason := by_systemd.order("start", UNIT):
+            raise CorosyncError(f"Corosync does not start: {reason}")
+        if not is_running():
+            raise CorosyncError(f"Corosync does not run although it was started: 'systemctl status {UNIT}' says why")
+        return
+    # In the background it would report success before it has opened anything. SIGPIPE stays ignored: for what it
+    # writes to standard error when nobody reads that any more.
+    process = subprocess.Popen(
+        [_program(), "-f"],
+        env={"PATH": _PATH},
+        cwd="/",
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.PIPE,
+        start_new_session=True,
+        restore_signals=False,
+    )
+    assert process.stderr is not None
+    with process.stderr as said:
+        _await_answer(process, said.fileno())
+    process.returncode = 0  # it goes on without us: nobody is to wait for it
+
+
+def _await_answer(process: subprocess.Popen[bytes], said: int) -> None:
+    until, text = time.monotonic() + START_S_MAX, b""
+    while time.monotonic() < until:
+        has_ended = process.poll() is not None
+        if select.select([said], [], [], _LOOK_S)[0] and (more := os.read(said, 65_536)):
+            text = text[-65_536:] + more
+        elif is_running():  # whoever started one in the same instant did what was asked for
+            return
+        elif has_ended:
+            why = _trouble(text.decode(errors="replace"))
+            raise CorosyncError(f"Corosync does not start (exit code {process.returncode}): {why}")
+    process.kill()
+    process.wait()
+    raise CorosyncError(f"Corosync did not answer within {START_S_MAX:g} s and was killed; see its log")
+
+
+def stop() -> None:
+    """Have it leave the ring, and wait for its end. It is refused while a node lives on it. Raises CorosyncError."""
+    if by_systemd.look(UNIT).main_pid:
+        if reason := by_systemd.order("stop", UNIT):
+            raise CorosyncError(f"Corosync does not stop: {reason}")
+        return
+
+    def ask() -> None:
+        with Cfg() as cfg:
+            cfg.shut_down()
+
+    process = None
+    with contextlib.suppress(OSError, ValueError):
+        process = os.pidfd_open(int(PID_FILE.read_text(encoding="ascii")))
+    try:
+        within(ask)
+        if process is not None and not select.select([process], [], [], STOP_S_MAX)[0]:
+            raise CorosyncError(f"Corosync did not end within {STOP_S_MAX:g} s; see its log")
+    except NotRunning:
+        pass
+    finally:
+        if process is not None:
+            os.close(process)
+
+
+def _program() -> str:
+    program = shutil.which("corosync", path=_PATH)
+    if program is None:
+        raise CorosyncError("the program corosync is missing: install the package corosync")
+    return program
+
+
+def _trouble(said: str) -> str:
+    lines = [line.strip() for line in said.splitlines() if line.strip() and not _ROUTINE.search(line)]
+    return "; ".join(lines[-_LINES_TOLD:]) or "its log says why"

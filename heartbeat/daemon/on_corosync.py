@@ -1,0 +1,281 @@
+"""The daemon of `engine corosync`: turns what Corosync's handles say into events, and speaks in its group."""
+
+import asyncio
+import os
+from dataclasses import replace
+from typing import assert_never
+
+import msgspec
+
+from heartbeat.addresses import plain, with_port
+from heartbeat.config.authkeys import AuthKeys
+from heartbeat.config.ha_cf import HaConfig
+from heartbeat.corosync import last_words, ring_files
+from heartbeat.corosync.events import (
+    CorosyncEnded,
+    CorosyncEvent,
+    GroupChanged,
+    GroupDelivered,
+    JoinGroup,
+    LastWordHeard,
+    LeaveGroup,
+    Multicast,
+    RingChanged,
+)
+from heartbeat.corosync.handles import Connected, GroupHandle, Owner, QuorumHandle, RingHandle
+from heartbeat.corosync.messages import GROUP, LAST_WORDS_GROUP, GroupMessage, Process
+from heartbeat.corosync.node import CorosyncNode
+from heartbeat.corosync.running import Ring, RingUnusable
+from heartbeat.crypto.datagram_seal import DatagramRefused
+from heartbeat.daemon.log import Log
+from heartbeat.daemon.reload import FilesInForce, Ready, read_again
+from heartbeat.daemon.shell import LayerShell, NodePlace
+from heartbeat.events import DurableState, LayerEffect
+from heartbeat.file_changes import FilesTaken, NodeNow, PutRingFiles, TakeFiles
+from heartbeat.messages import LinkStatus, Member, Status
+from heartbeat.network.other_engine import OtherEnginePort
+from heartbeat.network.ring_links import RingLinks
+from heartbeat.packets import UNDERSTANDS_ENGINES, Heartbeat, LastWord, OtherEngine
+from heartbeat.realtime import boot_clock
+from heartbeat.supervision.children import CommandOf
+from ipc.limits import limits_of
+from ipc.module_command import module_command
+from ipc.note import Note
+from ipc.units import Milliseconds
+
+WAITING_MESSAGES_MAX = 4
+"""So many times the largest message may wait for Corosync to take it."""
+CLOSE_S_MAX = 1.0
+
+GroupEffect = JoinGroup | LeaveGroup | Multicast
+
+_encode = msgspec.msgpack.Encoder().encode
+_decode = msgspec.msgpack.Decoder(GroupMessage).decode
+
+
+class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
+    """One node's messaging layer at work, above the Corosync that runs beside it."""
+
+    PAUSE_ADVICE = "a longer token in corosync.conf allows for more"
+
+    def __init__(
+        self,
+        place: NodePlace,
+        config: HaConfig,
+        keys: AuthKeys,
+        saved: DurableState,
+        ring: Ring,
+        log: Log,
+        command_of: CommandOf = module_command,
+    ) -> None:
+        """`ring`: as Corosync has it now. `command_of`: how a child is run, by its name."""
+        message_max = limits_of(os.environ).message
+        self._file = config
+        self._ring = ring
+        self._node = CorosyncNode(place.name, ring.settings, config.initdead, config.settings(), saved, message_max)
+        super().__init__(place, _in_force(config, ring), keys, self._node, log, command_of, last_words.__file__)
+        self._waiting_max = WAITING_MESSAGES_MAX * message_max
+        self._links = RingLinks(place.name, config.udpport, self._streams)
+        self._hears: tuple[Member, ...] = ()
+        self._other_engine = OtherEnginePort(self._datagram)
+        self._group: GroupHandle | None = None
+        """The stay in the group, or the one that was the last."""
+        self._is_in_group = False
+        self._handles: list[GroupHandle | QuorumHandle | RingHandle] = []
+        """The others."""
+
+    def _owner(self) -> Owner:
+        return Owner(asyncio.get_running_loop(), self._priority, lambda reason: self.give(CorosyncEnded(reason)))
+
+    async def _open(self) -> None:
+        self._take_addresses()
+        await self._streams.listen(list(self._links.links.values()))
+        for note in self._other_engine.open(self._config.udpport):
+            self.note(note)
+
+    def _begun(self) -> None:
+        self._handles = [
+            QuorumHandle(self._owner(), self.give),
+            RingHandle(self._owner(), self._place.name, self._reloaded, self._linked),
+            GroupHandle(LAST_WORDS_GROUP, self._owner(), self._last_word, lambda _: None),
+        ]
+        for handle in self._handles:
+            handle.begin()
+
+    def _close(self) -> None:
+        self._other_engine.close()
+        handles = [*self._handles, *filter(None, [self._group])]
+        for handle in handles:
+            handle.close()
+        until = boot_clock() / 1000 + CLOSE_S_MAX
+        for handle in handles:
+            handle.wait(max(0.0, until - boot_clock() / 1000))
+
+    # events
+
+    @property
+    def _pause_ms(self) -> int:
+        return self._ring.settings.token_ms
+
+    def _decide(self, event: CorosyncEvent, now: Milliseconds) -> list[LayerEffect | GroupEffect]:
+        return self._node.handle(event, now)
+
+    def _turned(self) -> None:
+        if self._node.hears != self._hears:
+            self._look(self._alive_at)
+
+    def _look(self, now: Milliseconds) -> None:
+        self._hears = self._node.hears
+        self._links.keep_streams(self._hears, now)
+
+    def _tell_will(self, now: Milliseconds) -> None:
+        self._will.keep(self._place.name, (), now, understood=True)
+
+    def _group_changed(self, event: GroupChanged | RingChanged) -> None:
+        if isinstance(event, RingChanged):
+            self._look_again()
+        self.give(event)
+
+    def _look_again(self) -> None:
+        for handle in self._handles:
+            handle.wake()
+
+    def _delivered(self, sender: Process, data: bytes) -> None:
+        try:
+            self.give(GroupDelivered(sender, _decode(data)))
+        except msgspec.MsgspecError as error:
+            self._refuse(sender, f"what it says in Corosync's group is not understood: {str(error)[:200]!a}")
+
+    def _last_word(self, speaker: Process, data: bytes) -> None:
+        try:
+            opened = self._keys.open(data, LAST_WORDS_GROUP)
+            word = msgspec.msgpack.decode(opened.payload, type=LastWord)
+            if word.sender != opened.sender:
+                raise DatagramRefused(f"{opened.sender.name} speaks for {word.sender.name}")
+        except (DatagramRefused, msgspec.MsgspecError) as error:
+            self._refuse(speaker, str(error))
+            return
+        # The next word may have to wait while a ring is formed.
+        holds_ms = word.holds_ms and word.holds_ms + self._config.deadtime
+        self.give(LastWordHeard(msgspec.structs.replace(word, holds_ms=holds_ms)))
+
+    def _refuse(self, sender: Process, reason: str) -> None:
+        address = next(iter(self._ring.addresses.get(sender.node, {}).values()), f"node {sender.node}")
+        self._count_refusal(with_port(address, 0), reason)
+
+    def _datagram(self, data: bytes, source: tuple[str, int]) -> bytes | None:
+        """The answer to a heartbeat of the other engine. What has not this cluster's key is another one's."""
+        try:
+            beat = msgspec.msgpack.decode(self._keys.open(data, "heartbeat").payload, type=Heartbeat)
+        except (DatagramRefused, msgspec.MsgspecError):
+            return None
+        self._met_other_engine(beat.sender.name, "heartbeat", (plain(source[0]), source[1]), gives_way=beat.quorate)
+        if self._me is None or beat.understands < UNDERSTANDS_ENGINES:
+            return None
+        return self._keys.seal(OtherEngine(self._me, beat.sender, "corosync"))
+
+    # Corosync's configuration
+
+    def _reloaded(self, ring: Ring | RingUnusable) -> None:
+        self._look_again()
+        if isinstance(ring, RingUnusable):
+            self.note(Note("error", "config.refused", f"{ring}; the node goes on with the list that it had"))
+            return
+        if ring == self._ring:
+            return
+        self._notice_pause()  # by the times that held until now
+        before, self._ring = self._config.deadtime, ring
+        self._config = _in_force(self._file, ring)
+        self._retime()
+        self._take_addresses()
+        self._listen(list(self._links.links.values()))
+        self.give(ring.settings)
+        text = f"Corosync goes on with {', '.join(self._config.nodes)}, lost after {self._config.deadtime} ms"
+        self.note(Note("notice", "config.taken", text))
+        if self._watchdog.is_armed and self._config.deadtime != before:
+            text = "The watchdog keeps the time that it was armed with: restart this node, so that it fits the token"
+            self.note(Note("warning", "watchdog.outdated", text))
+
+    def _take_addresses(self) -> None:
+        self._links.take({node.name: self._ring.addresses[node.id] for node in self._ring.settings.nodes})
+
+    def _linked(self, connected: Connected) -> None:
+        nodes = self._ring.settings.nodes
+        self._links.connected = {node.name: connected[node.id] for node in nodes if node.id in connected}
+        self._look(boot_clock())
+
+    # ha.cf and authkeys
+
+    def _read_files(self, take: TakeFiles) -> Ready | FilesTaken:
+        place = self._place
+        if isinstance(take.change, PutRingFiles):
+            problems = ring_files.put(take.change, place.name, self._lock, trial=take.trial)
+            changes = () if problems else (f"{ring_files.CONF}: replaced",)
+            return FilesTaken(
+                take.number, not problems, changes, problems=problems, keys=self._lock.show(self._keys.keys)
+            )
+        running = FilesInForce(place.name, place.bind, place.directories, self._file, self._keys.keys, ())
+        return read_again(take, running, self._lock, None)
+
+    def _take(self, ready: Ready, take: TakeFiles) -> None:
+        self._file = ready.config
+        self._config = _in_force(ready.config, self._ring)
+        if ready.keys != self._keys.keys:
+            self._keys.take(ready.keys)
+
+    async def _now(self) -> NodeNow:
+        ring = await asyncio.to_thread(ring_files.ring_now)
+        return msgspec.structs.replace(self._node_now(self._links.now()), ring=ring)
+
+    # effects
+
+    def _perform_own(self, effect: GroupEffect) -> None:
+        match effect:
+            case JoinGroup():
+                self._leave_group()
+                self._group = GroupHandle(GROUP, self._owner(), self._delivered, self._group_changed, self._group)
+                self._is_in_group = True
+                self._group.begin()
+            case LeaveGroup():
+                self._leave_group()
+            case Multicast(message):
+                self._multicast(message)
+            case _:
+                assert_never(effect)
+
+    def _leave_group(self) -> None:
+        self._is_in_group = False
+        if self._group is not None:
+            self._group.close()
+
+    def _multicast(self, message: GroupMessage) -> None:
+        """No message may be missing within a life: where one can't be kept, that ends."""
+        if self._group is None or not self._is_in_group:
+            return
+        if self._group.waiting_bytes <= self._waiting_max:
+            self._group.send(_encode(message))
+            return
+        text = f"More than {self._waiting_max} bytes wait for Corosync to take them: this node leaves its group"
+        self.note(Note("error", "group.overrun", text))
+        self._leave_group()
+        self.give(GroupChanged(()))
+
+    # status
+
+    def _links_status(self, now: Milliseconds) -> list[LinkStatus]:
+        return self._links.status()
+
+    def _own_status(self, status: Status) -> Status:
+        """Commands go through the group where they are short."""
+        commands = "unencrypted" if status.commands == "on" and not self._ring.is_encrypted else status.commands
+        return msgspec.structs.replace(status, commands=commands)
+
+
+def _in_force(file: HaConfig, ring: Ring) -> HaConfig:
+    """ha.cf with what Corosync says in its place."""
+    return replace(
+        file,
+        nodes=tuple(node.name for node in ring.settings.nodes),
+        keepalive=Milliseconds(ring.settings.keepalive_ms),
+        deadtime=Milliseconds(ring.settings.deadtime_ms),
+    )
