@@ -269,7 +269,7 @@ class DcTerm:
     def _take_role(self, dc: Coordinator, members: tuple[str, ...], now: Milliseconds) -> None:
         votes = self._cib.voters
         told = sum(name in votes for name in dc.answered)
-        role = dc_role(dc.term, members, votes, self._membership.quorum, answered_majority=2 * told > len(votes))
+        role = dc_role(dc.term, members, votes, self._membership.quorum, told=told)
         self._member.local_replica.role(role, now)
 
     # what the DC hears

@@ -252,11 +252,15 @@ class LocalReplica:
         return own
 
 
-def dc_role(
-    term: Term, members: tuple[str, ...], votes: tuple[str, ...], quorum: Quorum, *, answered_majority: bool
-) -> RoleChanged:
-    """The role of a DC's replica. Configuration may be written only where enough members told their history."""
+def dc_role(term: Term, members: tuple[str, ...], votes: tuple[str, ...], quorum: Quorum, *, told: int) -> RoleChanged:
+    """The role of a DC's replica. Configuration may be written only where enough members told their history.
+
+    `told`: so many with a vote have. Of a half each one has to, and has to take part: it may be the only one that
+    the half has in common with a majority.
+    """
     majority = quorum.basis == "majority"
+    taking_part = sum(name in votes for name in members)
+    enough = 2 * told > len(votes) if majority else quorum.votes <= max(1, min(told, taking_part))
     return RoleChanged(
         "dc",
         term.dc,
@@ -266,7 +270,7 @@ def dc_role(
         votes,
         quorum.quorate,
         majority,
-        quorum.config_writes and (answered_majority or not majority),
+        quorum.config_writes and enough,
     )
 
 

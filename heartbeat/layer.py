@@ -227,6 +227,8 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         return [Note("critical", "node.reset", f"This node reboots: {reason}"), RebootNode(reason)]
 
     def _settle_promise(self, now: Milliseconds) -> list[LayerEffect]:
+        if not (self._promise.wanted or self._promise.given):
+            return []
         view = self.view if self.quorum.basis == "majority" else None
         given = self._promise.settle(view, self._voters, self._departed.outside(self.view), now)
         if given is None:

@@ -68,7 +68,7 @@ class GroupDelivery:
         self._serial = 0
         self._inboxes: dict[Member, _Inbox] = {}
         self._early: list[tuple[Member, Carried]] = []
-        """Of the newest view that others have installed, while it waits for votequorum's word here."""
+        """Of the view that this node has proposed and others have installed."""
 
     def installed(self, view: View, now: Milliseconds) -> list[DeliveryEffect]:
         """What was under way in the view before is dropped."""
@@ -79,7 +79,7 @@ class GroupDelivery:
         effects = self.stream(MembersChanged(view), now)
         early, self._early = self._early, []
         for sender, carried in early:
-            effects += self.carried(sender, carried, now)
+            effects += self.carried(sender, carried, view.number, now)
         return effects
 
     def end(self, now: Milliseconds) -> list[DeliveryEffect]:
@@ -140,13 +140,16 @@ class GroupDelivery:
 
     # receiving
 
-    def carried(self, sender: Member, carried: Carried, now: Milliseconds) -> list[DeliveryEffect]:
-        """Corosync may deliver in a later ring what was sent in an earlier one, and lose some of it in between."""
+    def carried(self, sender: Member, carried: Carried, proposed: int, now: Milliseconds) -> list[DeliveryEffect]:
+        """Corosync may deliver in a later ring what was sent in an earlier one, and lose some of it in between.
+
+        `proposed`: the number that this node proposed last. Nobody has installed a later view that names it.
+        """
         number = 0 if self._view is None else self._view.number
         if carried.view > number:
-            if self._early and self._early[0][1].view < carried.view:
+            if self._early and self._early[0][1].view != proposed:
                 self._early.clear()
-            if not self._early or self._early[0][1].view == carried.view:
+            if carried.view == proposed:
                 self._early.append((sender, carried))
             return []
         inbox = self._inboxes.get(sender)

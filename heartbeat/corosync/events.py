@@ -31,6 +31,8 @@ class RingSettings(msgspec.Struct, frozen=True):
     nodes: tuple[RingNode, ...]
     token_ms: int
     consensus_ms: int
+    device_ms: int = 0
+    """`quorum.device.sync_timeout` where there is a device: so long a new ring may wait for it, and deliver nothing."""
 
     @property
     def deadtime_ms(self) -> int:

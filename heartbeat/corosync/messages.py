@@ -73,6 +73,12 @@ class Silent(msgspec.Struct, frozen=True, tag="x", array_like=True):
     processes: tuple[Process, ...]
 
 
+class Unheard(msgspec.Struct, frozen=True, tag="u", array_like=True):
+    """This life speaks, and the sender does not listen to it: it has missed the word that it is silent."""
+
+    life: Member
+
+
 class Carried(msgspec.Struct, frozen=True, tag="c", array_like=True):
     """A controller's message, a piece of it, or its place in the order. All get it; it is for those in `to`."""
 
@@ -88,4 +94,4 @@ class Carried(msgspec.Struct, frozen=True, tag="c", array_like=True):
     """The payload is the next one that comes by the sender's stream."""
 
 
-GroupMessage = Standing | Goodbye | Silent | Carried
+GroupMessage = Standing | Goodbye | Silent | Unheard | Carried

@@ -22,7 +22,16 @@ from heartbeat.corosync.events import (
     RingChanged,
     RingSettings,
 )
-from heartbeat.corosync.messages import PAYLOAD_BYTES_MAX, Carried, Goodbye, GroupMessage, Process, Silent, Standing
+from heartbeat.corosync.messages import (
+    PAYLOAD_BYTES_MAX,
+    Carried,
+    Goodbye,
+    GroupMessage,
+    Process,
+    Silent,
+    Standing,
+    Unheard,
+)
 from heartbeat.corosync.quorum import RingQuorum
 from heartbeat.corosync.views import SILENT_TURNS, Agreed, GroupViews
 from heartbeat.events import Booted, ControllerSaid, DurableState, Paused, Persisted, PersistFailed
@@ -91,11 +100,13 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         `message_max`, `payload_max`: the longest message between controllers, and the longest that the group carries.
         """
         super().__init__(name, _told(settings, ring), saved, Promise(name, ring.keepalive_ms, ring.deadtime_ms))
-        self._ring = ring
+        self._ring, self._listed = ring, _listed(ring)
         self._initdead_ms = initdead_ms
         self._message_max = message_max
         self._payload_max = payload_max
         self._quorum = RingQuorum()
+        self._is_closed = False
+        """Nobody new is let into the view: only its members know what this node leaves running."""
         self._forget_life()
 
     def _forget_life(self) -> None:
@@ -114,8 +125,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         """For how many turns an agreed view has waited for votequorum."""
         self._came_at: dict[int, Milliseconds] = {}
         """When the ring's nodes came into it, of those that have not been in a view with this life since."""
-        self._is_closed = False
-        """Nobody new is let into the view: only its members know what this node leaves running."""
+        self._has_new_ring = False
+        """One was formed since something of our own came back."""
 
     # what the shell may look at
 
@@ -136,7 +147,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     @property
     def _voters(self) -> tuple[str, ...]:
-        return self._promises.synced.nodes or tuple(sorted(node.name for node in self._ring.nodes))
+        return self._promises.synced.nodes or self._listed
 
     def _members_states(self) -> list[tuple[Member, PeerState]]:
         said = {standing.sender: standing.controller for standing in self._views.peers.values()}
@@ -163,7 +174,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             return []
         effects = self._dispatch(event, now)
         if self._life is Life.LIVING and self._has_joined:
-            effects += [*self._tell_news(now), *self._judge(now), *self._agree(now)]
+            effects += [*self._judge(now), *self._agree(now)]
         return [*effects, *self._tell_news(now), *self._announce(now)]
 
     def _dispatch(self, event: CorosyncEvent, now: Milliseconds) -> list[CorosyncEffect]:
@@ -216,7 +227,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return []  # `handle` looks after every event whether somebody is still waited for
 
     def _reconfigured(self, ring: RingSettings) -> list[CorosyncEffect]:
-        self._ring = ring
+        self._ring, self._listed = ring, _listed(ring)
         self._delivery.patience_ms = ring.deadtime_ms
         self._promise.retime(ring.keepalive_ms, ring.deadtime_ms)
         before, self._settings = self._settings, _told(self._settings, ring)
@@ -229,7 +240,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         return self._readiness_changed(now)
 
     def _readiness_changed(self, now: Milliseconds) -> list[CorosyncEffect]:
-        if self._has_joined or not self._supervisor.ready:
+        if self._has_joined or self._is_closed or not self._supervisor.ready:
             return []
         self._has_joined, self._answered_at = True, now
         return [JoinGroup(), SetTimer(TURN_TIMER, Milliseconds(now + self._ring.keepalive_ms))]
@@ -256,6 +267,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         """To leave the group is no goodbye, and may overtake what is not sent yet: so that has to come back first."""
         if not self._has_joined:
             return self._end(0, "this node left the cluster")
+        mine = self._views.proposal
+        nodes = () if mine is None or self._views.is_settled else tuple(set(mine.nodes) & set(self._views.nodes))
+        if self.left_running and not self._views.names_only(self._informed, nodes):
+            # They may have installed the view with this node, and would take its goodbye for an empty node.
+            return [LeaveGroup(), *self._end(0, "no goodbye is said: not all can know what is left running here")]
         return [Multicast(Goodbye(self._me)), SetTimer(GOODBYE_TIMER, Milliseconds(now + self._stall_ms))]
 
     # the group
@@ -265,7 +281,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     ) -> list[CorosyncEffect]:
         match event:
             case RingChanged(ring, nodes):
-                known = self._views.ring_nodes
+                known, self._has_new_ring = self._views.ring_nodes, True
                 self._came_at = {node: at for node, at in self._came_at.items() if node in nodes}
                 self._came_at |= {node: now for node in nodes if node not in known}
                 self._views.ring_changed(ring, nodes, now)
@@ -273,6 +289,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 return [SetTimer(AWAITED_TIMER, Milliseconds(max(now, max(ends, default=0))))]
             case GroupChanged():
                 return self._group_changed(event, now)
+            case GroupDelivered(message=Unheard(life)) if life == self._me:
+                return self._live_anew("node.dropped", "another node does not listen to this one", now)
+            case GroupDelivered(sender, Standing(life)) if self._views.ignores(sender):
+                # It would go on alone in a ring that has quorum. A ghost may have had the number of its process.
+                return [Multicast(Unheard(life))]
             case GroupDelivered(sender, message):
                 return self._delivered(sender, message, now) if self._views.listens_to(sender) else []
 
@@ -295,8 +316,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if isinstance(message, Standing) and message.sender == self._me:
             self._process = sender
         if sender == self._process:
-            self._answered_at = now
+            self._answered_at, self._has_new_ring = now, False
         match message:
+            case Unheard():
+                return []
             case Standing():
                 return self._heard(sender, message)
             case Goodbye(life) if life == self._me:
@@ -311,7 +334,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 speaker = self._views.life_of(sender)
                 if speaker is None or speaker == self._me:
                     return []
-                return self._converse(self._delivery.carried(speaker, message, now))
+                return self._converse(self._delivery.carried(speaker, message, self._views.proposed, now))
 
     def _heard(self, sender: Process, standing: Standing) -> list[CorosyncEffect]:
         self._views.heard(sender, standing)
@@ -320,7 +343,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             self._promise.heard(standing, self._me)
             self._peer_promises.heard(standing, self.view)
             return []
-        if standing.sequence != self._turn_ends_with:
+        if not 0 < self._turn_ends_with <= standing.sequence:
             return []
         self._turn_ends_with = 0
         self._unanswered_turns = self._unanswered_turns + 1 if self._views.agreed() is not None else 0
@@ -340,12 +363,13 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     @property
     def _stall_ms(self) -> int:
-        """A ring that is formed anew delivers nothing for deadtime, and another loss meanwhile prolongs that."""
-        return 2 * self._ring.deadtime_ms
+        """A ring that is formed anew delivers nothing for deadtime, and another loss meanwhile prolongs that. Then it
+        waits for its quorum device."""
+        return 2 * self._ring.deadtime_ms + (self._ring.device_ms if self._has_new_ring else 0)
 
     def _turn(self, now: Milliseconds) -> list[CorosyncEffect]:
         """One standing at a time goes round for the turns, so that they stand still with the ring."""
-        if now - self._answered_at > self._stall_ms:
+        if now + self._ring.keepalive_ms - self._answered_at > self._stall_ms:
             reason = f"Corosync has delivered nothing of this node for {now - self._answered_at} ms"
             return self._live_anew("node.stalled", reason, now)
         effects: list[CorosyncEffect] = [SetTimer(TURN_TIMER, Milliseconds(now + self._ring.keepalive_ms))]
@@ -395,7 +419,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             agreed = self._views.agreed()
             if agreed is None or not (self._quorum.knows(agreed.ring) or self._unanswered_turns > SILENT_TURNS):
                 return []
-            return self._install(agreed, now)
+            return [*self._tell_news(now), *self._install(agreed, now)]
         if self._holds_back(now):
             return []
         effects: list[CorosyncEffect] = [*self._promises.reserve(number)]
@@ -408,9 +432,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         other, since each view costs an election."""
         views = self._views
         if self._is_closed and self.view is not None:
-            peers = views.peers
-            others = (peers.get(node) for node in views.nodes if node != self._ring.node)
-            return any(peer is None or peer.sender not in self.view.members for peer in others)
+            return not views.names_only(self.view.members, views.nodes)
         if views.proposal is not None or any(peer.proposal is not None for peer in views.peers.values()):
             return False
         return any(now < at + self._initdead_ms for node, at in self._came_at.items() if node not in views.nodes)
@@ -471,6 +493,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 case _:
                     effects.append(effect)
         return effects
+
+
+def _listed(ring: RingSettings) -> tuple[str, ...]:
+    return tuple(sorted(node.name for node in ring.nodes))
 
 
 def _told(settings: ClusterSettings, ring: RingSettings) -> ClusterSettings:

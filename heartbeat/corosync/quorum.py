@@ -12,6 +12,8 @@ class RingQuorum:
     def __init__(self) -> None:
         self.result = NO_QUORUM
         self._word: QuorumSaid | None = None
+        self._refused: RingId | None = None
+        """The last ring that was without quorum, if only for a moment."""
         self._agreed: Agreed | None = None
         self._granted = False
         """Votequorum's word for the view's ring."""
@@ -21,6 +23,8 @@ class RingQuorum:
     def said(self, word: QuorumSaid) -> None:
         """Its yes counts with the same ring alone. Its no for a later ring is true of the present view already."""
         self._word = word
+        if not word.quorate:
+            self._refused = word.ring
         ring = None if self._agreed is None else self._agreed.ring
         if word.ring == ring or (ring is not None and word.ring > ring and not word.quorate):
             self._granted = word.quorate
@@ -33,7 +37,7 @@ class RingQuorum:
         """Another view. Where votequorum has not spoken for its ring it has no quorum."""
         self._agreed = agreed
         self._granted = self._word is not None and self._word.ring == agreed.ring and self._word.quorate
-        self._unbroken = agreed.writes
+        self._unbroken = agreed.writes and self._refused != agreed.ring
 
     def left_view(self) -> None:
         """This node is in no view."""

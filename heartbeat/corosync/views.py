@@ -4,6 +4,8 @@ After each change every member proposes one number, with the ring and the nodes 
 those nodes are a view. docs/design/corosync.md has the rules, and why they are safe.
 """
 
+from collections.abc import Collection
+
 import msgspec
 
 from heartbeat.corosync.events import KEEPALIVES_IN_TOKEN, Departure
@@ -44,6 +46,8 @@ class GroupViews:
         self._voted = voted
         self.ring: RingId | None = None
         self.ring_nodes: tuple[int, ...] = ()
+        self.nodes: tuple[int, ...] = ()
+        """Who should be in the view. The group may keep a member that the ring has lost."""
         self._turns: dict[Process, int] = {}
         """The group's members, with the turns that went by since each took part."""
         self._ignored: set[Process] = set()
@@ -59,11 +63,9 @@ class GroupViews:
 
     # the group
 
-    @property
-    def nodes(self) -> tuple[int, ...]:
-        """Who should be in the view. The group may keep a member that the ring has lost."""
+    def _count_nodes(self) -> None:
         present = {process.node for process in self._turns if process not in self._ignored}
-        return tuple(node for node in self.ring_nodes if node in present)
+        self.nodes = tuple(node for node in self.ring_nodes if node in present)
 
     @property
     def peers(self) -> dict[int, Standing]:
@@ -84,18 +86,20 @@ class GroupViews:
     def ring_changed(self, ring: RingId, nodes: tuple[int, ...], now: Milliseconds) -> None:
         """Corosync has another membership."""
         self.ring, self.ring_nodes = ring, tuple(sorted(nodes))
+        self._count_nodes()
         for process, standing in self._said.items():
             if process.node not in nodes:
                 self._gone(standing.sender, now)
 
     def group_changed(self, members: tuple[Process, ...], left: tuple[Departure, ...], now: Milliseconds) -> bool:
         """Returns whether somebody has come. One that is in both lists has left and come again."""
-        for process in {each.process for each in left} | (self._turns.keys() - set(members)):
+        for process in sorted({each.process for each in left} | (self._turns.keys() - set(members))):
             self.ignore(process, now)
             self._ignored.discard(process)
             self._turns.pop(process, None)
         come = [process for process in members if process not in self._turns]
         self._turns.update(dict.fromkeys(come, 0))
+        self._count_nodes()
         return bool(come)
 
     def listens_to(self, process: Process) -> bool:
@@ -106,8 +110,15 @@ class GroupViews:
         """It takes no part until it has left the group."""
         if process in self._turns:
             self._ignored.add(process)
+            self._count_nodes()
         if (standing := self._said.pop(process, None)) is not None:
             self._gone(standing.sender, now)
+            if standing.sender in self._since and process.node in self.nodes:
+                self.renew()  # a ghost stands for its node
+
+    def ignores(self, process: Process) -> bool:
+        """Whether it is in the group, and what it says does not count."""
+        return process in self._ignored
 
     def said_goodbye(self, process: Process, life: Member, now: Milliseconds) -> None:
         """Nothing runs there."""
@@ -147,6 +158,16 @@ class GroupViews:
     def is_settled(self) -> bool:
         """Whether the installed view is the last one that this node has proposed."""
         return self.view is not None and self.proposal is not None and self.proposal.number == self.view.number
+
+    @property
+    def proposed(self) -> int:
+        """The number of the only view that may still be installed without another proposal; 0: none."""
+        return 0 if self.proposal is None else self.proposal.number
+
+    def names_only(self, lives: Collection[Member], nodes: tuple[int, ...]) -> bool:
+        """Whether no other life than these is on one of these nodes."""
+        there = {node: standing.sender for node, standing in self.peers.items()} | {self._node: self._me}
+        return all(there.get(node) in lives for node in nodes)
 
     def renew(self) -> None:
         """The view can't keep its promises: another one is needed, be it with the same members."""

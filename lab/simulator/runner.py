@@ -50,6 +50,7 @@ REACHED_ON_COROSYNC = (
     "messages sent in a later ring",
     "rings that were given up half-way",
     "changes of quorum within a ring",
+    "rings that waited for the device",
     "views ended for a message",
 )
 

@@ -114,9 +114,9 @@ OF_MEMBERS = (
     *("power_fails_amid", "restart_in_a_new_view", "forced_in_a_minority"),
 )
 """What the messaging layer has to deal with, whichever engine it has."""
-SHORT_MS = (5_000, 30_000)
+SHORT_MS = (3_000, 18_000)
 """When the faults of a short seed begin and end."""
-LONG_ONE_IN = 16
+LONG_ONE_IN = 32
 
 REMOTES = ("r1", "r2")
 GUEST, LAUNCHER = "g1", "vm"
@@ -205,11 +205,18 @@ class CorosyncConf:
     device_votes: int = 0
     payload_bytes: int = 64 * 1024
     """What is longer goes by a stream. Simulated documents are small, so in most seeds this is, too."""
+    same_pids: bool = False
+    """Our daemon has the same number at each start, as in a container."""
 
     @property
     def consensus_ms(self) -> int:
         """As by default."""
         return self.token_ms * 6 // 5
+
+    @property
+    def device_ms(self) -> int:
+        """sync_timeout of the device."""
+        return 8 * self.token_ms if self.device_votes else 0
 
     @property
     def options(self) -> str:
@@ -413,9 +420,8 @@ def _on_corosync(seed: int) -> Scenario:
             faults_end_ms=SHORT_MS[1] + 4_000,
         )
     deadtime_ms = conf.token_ms + conf.consensus_ms
-    return replace(
-        scenario, nodes=names(len(conf.node_ids)), corosync=conf, deadtime_ms=deadtime_ms, watchdog_ms=4 * deadtime_ms
-    )
+    scenario = replace(scenario, deadtime_ms=deadtime_ms, watchdog_ms=rng.choice((2, 4)) * deadtime_ms)
+    return replace(scenario, nodes=names(len(conf.node_ids)), corosync=conf)
 
 
 def _corosync_conf(rng: random.Random, *, watchdogs: bool) -> CorosyncConf:
@@ -432,6 +438,7 @@ def _corosync_conf(rng: random.Random, *, watchdogs: bool) -> CorosyncConf:
         last_man_standing=option == "last_man",
         device_votes=0 if option != "device" else size - 1 if size % 2 else 1,
         payload_bytes=rng.choice((600, 2_000, 64 * 1024)),
+        same_pids=rng.random() < 0.4,
     )
 
 

@@ -151,7 +151,7 @@ class Group:
             self._world.reached["nodes that were told that they had left"] += 1
         self._change(left=[each for each in self.members if each.node in gone], reason="nodedown")
         self._change(come=[each for each in (*there, *ghosts) if each not in self.members])
-        dead = [each for each in self.members if each not in there and each.pid > 0]
+        dead = [each for each in self.members if each not in there and each.node in nodes and each.pid > 0]
         self._change(left=dead, reason="procdown")
         self._ring = RingChanged(ring, nodes)
         if self._handle is not None:

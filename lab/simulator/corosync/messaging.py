@@ -20,6 +20,7 @@ from heartbeat.corosync.node import CorosyncNode
 from heartbeat.events import Paused
 from heartbeat.messages import ClusterSettings
 from ipc.units import Milliseconds
+from lab.simulator.corosync.totem import SAME_PID
 from lab.simulator.last_words import LastWords
 from lab.simulator.layer import LayerProcess
 from lab.simulator.process import SimulatedProcess
@@ -53,7 +54,7 @@ class GroupProcess(LayerProcess[CorosyncNode]):
     def __init__(self, machine: SimulatedMachine, cluster: CorosyncCluster, corosync: CorosyncProcess) -> None:
         scenario, conf, ids = cluster.scenario, cluster.conf, cluster.totem.ids
         nodes = tuple(RingNode(node, name) for name, node in ids.items())
-        ring = RingSettings(ids[machine.name], nodes, conf.token_ms, conf.consensus_ms)
+        ring = RingSettings(ids[machine.name], nodes, conf.token_ms, conf.consensus_ms, conf.device_ms)
         settings = ClusterSettings(scenario.deadtime_ms, stop_grace_ms=scenario.stop_grace_ms)
         saved = machine.disk.heartbeat
         core = CorosyncNode(machine.name, ring, scenario.initdead_ms, settings, saved, payload_max=conf.payload_bytes)
@@ -130,7 +131,8 @@ class GroupProcess(LayerProcess[CorosyncNode]):
         def give(event: GroupEvent) -> None:
             self._arrive(lambda: self._read(event) if self._handle is handle else None)
 
-        handle = self._handle = self._corosync.played.group.join(self.pid, give)
+        pid = SAME_PID if self._cluster.conf.same_pids else self.pid
+        handle = self._handle = self._corosync.played.group.join(pid, give)
 
     def _read(self, event: GroupEvent) -> None:
         self.dispatch(event)

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from lab.simulator.world import World
 
 LOOK_MS = 50
+SAME_PID = 1000
 SEQUENCE_STEP = 4
 RESENDS_IN_TOKEN = 4
 MERGE_CHANCE = 0.3
@@ -52,6 +53,8 @@ class Ring:
     """It never delivers again."""
     waits: bool = True
     """For the consensus about those that are missing: not for one that has said that it leaves."""
+    asked_at: int | None = None
+    """Since when it waits for the quorum device, and takes nothing."""
 
 
 class Corosync:
@@ -80,7 +83,8 @@ class Corosync:
         return self.host.alive and not self.host.stalled
 
     def _send(self, sent: Sent) -> bool:
-        if not self.runs or self.ring.is_lost or self._totem.world.now < self.refuses_until:
+        ring = self.ring
+        if not self.runs or ring.is_lost or ring.asked_at is not None or self._totem.world.now < self.refuses_until:
             return False
         self.outbox.append(sent)
         self._totem.await_token(self)
@@ -142,7 +146,7 @@ class Totem:
 
     def await_token(self, sender: Corosync) -> None:
         """It has something to send."""
-        if not sender.has_turn and sender.outbox:
+        if not sender.has_turn and sender.outbox and sender.ring.asked_at is None:
             sender.has_turn = True
             ring, delay = sender.ring, self._delay()
             self.world.after(min(delay, self._conf.token_ms), lambda: self._token_comes(sender, ring, delay))
@@ -205,6 +209,11 @@ class Totem:
             ring.is_lost = ring.is_lost or now - ring.troubled_at >= self._conf.token_ms - LOOK_MS
             return
         was_troubled, ring.troubled_at, ring.is_stuck = ring.troubled_at is not None or ring.is_stuck, None, False
+        if ring.asked_at is not None and (
+            not self.device.hesitates(ring) or now - ring.asked_at >= self._conf.device_ms - 2 * LOOK_MS
+        ):
+            ring.asked_at = None
+            count(self._conf, ring, ring.members, self.device.decide(ring))
         for member in ring.members:
             if was_troubled or not self._network.weather.loss:
                 member.deliver(len(ring.order))
@@ -256,7 +265,11 @@ class Totem:
         nodes = tuple(each.node for each in members)
         there = {process for each in members for process in each.group.own}
         ghost = self._ghost(nodes) if may_fail else ()
-        count(self._conf, ring, told, self.device.decide(ring))
+        if may_fail and self.device.hesitates(ring):
+            ring.asked_at = world.now
+            world.reached["rings that waited for the device"] += 1
+        else:
+            count(self._conf, ring, told, self.device.decide(ring))
         for each in told:
             each.group.synchronize(ring.id, nodes, {other.node for other in together[each]}, there, ghost)
             self.await_token(each)
@@ -282,7 +295,7 @@ class Totem:
         node = self.world.rng.choice(absent if absent and self.world.chance(0.7) else nodes)
         self.world.trace("corosync", f"a ghost of node {node} is in the group")
         self.world.reached["ghosts"] += 1
-        return (Process(node, -self.world.now),)
+        return (Process(node, SAME_PID if self._conf.same_pids and node in absent else -self.world.now),)
 
 
 def _names(members: list[Corosync]) -> str:

@@ -85,6 +85,14 @@ class QuorumDevice:
         self._reached_at = 0
         """By a member of that ring."""
 
+    def hesitates(self, ring: Ring) -> bool:
+        """Whether a new ring has no answer yet: it does not reach the device, or that waits for the last holder."""
+        holder = self._holder
+        if not self._conf.device_votes or holder is None or self._world.now - self._reached_at >= self._timeout_ms:
+            return False
+        unheard = [each for each in holder.members if each.ring is holder and not self._reaches(each)]
+        return bool(unheard) or not self._is_reached(ring)
+
     def decide(self, ring: Ring) -> int:
         """The votes for a ring that has just been formed."""
         if not self._conf.device_votes or not self._is_reached(ring) or not self._is_enough(ring):
@@ -111,12 +119,13 @@ class QuorumDevice:
                 self._holder = None
                 self._recount(holder, 0)
         for ring in dict.fromkeys(each.ring for each in everybody):
-            if ring is not self._holder and ring.troubled_at is None and (votes := self.decide(ring)):
+            is_calm = ring.troubled_at is None and ring.asked_at is None
+            if ring is not self._holder and is_calm and (votes := self.decide(ring)):
                 self._recount(ring, votes)
 
     @property
     def _timeout_ms(self) -> int:
-        return 2 * self._conf.token_ms
+        return self._conf.device_ms * 3 // 4
 
     def _is_enough(self, ring: Ring) -> bool:
         return 2 * (len(ring.members) + self._conf.device_votes) > len(self._conf.node_ids) + self._conf.device_votes

@@ -23,10 +23,6 @@ if TYPE_CHECKING:
     from lab.simulator.world import World
 
 PROMISE = 19
-DROPPED_DEADTIMES = 2
-"""V6: so long a node may hold a view that the others have left without it."""
-DELIVERY_DEADTIMES = 6
-"""M3: so long a message may take in a view that goes on."""
 STAYS_MS = 1_000
 
 
@@ -54,6 +50,9 @@ class GroupWatch(Watch):
         self.under_way: dict[tuple[Member, Member, int], deque[tuple[int, bytes]]] = {}
         """By sender, receiver and view: when it was sent, and what."""
         self.changed_at = 0
+        assert scenario.corosync is not None
+        self.dropped_ms = 2 * scenario.deadtime_ms + scenario.corosync.device_ms
+        """V6: so long a node may hold a view that the others have left without it."""
         world.after(STAYS_MS, self._look)
 
     def of(self, process: Running, name: str, core: CorosyncNode) -> NodeWatch:
@@ -69,7 +68,7 @@ class GroupWatch(Watch):
 
     def _look(self) -> None:
         self.world.after(STAYS_MS, self._look)
-        bound = DELIVERY_DEADTIMES * self.scenario.deadtime_ms
+        bound = 2 * self.dropped_ms
         for key, waiting in list(self.under_way.items()):
             sender, receiver, number = key
             one, other = self.lives[sender], self.lives[receiver]
@@ -191,14 +190,14 @@ class NodeWatch:
             self._fail("V5", f"says that {member.name} has left, which said no goodbye")
         if member not in view.members and member not in self._all.goodbyes:
             other = self._all.lives[member]
-            if other.view is not None and self._me in other.view.members:
+            if other.view is not None and {member, self._me} <= set(other.view.members):
                 other.is_dropped(other.view.number, self._name, self._world.now)
 
     def is_dropped(self, number: int, by: str, at: int) -> None:
         """Another member of its view has gone on without it."""
         if not self.holds(number) or self._me in self._all.goodbyes:
             return
-        left_ms = max(at, self.runs_since) + DROPPED_DEADTIMES * self._all.scenario.deadtime_ms - self._world.now
+        left_ms = max(at, self.runs_since) + self._all.dropped_ms - self._world.now
         if left_ms < 0:
             self._fail("V6", f"is still in view {number}, which {by} left without it at {at} ms")
         self._world.after(left_ms + 1, lambda: self.is_dropped(number, by, at))
