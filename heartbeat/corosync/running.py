@@ -14,6 +14,8 @@ PROVIDER = "corosync_votequorum"
 
 _NODE_KEY = re.compile(r"nodelist\.node\.(\d+)\.(\w+)")
 _LINK_KEY = re.compile(r"ring(\d)_addr")
+DEVICE_SYNC_MS = 30_000
+"""The default of corosync-qdevice(8)."""
 
 
 class RingUnusable(ValueError):
@@ -46,7 +48,7 @@ def ask_ring(name: str) -> Ring:
 def read_ring(cmap: Cmap, cfg: Cfg, name: str) -> Ring:
     """`name`: this node's. Raises RingUnusable, CorosyncError."""
     keys: dict[str, Value] = {}
-    for prefix in ("nodelist.", "totem.", "quorum.provider", "runtime.config.totem."):
+    for prefix in ("nodelist.", "totem.", "quorum.", "runtime.config.totem."):
         keys |= cmap.below(prefix)
     settings = settings_of(keys, cfg.local_node(), name)
     addresses = {}
@@ -72,7 +74,8 @@ def settings_of(keys: Mapping[str, Value], local: int, name: str) -> RingSetting
         listed = f"this machine is {own} there" if own else "this machine is not in nodelist"
         raise RingUnusable(listed, f"'name: {name}', as `uname -n` prints it, for nodeid {local}")
     token, consensus = (int(keys[f"runtime.config.totem.{time}"]) for time in ("token", "consensus"))
-    return RingSettings(local, nodes, token, consensus)
+    device_ms = int(keys.get("quorum.device.sync_timeout", DEVICE_SYNC_MS)) if keys.get("quorum.device.model") else 0
+    return RingSettings(local, nodes, token, consensus, device_ms)
 
 
 def is_encrypted(keys: Mapping[str, Value]) -> bool:

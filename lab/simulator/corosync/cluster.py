@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 class CorosyncCluster(SimulatedCluster):
     """Made from a scenario that has a corosync.conf."""
 
+    shell = GroupProcess
+
     def __init__(self, world: World, scenario: Scenario) -> None:
         super().__init__(world, scenario)
         assert scenario.corosync is not None
@@ -39,7 +41,7 @@ class CorosyncCluster(SimulatedCluster):
         """Its start sees to it that Corosync runs."""
         if not isinstance(machine.corosync, CorosyncProcess):
             machine.corosync = CorosyncProcess(machine, self)
-        return GroupProcess(machine, self, machine.corosync)
+        return self.shell(machine, self, machine.corosync)
 
     def heal(self) -> None:
         """Ghosts that are there stay."""

@@ -1,0 +1,108 @@
+"""`quorate` is votequorum's word for the view's ring; who may write is decided above it."""
+
+import pytest
+
+from crmd.local_replica import dc_role
+from crmd.peer_messages import Term
+from heartbeat.corosync.events import QuorumSaid
+from heartbeat.corosync.messages import RingId
+from heartbeat.events import Paused
+from heartbeat.messages import Quorum, QuorumChanged, ViewInstalled
+from tests.unit.heartbeat.corosync.group import INITDEAD_MS, TOKEN_MS, Group
+
+
+def worth(node):
+    return node.core.quorum.quorate, node.core.quorum.config_writes
+
+
+def test_a_view_waits_for_the_word_of_its_own_ring():
+    group = Group()
+    ring = group.ring(1, quorate=None)
+    assert group["n1"].names == "n1 n2 n3"
+    group.votequorum(ring, quorate=False)
+    assert (group["n1"].names, group["n1"].told(ViewInstalled)[-1].quorum.quorate) == ("n1", False)
+
+
+def test_a_word_that_never_comes_is_no():
+    group = Group()
+    group.ring(1, 2, quorate=None)
+    group.run(3 * TOKEN_MS)
+    assert (group["n1"].names, *worth(group["n1"])) == ("n1 n2", False, False)
+
+
+def test_a_no_for_a_later_ring_counts_at_once_and_a_yes_does_not():
+    node = Group()["n1"]
+    node.give(QuorumSaid(RingId(8, 1), quorate=False))
+    assert not node.told(QuorumChanged)[-1].quorum.quorate
+    node.give(QuorumSaid(RingId(12, 1), quorate=True))
+    assert worth(node) == (False, False)
+
+
+def test_quorum_comes_and_goes_within_a_ring():
+    group = Group()
+    for quorate in (False, True):
+        group.votequorum(group.rings[1], quorate=quorate)
+    assert [each.quorum.quorate for each in group["n1"].told(QuorumChanged)] == [False, True]
+
+
+def test_quorum_that_a_node_brings_waits_for_its_daemon():
+    group = Group()
+    group.dies(group["n2"])
+    group.ring(1, quorate=False)
+    group.ring(1, 2)
+    assert "n2" in group["n1"].core.quorum.why
+    assert worth(group["n1"]) == (False, False)
+    group.run(INITDEAD_MS + 100)
+    assert worth(group["n1"]) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("size", "rings", "writes"),
+    [
+        pytest.param(3, [(1, 2)], True, id="a majority"),
+        pytest.param(4, [(1, 2)], True, id="the half that wins the tie"),
+        pytest.param(2, [(1,)], True, id="one of two"),
+        pytest.param(4, [(1, 2), (1,)], False, id="the last man of four"),
+        pytest.param(5, [(1, 2, 3), (1, 2)], False, id="the last two of five"),
+        pytest.param(4, [(1, 2), (1,), (1, 2)], False, id="a half that has grown from fewer"),
+    ],
+)
+def test_who_may_write_among_those_with_quorum(size, rings, writes):
+    group = Group(size)
+    for ring in rings:
+        for number in set(range(1, size + 1)) - set(ring):
+            group.ring(number, quorate=False)
+        group.ring(*ring)
+    assert worth(group["n1"]) == (True, writes)
+
+
+def test_a_half_that_was_without_quorum_for_a_moment_does_not_write():
+    group = Group(4)
+    ring = group.ring(1, 2, quorate=None, flush=False)
+    for quorate in (False, True):
+        group.votequorum(ring, quorate=quorate)
+    group.flush()
+    assert worth(group["n1"]) == (True, False)
+
+
+def test_one_of_two_does_not_write_in_a_new_life():
+    group = Group(2)
+    group.ring(1)
+    group["n1"].give(Paused(TOKEN_MS + 1))
+    group.flush()
+    assert (*worth(group["n1"]), group["n1"].core.quorum.basis) == (True, False, "alone")
+
+
+@pytest.mark.parametrize("two_node", [False, True])
+def test_one_of_two_is_undisputed_unless_both_have_quorum(two_node):
+    group = Group(2)
+    group.ring(1, two_node=two_node)
+    assert (group["n1"].core.quorum.basis, group["n1"].core.quorum.undisputed) == ("two_node", not two_node)
+
+
+@pytest.mark.parametrize(("members", "told", "writes"), [("ab", 2, True), ("ab", 1, False), ("a", 2, False)])
+def test_the_dc_of_a_half_writes_only_with_all_of_it(members, told, writes):
+    half = Quorum(True, "votequorum", 2, 4, config_writes=True)
+    assert (
+        dc_role(Term(view=1, round=1, dc="a"), tuple(members), tuple("abcd"), half, told=told).config_writes == writes
+    )

@@ -1,0 +1,307 @@
+"""A closed process group is no view: what the stage above it makes of what Corosync says."""
+
+import pytest
+
+from heartbeat.corosync.events import CorosyncEnded, Departure, GroupChanged, GroupDelivered, JoinGroup, LeaveGroup
+from heartbeat.corosync.messages import Goodbye, Process, Silent, Standing
+from heartbeat.events import ControllerSaid, DurableState, Paused
+from heartbeat.messages import Member, NodesEmptying, StillHere, ViewInstalled, ViewLost
+from heartbeat.supervision.events import TellExecutor, ToController
+from ipc.supervision import ViewState
+from tests.unit.heartbeat.corosync.group import DEADTIME_MS, INITDEAD_MS, TOKEN_MS, Group
+
+SILENT_MS = 3 * TOKEN_MS
+
+
+def test_nodes_that_start_together_install_one_view_and_keep_it():
+    group = Group()
+    group.run(10 * DEADTIME_MS)
+    assert [[each.view for each in node.told(ViewInstalled)] for node in group] == [[group["n1"].core.view]] * 3
+    assert group["n1"].names == "n1 n2 n3"
+
+
+def test_a_first_view_waits_initdead_for_a_node_that_only_has_its_corosync():
+    group = Group(running=(1, 2))
+    group.run(INITDEAD_MS - 100)
+    assert group["n1"].names == ""
+    group.run(200)
+    assert group["n1"].names == "n1 n2"
+    assert group["n1"].core.quorum.quorate
+
+
+def test_who_joins_a_cluster_with_quorum_waits_for_nobody():
+    group = Group(4, running=(1, 2))
+    group.run(INITDEAD_MS + TOKEN_MS)
+    assert group.start(3).core.quorum.quorate
+
+
+def test_a_view_is_installed_when_the_word_of_each_member_has_come():
+    group = Group()
+    group.loses = lambda sender, receiver, _: (sender.name, receiver.name) == ("n2", "n1")
+    group.ring(1, 2)
+    assert (group["n1"].names, group["n2"].names) == ("n1 n2 n3", "n1 n2")
+    group.loses = lambda *_: False
+    group.run(TOKEN_MS // 2)
+    assert group["n1"].core.view == group["n2"].core.view
+
+
+def test_another_ring_of_the_same_nodes_is_another_view():
+    group = Group()
+    before = group["n1"].core.view
+    group.ring(1, 2, 3)
+    assert group["n1"].core.view.number > before.number
+    assert group["n1"].change == ((), ())
+
+
+def test_a_number_is_above_all_that_a_member_has_promised_and_on_disk_before_it_is_proposed():
+    group = Group(running=(1, 2))
+    group.run(INITDEAD_MS + 100)
+    one = group["n1"]
+    one.disk_hangs = True
+    group.start(3, DurableState(generation=7, voted=500))
+    assert max(each.proposal.number for each in one.said(Standing) if each.proposal) <= one.disk.voted < 500
+    assert group["n3"].names == ""
+    one.disk_hangs = False
+    group.flush()
+    assert 500 < group["n3"].core.view.number <= one.disk.voted
+
+
+def test_the_view_after_a_loss_does_not_wait_for_the_disk():
+    group = Group()
+    group["n1"].disk_hangs = True
+    group.ring(1, 2)
+    assert group["n1"].change == ((), ("n3",))
+
+
+def test_the_executor_hears_of_a_view_before_the_controller():
+    node = Group()["n1"]
+    view = node.told(ViewInstalled)[0]
+    state = TellExecutor(ViewState(view.view.number, node.core.me.generation))
+    assert node.effects.index(state) < node.effects.index(ToController(view))
+
+
+def test_who_was_in_another_view_in_between_is_lost_and_joins_again():
+    group = Group()
+    group.ring(1, 2)
+    group.ring(1, 2, 3)
+    assert group["n3"].names == "n1 n2 n3"
+    assert group["n3"].change == ((), ("n1", "n2"))
+
+
+def test_who_installed_a_view_that_this_node_had_no_time_for_is_not_lost():
+    group = Group()
+    group.votequorum(group.ring(1, 2, 3, quorate=None), quorate=True, at=(2, 3))
+    assert group["n1"].core.view != group["n2"].core.view
+    group.ring(1, 2, 3)
+    assert [node.change for node in group] == [((), ())] * 3
+
+
+# ghosts, and daemons that hang
+
+
+def test_a_member_of_the_group_that_the_ring_has_lost_is_not_waited_for():
+    group = Group()
+    group.ghosts = [Process(3, 7)]
+    group.ring(1, 2)
+    assert group["n1"].names == "n1 n2"
+
+
+def test_a_ghost_in_the_ring_is_waited_for_within_a_bound_and_only_once():
+    group = Group(4, running=(1, 2))
+    group.run(INITDEAD_MS + TOKEN_MS)
+    before = group["n1"].core.view
+    group.ghosts = [Process(4, 7)]
+    group.ring(1, 2, 3, 4)
+    assert group["n1"].core.view == before
+    group.run(SILENT_MS)
+    assert group["n1"].core.view.number > before.number
+    assert group.start(3).names == "n1 n2 n3"
+
+
+def test_a_ghost_does_not_keep_a_dead_daemon_in_the_view():
+    group = Group()
+    group.ghosts = [Process(3, 7)]
+    group.ring(1, 2, 3)
+    group.dies(group["n3"])
+    assert not group["n1"].core._views.is_settled  # noqa: SLF001
+    group.run(SILENT_MS)
+    assert group["n1"].change == ((), ("n3",))
+
+
+def test_a_daemon_that_has_the_number_of_a_ghost_is_heard_in_its_next_life():
+    group = Group()
+    group.ghosts = [group["n3"].process]
+    group.ring(1, 2)
+    group.run(SILENT_MS)
+    group.ring(3, quorate=False)
+    group.ghosts, life = [], group["n3"].core.me
+    group.ring(1, 2, 3)
+    assert [node.names for node in group] == ["n1 n2 n3"] * 3
+    assert group["n3"].core.me > life
+
+
+def test_a_daemon_that_hangs_is_lost_although_it_stays_in_the_group():
+    group = Group()
+    group["n3"].hangs = True
+    group.run(TOKEN_MS)
+    assert group["n1"].names == "n1 n2 n3"
+    group.run(SILENT_MS - TOKEN_MS)
+    assert group["n1"].change == ((), ("n3",))
+
+
+def test_a_member_that_speaks_and_owes_its_proposal_is_lost_too():
+    group = Group(running=(1, 2))
+    group.run(INITDEAD_MS + 100)
+    group["n2"].disk_hangs = True
+    group.start(3, DurableState(voted=500))
+    group.run(SILENT_MS)
+    assert (group["n1"].names, group["n2"].names) == ("n1 n3", "")
+
+
+def test_nobody_is_silent_while_the_ring_delivers_nothing():
+    group = Group()
+    before = group["n1"].core.view
+    group.stands_still = True
+    group.run(DEADTIME_MS + TOKEN_MS)
+    group.stands_still = False
+    group.run(SILENT_MS)
+    assert [node.core.view for node in group] == [before] * 3
+
+
+def test_of_two_that_accuse_each_other_the_first_stays():
+    group = Group(2)
+    one, other = group
+    life = one.core.me
+    for node in group:
+        node.give(GroupDelivered(one.process, Silent((other.process,))))
+        node.give(GroupDelivered(other.process, Silent((one.process,))))
+    assert (one.core.me, other.core.me) == (life, None)
+
+
+# new lives
+
+
+def begins_anew(node):
+    """It has left the group and told that, and says nothing before the next life is on disk."""
+    life = node.said(Standing)[-1].sender
+    assert node.told(ViewLost)
+    assert node.core.me is None or node.core.me > life
+    assert LeaveGroup() in node.effects
+
+
+def test_a_node_that_stood_still_takes_nothing_that_waited():
+    group = Group()
+    one, paused = group["n1"], group["n3"]
+    one.send(b"start it")
+    paused.disk_hangs = True
+    paused.give(Paused(TOKEN_MS + 1))
+    group.run(TOKEN_MS)
+    begins_anew(paused)
+    assert (paused.payloads, paused.effects.count(JoinGroup())) == ([], 1)
+    assert one.change == ((), ("n3",))
+    paused.disk_hangs = False
+    group.flush()
+    assert Member("n3", 2) in one.core.view.members
+
+
+def test_a_node_that_finds_itself_among_those_that_left_begins_a_new_life():
+    group = Group()
+    node = group["n3"]
+    node.give(GroupChanged(tuple(each.process for each in group), (Departure(node.process, "nodedown"),)))
+    begins_anew(node)
+
+
+def test_a_node_whose_corosync_stands_still_gives_its_view_up_within_two_deadtimes():
+    group = Group()
+    group.stands_still = True
+    group.run(2 * DEADTIME_MS)
+    begins_anew(group["n1"])
+
+
+@pytest.mark.parametrize(("waits_ms", "lives"), [(25_000, True), (35_000, False)])
+def test_a_new_ring_may_wait_for_its_quorum_device_as_long_as_corosync_does(waits_ms, lives):
+    group = Group(2, device_ms=30_000)
+    group.stands_still = True
+    group.run(DEADTIME_MS)
+    ring = group.ring(1, quorate=None)
+    group.run(waits_ms)
+    group.stands_still = False
+    group.votequorum(ring, quorate=True)
+    group.flush()
+    assert group["n1"].names == "n1"
+    assert (not group["n1"].told(ViewLost), group["n1"].core.quorum.config_writes) == (lives, lives)
+    assert group["n2"].told(ViewLost), "without a new ring nothing says that Corosync runs"
+
+
+# process or machine
+
+
+def test_only_a_goodbye_is_a_leave_and_it_comes_back_before_the_group_is_left():
+    group = Group()
+    node = group["n3"]
+    node.stop()
+    assert node.said(Goodbye)
+    assert (LeaveGroup() in node.effects, node.end) == (False, None)
+    group.flush()
+    assert (group["n1"].change, node.end.code) == ((("n3",), ()), 0)
+
+
+def test_a_goodbye_that_corosync_does_not_take_does_not_keep_the_node():
+    group = Group()
+    group.stands_still = True
+    group["n3"].stop()
+    group.run(2 * DEADTIME_MS)
+    assert group["n3"].end.code == 0
+
+
+@pytest.mark.parametrize("reason", ["leave", "procdown", "nodedown"])
+def test_who_leaves_the_group_without_a_goodbye_is_lost(reason):
+    group = Group()
+    node = group["n3"]
+    node.hangs, node.in_group = True, False
+    group.tell_group(node, Departure(node.process, reason))
+    group.flush()
+    assert group["n1"].change == ((), ("n3",))
+
+
+def test_without_fencing_the_node_of_a_dead_daemon_is_being_emptied_before_it_is_lost():
+    group = Group()
+    one = group["n1"]
+    one.give(ControllerSaid(StillHere(fencing=False)))
+    group.dies(group["n3"])
+    assert one.told(NodesEmptying | ViewInstalled)[-2] == NodesEmptying(("n3",))
+
+
+def test_the_end_of_corosync_is_the_end_of_the_node_without_a_goodbye():
+    node = Group()["n1"]
+    node.give(CorosyncEnded("connection reset"))
+    assert (node.end.code, node.said(Goodbye)) == (1, [])
+
+
+def test_a_node_that_leaves_services_running_lets_nobody_in_and_says_goodbye():
+    group = Group(running=(1, 2))
+    group.run(INITDEAD_MS + 100)
+    group["n2"].get_ready_to_stop("db")
+    assert group.start(3).names == ""
+    group["n2"].end_executor()
+    group.flush()
+    assert (group["n1"].names, group["n1"].change) == ("n1 n3", (("n2",), ()))
+
+
+def test_it_says_no_goodbye_to_a_node_that_may_have_installed_a_view_with_it():
+    group = Group()
+    group.ring(1, 2)
+    group.ring(3, quorate=False)
+    group.votequorum(group.ring(1, 2, 3, quorate=None), quorate=True, at=(1, 3))
+    assert (group["n2"].names, group["n3"].names) == ("n1 n2", "n1 n2 n3")
+    group["n2"].stop("db")
+    group.flush()
+    assert group["n3"].change == ((), ("n2",))
+
+
+def test_it_does_not_join_again_after_a_pause():
+    group = Group()
+    group["n3"].get_ready_to_stop("db")
+    group["n3"].give(Paused(TOKEN_MS + 1))
+    group.run(TOKEN_MS)
+    assert group["n1"].names == "n1 n2"
