@@ -9,6 +9,9 @@ from __future__ import annotations
 import os
 import shutil
 import tarfile
+import time
+import zipfile
+import zlib
 from collections.abc import Iterator
 from datetime import tzinfo
 from pathlib import Path, PurePosixPath
@@ -33,6 +36,8 @@ INCIDENTS = "incidents.json"
 """In a node's directory: its account of incidents."""
 ZONE_FILE = "timezone.txt"
 """In a node's directory: the zone in which its logs mean their times."""
+NESTING_MAX = 4
+"""So many directories may stand above those of the nodes."""
 UNPACKED_BYTES_MAX = 4 << 30
 """A packed report that holds more is refused: it would fill the disk."""
 
@@ -99,7 +104,9 @@ def log_of(directories: NodeDirectories) -> Path:
     config = read_ha_cf(directories.config / "ha.cf", os.uname().nodename).config
     if config is None and (of_machine := directories.log / "remoted.log").exists():
         return of_machine
-    return Path(config.logfile) if config is not None and config.logfile else directories.log / "ha-log"
+    own = directories.log / "ha-log"
+    wanted = Path(config.logfile) if config is not None and config.logfile else own
+    return own if not os.path.isfile(wanted) and os.path.isfile(own) else wanted
 
 
 def zone_name(given: str) -> str:
@@ -111,13 +118,15 @@ def zone_name(given: str) -> str:
 
 
 def _nodes_below(directory: Path, name: str) -> tuple[NodeLogs, ...]:
-    """The nodes of a report, which may have a directory of its own in what was packed. Raises Failure."""
-    for place in (directory, *_directories(directory)):
-        found = tuple(_node_files(each) for each in _directories(place) if _is_node(each))
-        if found:
-            return found
-    if _is_node(directory):
-        return (_node_files(directory),)
+    """The nodes of a report, which may have directories of its own in what was packed. Raises Failure."""
+    places = [directory]
+    for _ in range(NESTING_MAX):
+        for place in places:
+            if found := tuple(_node_files(each) for each in _directories(place) if _is_node(each)):
+                return found
+        if _has_files_of_node(directory) and not any(map(_has_files_of_node, _directories(directory))):
+            return (_node_files(directory),)
+        places = [each for place in places for each in _directories(place)]
     raise Failure(
         exit_codes.DATA_ERROR, f"{name} is no report: no directory in it has {LOG_NAMES[0]} or {INPUTS}/ of a node"
     )
@@ -128,6 +137,13 @@ def _directories(directory: Path) -> Iterator[Path]:
 
 
 def _is_node(directory: Path) -> bool:
+    """crmsh puts the joined logs beside the nodes' directories, which makes no node of the report itself."""
+    if (directory / INPUTS).is_dir():
+        return True
+    return _log_in(directory) is not None and not any(_has_files_of_node(each) for each in _directories(directory))
+
+
+def _has_files_of_node(directory: Path) -> bool:
     return (directory / INPUTS).is_dir() or _log_in(directory) is not None
 
 
@@ -149,16 +165,35 @@ def unpack(path: Path, into: Path) -> None:
     """Unpack a report; nothing leaves the directory, and what would fill the disk is refused. Raises Failure."""
     size = 0
     try:
-        with tarfile.open(path, "r|*") as archive:
-            for member in archive:
-                size += member.size
-                if size > UNPACKED_BYTES_MAX:
-                    raise Failure(exit_codes.DATA_ERROR, f"{path} holds more than {UNPACKED_BYTES_MAX >> 30} GiB")
-                content = archive.extractfile(member) if member.isfile() else None
-                if content is not None:
-                    _write(into, member.name, member.mtime, content)
-    except (OSError, EOFError, tarfile.TarError) as error:
-        raise Failure(exit_codes.DATA_ERROR, f"{path} is no packed report: {error}") from None
+        for name, length, changed_at, content in _zipped(path) if _is_zip(path) else _tarred(path):
+            size += length
+            if size > UNPACKED_BYTES_MAX:
+                raise Failure(exit_codes.DATA_ERROR, f"{path} holds more than {UNPACKED_BYTES_MAX >> 30} GiB")
+            _write(into, name, changed_at, content)
+    except (OSError, EOFError, tarfile.TarError, zipfile.BadZipFile, zlib.error, RuntimeError) as error:
+        # RuntimeError: a zip file that needs a password, or a compression that Python lacks.
+        raise Failure(exit_codes.DATA_ERROR, f"{path} is no packed report (tar or zip): {error}") from None
+
+
+def _is_zip(path: Path) -> bool:
+    with path.open("rb") as file:
+        return file.read(4) == b"PK\3\4"
+
+
+def _tarred(path: Path) -> Iterator[tuple[str, int, float, IO[bytes]]]:
+    """Name, size, time and content of each file."""
+    with tarfile.open(path, "r|*") as archive:
+        for member in archive:
+            if member.isfile() and (content := archive.extractfile(member)) is not None:
+                yield member.name, member.size, member.mtime, content
+
+
+def _zipped(path: Path) -> Iterator[tuple[str, int, float, IO[bytes]]]:
+    with zipfile.ZipFile(path) as archive:
+        for member in archive.infolist():
+            if not member.is_dir() and not member.filename.startswith("__MACOSX/"):
+                with archive.open(member) as content:
+                    yield member.filename, member.file_size, time.mktime((*member.date_time, 0, 0, -1)), content
 
 
 def _write(into: Path, name: str, changed_at: float, content: IO[bytes]) -> None:
