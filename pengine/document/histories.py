@@ -6,6 +6,8 @@ from cib.values.element import Element
 from cib.values.scalars import leading_integer
 from pengine.document.state import HistoryEntry, ResourceHistory
 
+_RC_ERROR = 1
+
 
 def read_history(element: Element) -> ResourceHistory:
     """Return what an `lrm_resource` says."""
@@ -24,14 +26,17 @@ def _history_entry(op: Element) -> HistoryEntry:
     get = dict(op.items()).get
     identifier = get("id") or ""
     call_id = leading_integer(get("call-id"))
+    rc, status = leading_integer(get("rc-code")), leading_integer(get("op-status"))
+    if rc is not None and rc < 0 and status is not None and status >= 0:
+        rc = _RC_ERROR  # Pacemaker 1.0 and 1.1 wrote -2 for a time-out, and -1 for an agent that was killed
     return HistoryEntry(
         id=identifier,
         task=get("operation") or "",
         key=get("operation_key") or identifier,
         interval_ms=leading_integer(get("interval")) or 0,
         call_id=-1 if call_id is None else call_id,
-        rc=leading_integer(get("rc-code")),
-        status=leading_integer(get("op-status")),
+        rc=rc,
+        status=status,
         last_change=leading_integer(get("last-rc-change")),
         transition_key=get("transition-key"),
         transition_magic=get("transition-magic"),
