@@ -67,10 +67,19 @@ def apply_changes(tree: Tree, changes: tuple[Change, ...]) -> None:
             placed.append((change.position, *_lift(tree, change), True))
     # Positions count the final siblings, so that filling in ascending order puts each node where it belongs.
     placed.sort(key=lambda place: place[0])
+    last: dict[Element, tuple[int, Element]] = {}
     for position, parent, node, moved in placed:
         if moved and node.getparent() is not None:
             tree.remove(node)
-        tree.insert(parent, node, position)
+        before = last.get(parent)
+        # A position is found by counting from the first child: a row of new ones would take time by the square.
+        if moved or before is None or before[0] != position - 1:
+            tree.insert(parent, node, position)
+        elif (following := before[1].getnext()) is None:
+            tree.insert(parent, node)
+        else:
+            tree.insert_before(following, node)
+        last[parent] = position, node
 
 
 def _found(tree: Tree, path: str, verb: str) -> Element:

@@ -6,6 +6,8 @@ created and then filled is one `Create`, one that was created and deleted again 
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from cib.patches.patch import Attributes, Change, Create, Delete, Modify
 from cib.tree.elements import AttributesChanged, Inserted, JournalEntry, Removed, Tree, attributes_of
 from cib.tree.xml import Element, is_comment, serialise
@@ -91,7 +93,7 @@ class _Recording:
                 self._rewrite_section(self._tree.path(parent))
         created = [node for node in self._created if self._is_outermost(node)]
         still_there = [change for element, change in modified if not self._inside_created(element)]
-        return (*self._deleted, *still_there, *(self._create(node) for node in created))
+        return (*self._deleted, *still_there, *self._creations(created))
 
     def _is_ambiguous(self, element: Element) -> bool:
         return self._tree.find(self._tree.path(element)) is not element
@@ -100,10 +102,14 @@ class _Recording:
         parent = node.getparent()
         return parent is not None and self._tree.contains(node) and not self._inside_created(parent)
 
-    def _create(self, node: Element) -> Create:
-        parent = node.getparent()
-        assert parent is not None
-        return Create(self._tree.path(parent), self._tree.position(node), serialise(node))
+    def _creations(self, nodes: list[Element]) -> Iterator[Create]:
+        """Counting the siblings of each would take time by the square: one that follows another knows its place."""
+        positions: dict[Element | None, int] = {}
+        for node in nodes:
+            parent, before = node.getparent(), positions.get(node.getprevious())
+            assert parent is not None
+            positions[node] = self._tree.position(node) if before is None else before + 1
+            yield Create(self._tree.path(parent), positions[node], serialise(node))
 
     def _modified(self) -> list[tuple[Element, Modify]]:
         found: list[tuple[Element, Modify]] = []

@@ -43,6 +43,8 @@ class Context(Struct):
     """Where a text is loaded: references to what may come later in it. None: all must be there."""
     given: set[str] = field(default_factory=set)
     """The ids of what is being built."""
+    numbers: dict[str, int] = field(default_factory=dict)
+    """For each beginning of ids the number below which none is free."""
 
     def is_used(self, identifier: str) -> bool:
         """Whether nothing else can get this id."""
@@ -50,7 +52,15 @@ class Context(Struct):
 
     def free_id(self, wanted: str) -> str:
         """That id, with a number behind it where it is in use."""
-        return _first_free(lambda number: f"{wanted}-{number}", self) if self.is_used(wanted) else wanted
+        return self.numbered_id(wanted, 0) if self.is_used(wanted) else wanted
+
+    def numbered_id(self, base: str, first: int) -> str:
+        """The first free id with a number from `first` on."""
+        number = max(first, self.numbers.get(base, 0))
+        while self.is_used(f"{base}-{number}"):
+            number += 1
+        self.numbers[base] = number
+        return f"{base}-{number}"
 
     @property
     def node_names(self) -> list[str]:
@@ -155,12 +165,5 @@ def _made_id(element: Element, owner: str, context: Context) -> str:
     if re.match(r"\d+$", owner) or not re.match(r"[A-Za-z_]", base):
         base = f"num-{base}"
     if element.tag == "recipient":
-        return _first_free(lambda number: f"{base}-{number + 1}", context)
+        return context.numbered_id(base, 1)
     return context.free_id(base)
-
-
-def _first_free(name: Callable[[int], str], context: Context) -> str:
-    number = 0
-    while context.is_used(name(number)):
-        number += 1
-    return name(number)
