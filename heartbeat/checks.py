@@ -14,7 +14,7 @@ from heartbeat.config.alike import alike_values, differences
 from heartbeat.config.authkeys import AuthKeys, parse_authkeys, read_authkeys
 from heartbeat.config.classic_lines import NOTHING_NAMED, ForImport
 from heartbeat.config.engine import last_engine
-from heartbeat.config.ha_cf import HaConfig, HaConfigResult, parse_ha_cf, read_ha_cf
+from heartbeat.config.ha_cf import HaConfig, parse_ha_cf, read_ha_cf
 from heartbeat.config.links import Link, describe
 from heartbeat.corosync import service
 from heartbeat.messages import Status, StatusQuery
@@ -30,6 +30,8 @@ MEMBERS_S_MAX = 20.0
 """For the others' files. A node is restarted when its cluster is in trouble, too, and that must not wait for long."""
 WITHOUT_PASSWORD = frozenset({"meatware", "null", "ssh", "suicide"})
 """Types of classic fencing devices that need none."""
+
+_OWN_LOGS = {"logfile": "ha-log", "debugfile": "ha-debug"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,15 +67,18 @@ def check_files(
             problems.append(Problem("warning", path, line, f"{text}; the line is ignored"))
         else:
             problems.append(Problem("error", path, line, text))
+    logs: dict[str, str] = {}
     if result.config is not None:
         problems += _check_ipv4(possible, [name for name in only_ipv4 if name in result.config.nodes], path)
         problems += _check_engine(result.config, path, result.lines.get("engine", 0), directories.state)
-        problems += _check_logs(result, path, directories.log)
+        for name, why in _unfit_logs(result.config, directories.log).items():
+            logs[name] = str(directories.log / _OWN_LOGS[name])
+            problems.append(Problem("warning", path, result.lines[name], f"{name}: {why}; {logs[name]} is taken"))
         problems += _check_secrets(result.config, path)
     lines = tuple(render(problem) for problem in problems)
     if result.config is None or has_errors(problems):
         return CheckedFiles(None, None, lines, result.named)
-    config = replace(result.config, links=tuple(link for link in result.config.links if link in possible))
+    config = replace(result.config, links=tuple(link for link in result.config.links if link in possible), **logs)
     return CheckedFiles(config, keys.keys, lines, result.named)
 
 
@@ -101,25 +106,22 @@ def _check_ipv4(links: Sequence[Link], needing: Sequence[str], path: Path) -> li
     return []
 
 
-def _check_logs(result: HaConfigResult, path: Path, made: Path) -> list[Problem]:
-    """Log files that can't be written where they are wanted: a daemon without its log is not started.
+def _unfit_logs(config: HaConfig, made: Path) -> dict[str, str]:
+    """Why log files can't be written where they are wanted, by directive. No cluster stays down for its log.
 
-    `made` is the directory for logs, which the start makes.
+    `made` is the directory for logs, which the start makes. No other one is made: it may be a disk that is not mounted.
     """
-    config, lines = result.config, result.lines
-    assert config is not None
-    problems: list[Problem] = []
+    unfit = {}
     for name, value in (("logfile", config.logfile), ("debugfile", config.debugfile)):
-        if value is None:
+        if value is None or Path(value).parent == made:
             continue
         if os.path.isdir(value):
-            problems.append(Problem("error", path, lines[name], f"{name}: is a directory", value, "the path of a file"))
-        elif not os.path.isdir(os.path.dirname(value)) and Path(value).parent != made:
-            expected = f"a file in a directory that exists: mkdir -p {os.path.dirname(value)}"
-            problems.append(
-                Problem("error", path, lines[name], f"{name}: its directory does not exist", value, expected)
-            )
-    return problems
+            unfit[name] = f"{value} is a directory"
+        elif not os.path.isdir(directory := os.path.dirname(value)):
+            unfit[name] = f"the directory of {value} does not exist (mkdir -p {directory})"
+        elif not os.access(value if os.path.exists(value) else directory, os.W_OK):
+            unfit[name] = f"{value} can't be written"
+    return unfit
 
 
 def _check_secrets(config: HaConfig, path: Path) -> list[Problem]:

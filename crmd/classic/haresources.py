@@ -277,10 +277,11 @@ def parse_resource(word: str, line: int) -> Resource:
 
 
 def _service_address(word: str, script: str, spec: str, line: int) -> ServiceAddress:
-    address, *rest = spec.split("/")
+    address, *parts = spec.split("/")
+    rest = [part for part in parts[:-1] if part] + parts[-1:]  # the classic script passes over doubled slashes
     if not _is_address(address):
         raise BadResource(f"{script}: not an IPv4 address", address, ADDRESS_FORM)
-    prefix = _prefix(rest.pop(0)) if rest else None
+    prefix = _prefix(rest.pop(0)) if rest and (rest[0] == parts[0] or rest[0].isdigit()) else None
     device: str | None = None
     broadcast: str | None = None
     for part in rest:

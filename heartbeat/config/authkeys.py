@@ -122,6 +122,8 @@ class _Parser:
         first = words[0].decode("utf-8", errors="replace")
         if first == "auth":
             self._auth(number, [word.decode("utf-8", errors="replace") for word in words[1:]])
+        elif first.startswith("auth") and first[4:].isdigit():
+            self._auth(number, [first[4:], *(word.decode("utf-8", errors="replace") for word in words[1:])])
         elif first.isascii() and first.isdigit():
             self._key(number, first, words[1:])
         else:

@@ -28,7 +28,7 @@ class HaCfSoFar:
     nodes: list[tuple[str, int]] = field(default_factory=list)
     links: list[tuple[Link, int]] = field(default_factory=list)
     dispensable: set[Link] = field(default_factory=set)
-    """Those of `ucast6` and `mcast6`."""
+    """Those of `ucast6`, `mcast6` and `udp`."""
     ping: list[str] = field(default_factory=list)
     stonith: list[StonithLine] = field(default_factory=list)
     auto_failback: Literal["on", "off", "legacy"] = "legacy"
@@ -99,6 +99,17 @@ def _port(draft: HaCfSoFar) -> int:
 def _bcast(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
     draft.links += [(Bcast(values.device(word), _port(draft)), line) for word in words[1:]]
     return []
+
+
+def _udp(draft: HaCfSoFar, line: int, words: list[str]) -> list[str]:
+    """Earlier versions ignored the line: what is wrong in it keeps no node from starting."""
+    try:
+        links = [Bcast(values.device(word), _port(draft)) for word in words[1:]]
+    except BadValue as error:
+        return [f"udp: the line is ignored because of '{error.value}'; expected {error.expected}"]
+    draft.links += [(link, line) for link in links]
+    draft.dispensable.update(links)
+    return ["udp is the former name of bcast, and is taken for that"]
 
 
 def _mcast_of(words: list[str]) -> Mcast:
@@ -249,6 +260,7 @@ DIRECTIVES: dict[str, Directive] = {
     "warntime": Directive("warntime DURATION", _duration(10)),
     "initdead": Directive("initdead DURATION", _duration(20)),
     "udpport": Directive("udpport PORT", _number(1, 65535)),
+    "udp": Directive("udp DEVICE...", _udp, words_min=0, words_max=MANY, once=False, has_commas=True),
     "bcast": Directive("bcast DEVICE...", _bcast, words_max=MANY, once=False, has_commas=True),
     "mcast": Directive("mcast DEVICE GROUP PORT TTL LOOP", _mcast, 5, 5, once=False),
     "ucast": Directive("ucast DEVICE ADDRESS", _ucast, 2, 2, once=False),
@@ -275,7 +287,9 @@ DIRECTIVES: dict[str, Directive] = {
 
 OF_THE_RING: dict[str, str] = {
     "node": "the nodes are those of nodelist in corosync.conf",
-    **dict.fromkeys(("bcast", "mcast", "ucast", "mcast6", "ucast6"), "the links are ring0_addr... in corosync.conf"),
+    **dict.fromkeys(
+        ("bcast", "udp", "mcast", "ucast", "mcast6", "ucast6"), "the links are ring0_addr... in corosync.conf"
+    ),
     **dict.fromkeys(("keepalive", "warntime", "deadtime"), "the times are token and consensus in corosync.conf"),
 }
 """What has no effect with `engine corosync`, with the reason. The lines may stay for the way back."""

@@ -10,7 +10,7 @@ from heartbeat.config.ha_cf import HaConfig
 from heartbeat.config.links import Bcast, Link, Mcast, Ucast
 from host.joining.messages import Interface, LinkOffer
 
-_DEVICES_AFTER = re.compile(r"^(\s*(bcast|mcast6?|ucast6?)\s+)([^#]*)", re.IGNORECASE)
+_DEVICES_AFTER = re.compile(r"^(\s*(bcast|udp|mcast6?|ucast6?)\s+)([^#]*)", re.IGNORECASE)
 _ZONE = re.compile(r"(?<!\w)(fe[89ab][0-9a-f]:[0-9a-f:]+%)([^\s,#]+)", re.IGNORECASE)
 
 
@@ -85,6 +85,6 @@ def _translated(line: str, devices: Mapping[str, str]) -> str:
     if found is None:
         return line
     # Behind bcast stand devices alone, behind the others one device and then what is no device.
-    count = 0 if found[2].lower() == "bcast" else 1
+    count = 0 if found[2].lower() in ("bcast", "udp") else 1
     values = re.sub(r"\S+", lambda word: devices.get(word[0], word[0]), found[3], count=count)
     return found[1] + values + line[found.end() :]

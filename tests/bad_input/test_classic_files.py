@@ -7,6 +7,8 @@ from pathlib import Path
 import pytest
 
 from heartbeat import command
+from heartbeat.checks import check_files
+from ipc.directories import NodeDirectories
 from tests.bad_input.conftest import HA_CF, HARESOURCES, Installation
 from tests.unit.crmd.test_haresources import MALFORMED as HARESOURCES_LINES
 from tests.unit.crmd.test_legacy_import import STONITH_MALFORMED as STONITH_LINES
@@ -83,8 +85,6 @@ def test_devices_without_haresources_are_not_forgotten_silently(
         ("bcast nosuch0", "bcast nosuch0: there is no network interface nosuch0"),
         ("mcast nosuch0 225.0.0.1 694 1 0", "mcast nosuch0 225.0.0.1: there is no network interface nosuch0"),
         ("ucast lo nosuch.invalid", "ucast lo nosuch.invalid: the host name nosuch.invalid does not resolve"),
-        ("logfile /nosuch/ha-log", "logfile: its directory does not exist: '/nosuch/ha-log'; expected a file in a"),
-        ("debugfile /proc", "debugfile: is a directory: '/proc'; expected the path of a file"),
     ],
 )
 def test_what_this_machine_does_not_have_is_told_with_the_line(
@@ -92,6 +92,22 @@ def test_what_this_machine_does_not_have_is_told_with_the_line(
 ) -> None:
     path = node.put("ha.cf", f"{HA_CF}# here\n{line}\n")
     assert f"{path}:5: error: {expected}" in refused_start()
+
+
+@pytest.mark.parametrize(
+    ("line", "expected", "taken"),
+    [
+        ("logfile /nosuch/ha-log", "logfile: the directory of /nosuch/ha-log does not exist (mkdir -p", "ha-log"),
+        ("debugfile /proc", "debugfile: /proc is a directory", "ha-debug"),
+    ],
+)
+def test_no_cluster_stays_down_for_its_log(node, capsys, line, expected, taken):
+    path = node.put("ha.cf", f"{HA_CF}# here\n{line}\n")
+    assert node.heartbeat("check") == command.OK
+    assert f"{path}:5: warning: {expected}" in capsys.readouterr().err
+    directories = NodeDirectories.from_environment()
+    config = check_files(directories, "node1").config
+    assert getattr(config, line.split()[0]) == str(directories.log / taken)
 
 
 def test_a_script_that_this_node_does_not_have_is_warned_about(
