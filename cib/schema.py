@@ -26,6 +26,9 @@ its time doubles with each, and thirty of them would keep it busy for hours. Our
 Grammars = Callable[[str], RelaxNg]
 """Gives the compiled grammar of a version."""
 
+_WITHDRAWN = {"pacemaker-1.1": "pacemaker-1.2", "pacemaker-0.7": "pacemaker-1.0", "pacemaker-next": "pacemaker-3.10"}
+"""Names of drafts, with the version that came of each."""
+
 
 def validate(document: Document, grammars: Grammars | None = None) -> tuple[Report, ...]:
     """Return what does not conform to the grammar that the document claims; empty when it is valid.
@@ -49,7 +52,12 @@ def validate_root(root: Element, grammars: Grammars | None = None) -> tuple[Repo
         names = schema_names()
         found = "is missing" if claim is None else f"has the unknown value '{claim}'"
         text = f"attribute 'validate-with' {found}, expected {names[0]} to {names[-2]}"
-        if claim is None and root.find(".//attributes/nvpair") is not None:
+        if claim in _WITHDRAWN:
+            text = (
+                f"attribute 'validate-with' is '{claim}', a version that was withdrawn: "
+                f"write {_WITHDRAWN[claim]} in its place"
+            )
+        elif claim is None and root.find(".//attributes/nvpair") is not None:
             text = "this is the CIB of a Heartbeat 2, which nothing later reads: enter it with 'crm configure'"
         return (Report("schema.unknown", "error", text, "cib", "", line, attribute="validate-with"),)
     return conformance(root, claim, grammars) or integrity(root)

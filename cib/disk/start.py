@@ -216,9 +216,7 @@ def file_errors(document: Document, content: bytes, validator: Validator, source
     errors = [report for report in validator(document) if report.severity == "error"]
     wanted = document.root.get("crm_feature_set", "")
     if wanted and compare_versions(wanted, WITH_REMOTE_NODES) > 0:
-        text = (
-            f"attribute 'crm_feature_set' has the value '{wanted}', expected at most our {WITH_REMOTE_NODES}"
-        )
+        text = f"attribute 'crm_feature_set' has the value '{wanted}', expected at most our {WITH_REMOTE_NODES}"
         line = document.root.sourceline or 0
         errors.append(Report("feature_set", "error", text, "cib", line=line, attribute="crm_feature_set"))
     return located(errors, document.root, content, source)

@@ -147,9 +147,12 @@ def strip_text(root: Element) -> None:
 
 def _first_line(message: str | None) -> str:
     """What the parser says, without the place at its end, which is told in front."""
+    if message and any(sign in message for sign in _TOO_LONG):
+        return "a value or a comment is longer than the limit of 10,000,000 bytes"
     return _PLACE.sub("", (message or "not well-formed").splitlines()[0])
 
 
+_TOO_LONG = ("Buffer size limit", "length too long", "too big found", "Huge input lookup")
 _PLACE = re.compile(r", line \d+, column \d+$")
 
 

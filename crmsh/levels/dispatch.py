@@ -15,6 +15,7 @@ from ipc.on_demand import on_demand
 from manage.ground.errors import LanguageError, did_you_mean
 from manage.ground.failure import NO_TEXT, Failure, in_words, is_about_characters
 from manage.language.keywords import OBJECT_WORDS
+from manage.language.pasted import why_not_first
 from manage.language.words import UnbalancedQuote, Word, split_words
 
 if TYPE_CHECKING:
@@ -183,7 +184,8 @@ def _full_name(session: ShellSession, level: Level, name: str) -> str:
     known = [*names, *aliases, *EVERYWHERE]
     if level.is_object is not None:
         known += OBJECT_WORDS
-    raise CommandError(f"{prefix}{name}: No such command{_elsewhere(level, name) or did_you_mean(name, known)}")
+    why = why_not_first(name) or _elsewhere(level, name) or did_you_mean(name, known)
+    raise CommandError(f"{prefix}{name}: No such command{why}")
 
 
 def _elsewhere(level: Level, name: str) -> str:

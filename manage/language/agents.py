@@ -31,6 +31,8 @@ def find_agent(text: str) -> AgentSpec:
         provider, kind = (parts[1], parts[2]) if len(parts) == 3 else (_provider_of(parts[1]), parts[1])
         return AgentSpec("ocf", provider, kind)
     # A systemd unit's name may itself have colons.
+    if len(parts) > 2 and (parts[0] not in ("systemd", "service") or parts[1] in (DEFAULT_PROVIDER, "pacemaker")):
+        raise ValueError(f"only agents of the class ocf have a provider: expected {parts[0]}:{':'.join(parts[2:])}")
     return AgentSpec(parts[0], "", ":".join(parts[1:]))
 
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from difflib import get_close_matches
 
 from cib.catalogue.operation_attributes import OPERATION_ATTRIBUTES
 from cib.catalogue.resource_meta import META_BY_NAME as known
 from cib.catalogue.resource_meta import RESOURCE_META
 from manage.language.objects import AttributeSet, ConfigurationObject, Container, Operations, Primitive, Properties
+from manage.language.pasted import false_quote
 
 _KEYWORDS = ("params", "meta", "op", "utilization", "operations", "op_params", "op_meta", "rule")
 
@@ -23,7 +25,8 @@ def doubts(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
     """What looks misspelt or forgotten. `is_typed`: the line is not complete yet."""
     if isinstance(thing, Properties):
         # The check at commit tells unknown properties of the cluster, whether they are near a known one or not.
-        return [] if thing.keyword == "property" else _unknown_names("meta attribute", thing)
+        unknown = [] if thing.keyword == "property" else _unknown_names("meta attribute", thing)
+        return unknown + _false_quotes(thing.keyword, ((pair.name, pair.value) for pair in thing.content.pairs))
     sets: list[AttributeSet] = []
     told: list[str] = []
     if isinstance(thing, Container):
@@ -33,10 +36,12 @@ def doubts(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
             if isinstance(part, Operations):
                 told += _unknown_operations(thing.id, part)
                 told += [] if thing.template or is_typed else _unwatched(thing.id, part)
+                told += _false_quotes(thing.id, (given for each in part.operations for given in each.attributes))
                 sets += [content for operation in part.operations for content in operation.sets]
             else:
                 sets.append(part)
     for content in sets:
+        told += _false_quotes(thing.id, ((pair.name, pair.value) for pair in content.pairs))
         if content.keyword == "meta":
             told += _unknown_meta(thing.id, content)
         for pair in content.pairs:
@@ -48,6 +53,15 @@ def doubts(thing: ConfigurationObject, is_typed: bool = False) -> list[str]:
                     f"'{pair.name}' of '{thing.id}' is taken as a name without a value; did you mean '{close[0]}'?"
                 )
     return told
+
+
+def _false_quotes(identifier: str, values: Iterable[tuple[str, str | None]]) -> list[str]:
+    """Without the value, which may be a password."""
+    return [
+        f"{sign} is a part of the value of {name} of '{identifier}': where a quotation mark is meant, write \""
+        for name, value in values
+        if (sign := false_quote(value or ""))
+    ]
 
 
 def _unknown_operations(identifier: str, operations: Operations) -> list[str]:

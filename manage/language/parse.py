@@ -15,6 +15,7 @@ from manage.language.grammar_tables import kept_in, load_tables
 from manage.language.keywords import KEYWORDS, OBJECT_WORDS, OTHER_WORDS
 from manage.language.objects import ConfigurationObject, RawXml
 from manage.language.parser import END, Parser, Tables, UnexpectedWord
+from manage.language.pasted import false_quote, why_not_first
 from manage.language.syntax_tree import Token
 from manage.language.translation import to_object
 from manage.language.words import UnbalancedQuote, Word, split_words
@@ -53,7 +54,8 @@ def parse_words(words: list[Word], line: str) -> ConfigurationObject:
         return _raw_xml(words, line)
     keyword = OTHER_WORDS.get(head, head)
     if keyword not in KEYWORDS:
-        message = f"'{words[0].text}' is not a kind of object{did_you_mean(head, OBJECT_WORDS)}"
+        why = why_not_first(head) or did_you_mean(head, OBJECT_WORDS)
+        message = f"'{words[0].text}' is not a kind of object{why}"
         raise LanguageError("", message, line, words[0].start, words[0].end, syntax=True)
     parser = Parser(_tables(), keyword)
     for place, word in enumerate(words[1:], 1):
@@ -62,6 +64,7 @@ def parse_words(words: list[Word], line: str) -> ConfigurationObject:
             _feed(parser, keyword, word, following, line)
         except LanguageError:
             _refuse_gap(words[1 : place + 1], keyword, line)
+            _refuse_false_quote(words[: place + 1], keyword, line)
             raise
     accepted = parser.choices()
     try:
@@ -72,6 +75,7 @@ def parse_words(words: list[Word], line: str) -> ConfigurationObject:
     try:
         return to_object(head, tree)
     except TransformError as error:
+        _refuse_false_quote(words, keyword, line)
         start, end = (error.start, error.end) if error.start >= 0 else (words[0].start, words[0].end)
         raise LanguageError(keyword, str(error), line, start, end, syntax=True) from None
 
@@ -93,6 +97,15 @@ def _refuse_gap(words: list[Word], keyword: str, line: str) -> None:
     for word in words:
         if "<" in word.text and ">" not in word.text.partition("<")[2]:
             message = f"'{word.text}' begins a place that is to be filled in: put a real value there"
+            raise LanguageError(keyword, message, line, word.start, word.end, syntax=True) from None
+
+
+def _refuse_false_quote(words: list[Word], keyword: str, line: str) -> None:
+    """A value with blanks falls apart between such signs. What follows is not the fault."""
+    for word in words:
+        value = word.text.partition("=")[2]
+        if not word.quoted and (sign := false_quote(value)) and not false_quote(value.removeprefix(sign)):
+            message = f'{sign} is no quotation mark here: write "'
             raise LanguageError(keyword, message, line, word.start, word.end, syntax=True) from None
 
 

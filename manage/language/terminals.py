@@ -105,6 +105,12 @@ def _span(word: str, following: str) -> bool:
     return "=" in word and name in (*DATE_FIELDS, "start", "end")
 
 
+def _set_id(word: str, following: str) -> bool:
+    """Guides write the usual names without their colon, which crmsh takes. Other words may be misspelt options."""
+    is_usual = _plain(word, following) and word.endswith(("-options", "_options", "-defaults"))
+    return _colon(word, following) or (is_usual and (_is_pair(following) or following.lower() == "rule"))
+
+
 def _permission_id(word: str, following: str) -> bool:
     return _colon(word, following) and word[:-1].lower() not in PERMISSION_WORDS
 
@@ -141,7 +147,7 @@ TERMINALS: tuple[Terminal, ...] = (
     Terminal("PAIR_REFERENCE", lambda word, following: len(word) > 1 and word.startswith("@"), "@ID"),
     Terminal("REGEX", lambda word, following: len(word) > 2 and word[0] == word[-1] == "/", "/PATTERN/"),
     Terminal("NODE_ID", _colon, "ID:"),
-    Terminal("SET_ID", _colon, "ID:"),
+    Terminal("SET_ID", _set_id, "ID:"),
     Terminal("KIND", _colon, "a kind (Mandatory:, Optional:, Serialize:)", ("Mandatory:", "Optional:", "Serialize:")),
     Terminal("TICKET", _colon, "TICKET:"),
     Terminal("PERMISSION_ID", _permission_id, "ID:"),
