@@ -13,6 +13,8 @@ from crmd.remote_access.files import CA, UnusableFile
 from crmd.remote_access.machines import DIRECTORY, MEMBER, fingerprint, member_context
 from crmd.serving.machine_words import FRAME_BYTES_MAX, Said, decode_from_machine
 
+BEGUN_IN_A_TURN = 4
+"""Handshakes, in one turn of the event loop. A hundred at once would all end late, and leave no turn to the core."""
 _PACEMAKER = "has 'pacekeeper' installed in the place of Pacemaker's 'pacemaker-remote'"
 
 
@@ -26,6 +28,7 @@ class MachineDialing:
     def __init__(self, config: Path) -> None:
         self._config = config
         self._addresses = MachineAddresses()
+        self._turn = asyncio.Semaphore(BEGUN_IN_A_TURN)
         self._context: tuple[list[int], ssl.SSLContext] | None = None
 
     async def dial(self, node: str, address: MachineAddress, certificate: str) -> LinkStream[Said]:
@@ -34,6 +37,8 @@ class MachineDialing:
         if not certificate:
             raise Stranger(f"the cluster knows no certificate of {node}: {remedy}, once it {_PACEMAKER}")
         context, where = self._current_context(), f"{address.host} port {address.port}"
+        async with self._turn:
+            await asyncio.sleep(0)
         connection = await self._addresses.connect(address)
         stream = LinkStream(decode_from_machine, FRAME_BYTES_MAX, paced=True)
         try:

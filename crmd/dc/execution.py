@@ -171,11 +171,13 @@ class Execution:
         """The graph in progress, or the last one."""
         return self._transition.graph if self._transition is not None else None
 
-    def under_way(self) -> list[UnderWay]:
-        """The operations that have no result yet, whoever ordered them."""
-        found = self._adopted.under_way()
+    def under_way(self, nodes: set[str] | None = None) -> list[UnderWay]:
+        """The operations that have no result yet, whoever ordered them; on these nodes, or on all."""
+        found = [each for each in self._adopted.under_way() if nodes is None or each.node in nodes]
         for transition in self._open:
             for action in transition.in_flight:
+                if nodes is not None and action.node_name not in nodes:
+                    continue
                 if action.resource is not None and action.kind == RSC_OP and not is_cancel(action):
                     operation = operation_of(action, transition.key(action))
                     found.append(UnderWay(action.node_name or "", operation, transition.in_flight_since(action)))

@@ -6,6 +6,8 @@ then, or until it is known to be down, nothing is ordered there and nothing that
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from cib.configuration import ConfiguredRemote
 from cib.requests import Request
 from cib.typed.status_view import HistoryEntryView, RemoteStateView, remote_states_with
@@ -196,7 +198,7 @@ class RemoteNodes:
 
     def _in_flight(self, node: str) -> frozenset[str]:
         nodes = {node, *self._routes.inside(node)}
-        return frozenset(each.operation.resource for each in self._execution.under_way() if each.node in nodes)
+        return frozenset(each.operation.resource for each in self._execution.under_way(nodes))
 
     # what waits
 
@@ -222,7 +224,7 @@ class RemoteNodes:
                 doubts[node] = doubt
         lighter = remote_doubts.without_doubts(graph, doubts, len(self._cib.node_names()) + len(remotes))
         if lighter is not graph:
-            self._waited_for = {node: self._how_it_stands(node) for node in doubts}
+            self._waited_for = self._how_they_stand(doubts)
         self.advice += self._advice(states, doubts)
         lighter = self._spare(lighter, now, quorate=quorate)
         self._set_timer(now)
@@ -311,15 +313,24 @@ class RemoteNodes:
     def _recorded(self, node: str) -> frozenset[str]:
         return frozenset(entry.resource for entry in self._cib.history(node))
 
-    def _how_it_stands(self, node: str) -> tuple[bool, ...]:
-        machine = self._routes.machines.get(node) or Machine()
-        is_inside = self._routes.container(node) is not None
-        return (self._routes.takes_orders(node), bool(machine.awaited), self._resets.under_way(node), is_inside)
+    def _how_they_stand(self, nodes: Iterable[str]) -> dict[str, tuple[bool, ...]]:
+        """Asked after each event, of hundreds: so the status is read once for all."""
+        hosts, machines = self._routes.hosts(), self._routes.machines
+        return {
+            node: (
+                self._routes.is_joined(hosts.get(node, node)),
+                node in machines and bool(machines[node].awaited),
+                self._resets.under_way(node),
+                node in hosts,
+            )
+            for node in nodes
+        }
 
     def go_on(self, now: Milliseconds) -> None:
         """After each event: decide again when what was waited for has come."""
         self._now = now
-        changed = [node for node, before in self._waited_for.items() if self._how_it_stands(node) != before]
+        stand = self._how_they_stand(self._waited_for) if self._waited_for else {}
+        changed = [node for node, before in self._waited_for.items() if stand[node] != before]
         if changed and len(changed) == len(self._waited_for):
             self._waited_for = {}
             self._execution.abort(f"more is known of {changed[0]}", now)

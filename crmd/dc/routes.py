@@ -70,9 +70,13 @@ class Routes:
 
     def inside(self, host: str) -> list[str]:
         """The nodes of bundles on a host."""
+        return [name for name, found in self.hosts().items() if found == host]
+
+    def hosts(self) -> dict[str, str]:
+        """That of each bundle's node which is up."""
         hosts = {each.name: each.host for each in remote_states_with(self._cib.document, "host")}
         hosts.update((name, each.host if each else "") for name, each in self._containers.items())
-        return [name for name, found in hosts.items() if found and found == host]
+        return {name: host for name, host in hosts.items() if host}
 
     def found_in(self, node: str, container: Container) -> list[Request]:
         """A bundle's node is up."""
@@ -84,9 +88,10 @@ class Routes:
         if self._join.find(node) is not None:
             return self._join.joined(node)
         container = self.container(node)
-        return self._is_joined(node if container is None else container.host)
+        return self.is_joined(node if container is None else container.host)
 
-    def _is_joined(self, node: str) -> bool:
+    def is_joined(self, node: str) -> bool:
+        """The same of a member or a machine."""
         machine = self.machines.get(node)
         return self._join.joined(node if machine is None else machine.owner)
 

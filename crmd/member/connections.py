@@ -65,6 +65,8 @@ class _Search:
     since: Milliseconds
     until: int
     for_ms: int
+    doubt_at: int = 0
+    """From when on no answer is a reason to ask the others."""
     asked: bool = False
     """Whether the other members are trying too."""
     reached_by: dict[str, None] = field(default_factory=dict)
@@ -183,7 +185,9 @@ class Connections:
         was_up = state_of(self._cib, name).in_ccm and not is_of_guest(operation)
         for_ms = min(operation.timeout_ms, self._silence_ms) if was_up else operation.timeout_ms
         dialer = Dialer(self._outbox, self._numbers, name, address)
-        self._held[name] = _Connection(operation, address, dialer, _Search(now, now + for_ms, for_ms))
+        self._held[name] = _Connection(
+            operation, address, dialer, _Search(now, now + for_ms, for_ms, now + self._beat_ms)
+        )
         self.go_on(now)
 
     def _let_go(self, name: str) -> News:
@@ -235,11 +239,23 @@ class Connections:
         if connection.starting:
             connection.starting = False
             self.histories.ended(connection.operation, OcfExit.OK, now, took_ms=took_ms)
+            self._wait_for_the_rest(now)
         else:
             self._outbox.note("notice", "remote.found", f"{name} is reached again, after {took_ms} ms", node=name)
         if not self._beating:
             self._beating = True
             self._outbox.timer(LINK_BEAT_TIMER, now + self._beat_ms)
+
+    def _wait_for_the_rest(self, now: Milliseconds) -> None:
+        """Many are made one after the other. While that goes on, the last ones are not silent: it is not their turn.
+
+        The others' knocks would only add to the work, and on a busy member the machines would be fenced.
+        """
+        for each in self._held.values():
+            if (search := each.search) is not None and each.starting and not (each.dialer.trouble or search.asked):
+                search.doubt_at = now + self._beat_ms
+                search.until = max(search.until, now + min(search.for_ms, self._silence_ms))
+                each.dialer.wait_until(now + self._silence_ms)
 
     def _link_ended(self, connection: _Connection, event: LinkEnded, now: Milliseconds) -> None:
         name = connection.operation.resource
@@ -299,12 +315,12 @@ class Connections:
                 continue
             if connection.dialer.due <= now:
                 self._attempt(connection, now)
-            is_doubtful = connection.dialer.trouble or not connection.starting or now >= search.since + self._beat_ms
+            is_doubtful = connection.dialer.trouble or now >= search.doubt_at
             if not search.asked and is_doubtful and self._serves() and not is_of_guest(connection.operation):
                 search.asked = True
                 question = TryToReach(name, connection.address, self._me, search.until - now)
                 self._outbox.put(TellDc(OfRemote(name, question)))
-            due += [search.until, connection.dialer.due, *(() if is_doubtful else (search.since + self._beat_ms,))]
+            due += [search.until, connection.dialer.due, *(() if is_doubtful else (search.doubt_at,))]
         if due:
             self._outbox.timer(SEARCH_TIMER, min(due))
 

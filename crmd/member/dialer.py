@@ -40,6 +40,11 @@ class Dialer:
         self._outbox.put(OpenLink(self.link, self._address))
         self.send(first)
 
+    def wait_until(self, until: int) -> None:
+        """Give the attempt that is under way more time."""
+        if self.link is not None:
+            self.due = Milliseconds(until)
+
     def send(self, message: MemberToMachine) -> None:
         """Say something, where there is a link."""
         if self.link is not None:
