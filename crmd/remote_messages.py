@@ -1,7 +1,7 @@
 """What a member and a remote machine tell each other over a link, which the member makes.
 
-A link delivers in order, or ends. Its first message is `Knock` or `Claim`. Orders and results are those of members
-(`crmd.peer_messages`): the member that holds the connection only passes them on.
+A link delivers in order, or ends. Its first message is `Knock`, `Claim` or `Trust`. Orders and results are those of
+members (`crmd.peer_messages`): the member that holds the connection only passes them on.
 """
 
 from __future__ import annotations
@@ -117,6 +117,22 @@ class Secrets(msgspec.Struct, frozen=True, tag=True):
 
     resource: str
     values: dict[str, str]
+
+
+class Trust(msgspec.Struct, frozen=True, tag=True):
+    """Take certificates of this authority for those of members. Answered with Trusted. For the shells alone."""
+
+    authority: str
+    """Its certificate, as PEM."""
+    alone: bool
+    """And of no other any more."""
+
+
+class Trusted(msgspec.Struct, frozen=True, tag=True):
+    """Answer to Trust. The link ends after it."""
+
+    trouble: str = ""
+    """Why it was not done."""
 
 
 MemberToMachine = Knock | Claim | Beat | TellState | Ordered | Release

@@ -22,7 +22,7 @@ from crmd.events import FromExecutor, ToExecutor
 from crmd.log import NoteLog
 from crmd.remote_access.files import UnusableFile
 from crmd.remote_access.machines import machine_context
-from crmd.remote_messages import Secrets, ToolBytes
+from crmd.remote_messages import Secrets, ToolBytes, Trust, Trusted
 from crmd.serving.open_files import is_shortage
 from heartbeat.by_systemd import notify
 from heartbeat.lock_file import is_locked, take_lock
@@ -49,6 +49,7 @@ from remoted.executor_process import ExecutorProcess
 from remoted.listener import Heard, MemberListener, bind
 from remoted.machine import RemoteMachine
 from remoted.tool_relay import ToolRelay
+from remoted.trust import change_trust
 
 PROCESS = "remoted"
 LOG = "remoted.log"
@@ -60,7 +61,7 @@ FIRST_WORD_S = 10.0
 class RemoteDaemon:
     """Hands events to the core one by one, and performs what comes back."""
 
-    def __init__(self, directories: NodeDirectories, log: NoteLog, systemd: str) -> None:
+    def __init__(self, directories: NodeDirectories, log: NoteLog, context: ssl.SSLContext, systemd: str) -> None:
         """`systemd`: where that is told how things stand, if anywhere."""
         self._directories = directories
         self._log = log
@@ -73,12 +74,13 @@ class RemoteDaemon:
         self._numbers = itertools.count(1)
         self._owner = 0
         self._executor = ExecutorProcess(directories, directories.log / LOG, self._post, log.note)
+        self._listener = MemberListener(context, self._linked, log.note)
         self._relay = ToolRelay()
         self._tools = ToolsProcess(log.note)
         self._secrets = BroughtSecrets(directories, log.note)
         self._defect: asyncio.Future[int] = self._loop.create_future()
 
-    async def serve(self, bound: socket.socket, context: ssl.SSLContext) -> int:
+    async def serve(self, bound: socket.socket) -> int:
         """Run until the software is stopped; the exit code."""
         self._loop.set_exception_handler(self._loop_failed)
         self._loop.add_signal_handler(signal.SIGHUP, self._reopen_logs)
@@ -86,8 +88,7 @@ class RemoteDaemon:
             self._loop.add_signal_handler(number, self._stop_asked)
         server = await unix.serve(self._directories.crmd_socket, self._relay.serve)
         executor = asyncio.create_task(self._executor.run())
-        listener = MemberListener(context, self._linked, self._log.note)
-        others = [asyncio.create_task(work) for work in (listener.run(bound), self._tools.keep())]
+        others = [asyncio.create_task(work) for work in (self._listener.run(bound), self._tools.keep())]
         for task in others:
             task.add_done_callback(lambda done: done.cancelled() or done.result())
         self._log.note(Note("notice", "started", f"waiting for the cluster at port {bound.getsockname()[1]}"))
@@ -167,12 +168,24 @@ class RemoteDaemon:
         stream.begin(partial(self._heard, link), lambda _reason: self._gone(link))
 
     def _heard(self, link: int, message: Heard) -> None:
-        if not isinstance(message, ToolBytes | Secrets):
+        if isinstance(message, Trust):
+            self._links[link].send(self._trust(message))
+            self._gone(link)
+        elif not isinstance(message, ToolBytes | Secrets):
             self._post(FromMember(link, message))
         elif link == self._owner and isinstance(message, ToolBytes):
             self._relay.answered(message)
         elif link == self._owner and isinstance(message, Secrets):
             self._secrets.brought(message)
+
+    def _trust(self, order: Trust) -> Trusted:
+        try:
+            self._listener.context = change_trust(self._directories.config, order)
+        except (ValueError, OSError, UnusableFile) as error:
+            return Trusted(str(error)[:300])
+        text = "the members' new authority is the only one" if order.alone else "the members have a new authority"
+        self._log.note(Note("notice", "link.authority", text))
+        return Trusted()
 
     def _end_unless_owner(self, link: int) -> None:
         if link != self._owner and link in self._links:
@@ -237,7 +250,7 @@ def _run_with_log(directories: NodeDirectories, file: Path, bound: socket.socket
     log.configure(os.uname().nodename, 0)
 
     async def live() -> int:
-        return await RemoteDaemon(directories, log, os.environ.pop("NOTIFY_SOCKET", "")).serve(bound, context)
+        return await RemoteDaemon(directories, log, context, os.environ.pop("NOTIFY_SOCKET", "")).serve(bound)
 
     try:
         return asyncio.run(live())

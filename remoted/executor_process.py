@@ -21,6 +21,7 @@ from ipc.supervision import Attach, StopEverything, ViewState
 from lrmd.client import ExecutorClient
 from lrmd.messages import ControllerToExecutor, Hello
 from remoted.events import VIEW, EmptyExecutor, Event, LifeBegan
+from remoted.hang_watch import ANSWER, HangWatch
 
 CONTROLLER = "crmd"
 """The executor takes orders from the client of this name."""
@@ -44,6 +45,8 @@ class ExecutorProcess:
         self._children = Children(directories, module_command, output, self._child_changed, self._child_note)
         self._exits: asyncio.Queue[str] = asyncio.Queue()
         self._pid = 0
+        self._watch = HangWatch(0)
+        self._watching: asyncio.Task[None] | None = None
         self._life = 0
         self._emptying: EmptyExecutor | None = None
         self._supervised: unix.Connection | None = None
@@ -90,10 +93,20 @@ class ExecutorProcess:
 
     def _child_changed(self, event: ProcessStarted | ProcessExited) -> None:
         if isinstance(event, ProcessStarted):
-            self._pid = event.pid
+            self._pid, self._watch = event.pid, HangWatch(event.pid)
+            self._watching = asyncio.create_task(self._kill_when_it_hangs(event.pid))
+            self._watching.add_done_callback(lambda done: done.cancelled() or done.result())
         else:
             self._pid = 0
+            if self._watching is not None:
+                self._watching.cancel()
             self._exits.put_nowait(event.status)
+
+    async def _kill_when_it_hangs(self, pid: int) -> None:
+        """What it runs survives it, and the next one goes on."""
+        await self._watch.until_it_hangs(self.send)
+        self._note(Note("error", "process.hangs", "lrmd does not answer; it is killed and started again"))
+        self._children.kill(pid)
 
     def _child_note(self, note: Note) -> None:
         self._note(Note(note.level, note.event, note.text.replace("heartbeat", "pacekeeper-remoted"), note.fields))
@@ -123,7 +136,9 @@ class ExecutorProcess:
             else:
                 self._post(ExecutorConnected())
                 async for message in self._client.events():
-                    self._post(FromExecutor(message))
+                    self._watch.heard()
+                    if message != ANSWER:
+                        self._post(FromExecutor(message))
                 self._client.close()
                 self._client = None
                 self._post(ExecutorGone())

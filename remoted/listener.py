@@ -11,12 +11,12 @@ from collections.abc import Callable
 import msgspec
 
 from crmd.daemon.link_stream import SHUTDOWN_S, LinkStream, trouble_of, without_delay
-from crmd.remote_messages import MemberToMachine, Secrets, ToolBytes
+from crmd.remote_messages import MemberToMachine, Secrets, ToolBytes, Trust
 from ipc.counted_notes import CountedNotes
 from ipc.frames import MAX_FRAME_BYTES
 from ipc.note import Note
 
-Heard = MemberToMachine | ToolBytes | Secrets
+Heard = MemberToMachine | ToolBytes | Secrets | Trust
 
 HANDSHAKES_MAX = 128
 """At the same time; beyond, the oldest of the address that has most is ended."""
@@ -41,7 +41,8 @@ class MemberListener:
     def __init__(
         self, context: ssl.SSLContext, linked: Callable[[LinkStream[Heard]], None], note: Callable[[Note], None]
     ) -> None:
-        self._context = context
+        self.context = context
+        """Another one counts for the links that are made afterwards."""
         self._linked = linked
         self._notes = CountedNotes(note)
         self._handshakes: dict[asyncio.Task[None], str] = {}
@@ -75,7 +76,7 @@ class MemberListener:
             await asyncio.get_running_loop().connect_accepted_socket(
                 lambda: stream,
                 connection,
-                ssl=self._context,
+                ssl=self.context,
                 ssl_handshake_timeout=HANDSHAKE_S,
                 ssl_shutdown_timeout=SHUTDOWN_S,
             )

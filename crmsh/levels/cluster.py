@@ -254,7 +254,11 @@ the old ones are dropped. Whoever has only an old key is out afterwards. If it
 is broken off, all nodes still hear each other: enter it again.
 
 A node that is off meanwhile is named. To have it back, enter 'crm cluster add'
-on a member, and on that node the line that this prints."""
+on a member, and on that node the line that this prints.
+
+With --remote it is the authority by which remote nodes know the members that
+is replaced. All members have to run, and all machines to answer this node;
+with -F it is done without the others, which are named."""
 
 
 def _about_timing() -> str:
@@ -448,9 +452,9 @@ LEVEL = Level(
                 example="restore /root/cluster.tar.gz", more=_about_restore),
         Command("rename", rename, "rename NAME", "give the cluster another name", minimum=1, maximum=1, changes=True,
                 example="rename shop"),
-        Command("rotate-key", key_rotation.rotate, "rotate-key",
-                "give the nodes a new key for their messages, while everything goes on", maximum=0, changes=True,
-                example="rotate-key", more=_about_rotation),
+        Command("rotate-key", key_rotation.rotate, "rotate-key [--remote]",
+                "give the nodes a new key for their messages, while everything goes on", maximum=1, changes=True,
+                arguments=("--remote",), example="rotate-key", more=_about_rotation),
         Command("timing", cluster_timing.timing, "timing [set [DEADTIME] | off]",
                 "measure which deadtime is safe, and set it on all nodes", maximum=2, changes=True,
                 example="timing set 500ms", more=_about_timing),

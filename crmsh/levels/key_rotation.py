@@ -1,18 +1,24 @@
-"""`cluster rotate-key`: another key for the messages between the nodes."""
+"""`cluster rotate-key`: another key for the messages between the nodes, or another authority for remote nodes."""
 
 from __future__ import annotations
 
 import os
 
 from crmd.client_errors import ClientError
+from crmd.remote_access.machines import DIRECTORY
+from crmsh.levels.cluster_remote_nodes import refuse_here
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.config.ha_cf import read_ha_cf
+from host.joining.authority_rotation import rotate_authority
 from ipc.directories import NodeDirectories
 from manage.actions.key_rotation import rotate_key
 
 
 def rotate(session: ShellSession, arguments: list[str]) -> None:
     """Make a new key and let all members use it instead of the old ones."""
+    if arguments:
+        _rotate_for_machines(session, arguments[0])
+        return
     if session.dry_run:
         session.info("a new key would be made, and the old ones dropped, on all members")
         return
@@ -28,3 +34,23 @@ def rotate(session: ShellSession, arguments: list[str]) -> None:
     if config is not None and config.arbiter is not None:
         text = f"the arbiter {config.arbiter.name} has the old key only, and is of no use until it has the new file"
         session.warning(f"{text}: scp {path / 'authkeys'} {config.arbiter.name}:/etc/ha.d/")
+
+
+def _rotate_for_machines(session: ShellSession, option: str) -> None:
+    if option != "--remote":
+        raise CommandError(f"rotate-key: '{option}' is not known: the only option is --remote")
+    refuse_here("rotate-key")
+    if session.dry_run:
+        session.info("all members and remote nodes would get a new authority, and drop the old one")
+        return
+    config = NodeDirectories.from_environment().config
+    try:
+        left_out = rotate_authority(config, session.backend, session.info, force=session.force)
+    except ClientError as error:
+        raise CommandError(f"rotate-key: {error.text}", error.details, rc=error.rc) from None
+    for name in left_out.members:
+        text = f"{name} is off and can't connect to remote nodes any more: remove {config / DIRECTORY} there"
+        session.warning(f"{text} before it starts, and it takes the new one")
+    for name in left_out.machines:
+        text = f"{name} obeys only the old authority, and can't be connected to again"
+        session.warning(f"{text}: enter 'crm cluster add --remote {name}' here, and there the line that this prints")

@@ -39,6 +39,17 @@ def share(config: Path, members: Sequence[str], *, in_use: bool) -> list[Finding
     return list(compare(config, members))
 
 
+def give_all(config: Path, members: Sequence[str], files: dict[str, bytes]) -> dict[str, str]:
+    """Replace it on this node and all members; why not, by the name of each that failed. Raises Failure."""
+    directory, troubles = config / DIRECTORY, dict[str, str]()
+    for name, mode in _FILES.items():
+        write_whole(directory / name, files[name], mode)
+        others = [member for member in _others(members) if member not in troubles]
+        given = put_file(others, str(directory / name), files[name], mode, _TIMEOUT_S)
+        troubles |= {ran.node: why(ran) for ran in given if ran.code}
+    return troubles
+
+
 def fetch(config: Path, members: Sequence[str]) -> bool:
     """Take it from the first member that has it; returns whether one has. Raises Failure."""
     directory = config / DIRECTORY

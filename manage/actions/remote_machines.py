@@ -15,6 +15,7 @@ from manage.ground.whole_files import write_whole
 _ORGANISATION = "Pacekeeper remote nodes"
 _COMMON_NAME_BYTES_MAX = 64
 """Source: RFC 5280, ub-common-name."""
+_END = b"-----END CERTIFICATE-----\n"
 
 
 def provide_authority(config: Path) -> None:
@@ -38,7 +39,15 @@ def issue_for(config: Path, name: str) -> tuple[dict[str, bytes], str]:
     """A new certificate for a machine: its files by name, and the fingerprint. Raises Failure."""
     directory = config / DIRECTORY
     own = _signed(directory, name.encode()[:_COMMON_NAME_BYTES_MAX].decode(errors="ignore"), server=True)
-    return {CA: _read(directory / CA), MACHINE: own}, fingerprint(own)
+    newest, end, _ = _read(directory / CA).partition(_END)
+    return {CA: newest + end, MACHINE: own}, fingerprint(own)
+
+
+def successor(config: Path) -> tuple[str, dict[str, bytes]]:
+    """A new authority's certificate, and a member's files with it; the earlier ones follow it there. Raises Failure."""
+    ca, key = make_ca(_ORGANISATION)
+    member = issue(ca, key, "member", server=False)
+    return ca.decode(), {CA_KEY: key, CA: ca + _read(config / DIRECTORY / CA), MEMBER: member}
 
 
 def _signed(directory: Path, name: str, *, server: bool) -> bytes:

@@ -43,7 +43,9 @@ SHELLS = {
         "traits_cache", "warm_process", "containers",
     },
     "pengine": {"__main__", "local_zone"},
-    "remoted": {"__main__", "brought_secrets", "daemon", "executor_process", "listener", "tool_relay"},
+    "remoted": {
+        "__main__", "brought_secrets", "daemon", "executor_process", "hang_watch", "listener", "tool_relay", "trust",
+    },
     "stonith": set[str](),
 }  # fmt: skip
 
