@@ -1,12 +1,18 @@
 """Remote nodes: until they are connected, until their services run, and the loss of the member that connects to them.
 
-usage: python -m bench.remote_nodes [--remotes N] [--services N] [--runs N] [--agents ours|debian] [--only ours|peer]
+usage: python -m bench.remote_nodes [--remotes N] [--services N] [--light N] [--runs N] [--only ours|peer|light] ...
 
 Three members with a power switch. All connections prefer one member that is not the DC, and Dummy services run on
-remote nodes only. Each step ends when all is in its place and nothing is left to do.
+remote nodes only. Each step ends when all is in its place and nothing is left to do. Then ours alone with --light
+machines (bench.light_machines: real TLS links and cores in one process, no executors), each with one service.
 
-Debian's pacemaker-remote can't be installed beside pacemaker. Unpack it (`apt-get download pacemaker-remote`,
-`dpkg -x`) below /tmp, which the lab's nodes see, and name its daemon with --peer-remoted.
+Both get the same configuration, in which Pacemaker does not slow down for the machine's load, and may run as many
+operations at once as we do. And all nodes acknowledge TCP segments at once (`quickack`): Pacemaker sends each request
+to a remote node in two pieces and waits for the answer, and Linux's delayed acknowledgements make that 44 ms, some
+eight times for each probe, one probe after the other. --delayed-acks leaves them on: 100 services then take it over
+7 minutes.
+
+Debian's pacemaker-remote can't be installed beside pacemaker: it is fetched and unpacked for the run.
 """
 
 import argparse
@@ -14,6 +20,7 @@ import os
 import sys
 import time
 from collections.abc import Callable
+from contextlib import nullcontext
 from pathlib import Path
 
 import msgspec
@@ -21,21 +28,30 @@ from lxml import etree
 
 from bench import service
 from bench.figures import cell, clean_up_on_sigterm, machine, ratio, say, table
-from bench.many import LIMIT_MS, LOOK_S, PROVIDERS, QUIET_S
+from bench.light_machines import READY
+from bench.many import LOOK_S, PROVIDERS, QUIET_S
 from bench.ours import Ours
-from bench.peer import TOOLS, Peer, missing, versions
+from bench.peer import PACEMAKER_LOG, Peer, versions
+from bench.peer_remoted import peer_remoted
 from cib.document import Document
 from cib.requests import Request
-from crmd.client import Client
+from crmd.client import Client, ClientError
 from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE
-from lab.namespaces.lab import Lab, available
-from lab.namespaces.node import LabError
+from lab.namespaces.lab import NETWORK, Lab, available
+from lab.namespaces.node import INTERFACE, LabError
 from lab.namespaces.remote_machines import add_machine
 from lab.observer import placements
 from lab.probe import boottime_ms
 
 MEMBERS = ("node1", "node2", "node3")
 CONNECTION = 'class="ocf" provider="pacemaker" type="remote"'
+OPTIONS = {"load-threshold": "10000%", "node-action-limit": "64", "dc-deadtime": "5s"}
+FIRST_PORT = 4000
+ROOT = Path(__file__).parent.parent
+_ON_REMOTES = (
+    '<rsc_location id="far" rsc-pattern="^service"><rule id="far-rule" score="-INFINITY">'
+    '<expression id="far-kind" attribute="#kind" operation="ne" value="remote"/></rule></rsc_location>'
+)
 
 Placed = Callable[[dict[str, str]], bool]
 """Whether all is in its place, by the node of each active resource."""
@@ -65,17 +81,26 @@ class OurSite:
 
     def __init__(self, lab: Lab, remotes: list[str]) -> None:
         self.cluster = Ours(lab)
-        machines = [add_machine(lab, name) for name in remotes]
+        self.remotes = remotes
         entries = "".join(
             f'<node id="{name}" uname="{name}" type="remote"><instance_attributes id="{name}-attributes">'
-            f'<nvpair id="{name}-certificate" name="{CERTIFICATE_ATTRIBUTE}" value="{each.fingerprint}"/>'
+            f'<nvpair id="{name}-certificate" name="{CERTIFICATE_ATTRIBUTE}" value="{fingerprint}"/>'
             "</instance_attributes></node>"
-            for name, each in zip(remotes, machines, strict=True)
+            for name, fingerprint in zip(remotes, self._start_machines(lab), strict=True)
         )
+        _start_members(self.cluster, _document(lab).replace("</nodes>", f"{entries}</nodes>"))
+
+    def _start_machines(self, lab: Lab) -> list[str]:
+        """Their fingerprints."""
+        machines = [add_machine(lab, name) for name in self.remotes]
         for each in machines:
             each.boot()
             each.start()
-        _start_members(self.cluster, _document(lab).replace("</nodes>", f"{entries}</nodes>"))
+        return [each.fingerprint for each in machines]
+
+    def connection(self, name: str) -> str:
+        """Its primitive."""
+        return service.primitive(name, CONNECTION, "10s", server=self.cluster.lab[name].address)
 
     def load(self, member: str, section: str, xml: str) -> None:
         """Replace a section of the configuration."""
@@ -87,12 +112,29 @@ class OurSite:
         with Client.connect(self.cluster.lab[member].directories()) as client:
             return client.query()
 
-    def rested_at(self, member: str, since_ms: int, placed: Placed) -> int | None:
+    def rested_at(self, member: str, since_ms: int, until_ms: int, placed: Placed) -> int | None:
         """When nothing was left to do; None while not all is in its place."""
         with Client.connect(self.cluster.lab[member].directories()) as client:
-            client.wait_idle(since_ms + LIMIT_MS - boottime_ms())
+            client.wait_idle(max(1, until_ms - boottime_ms()))
             at = boottime_ms()
             return at if placed(placements(Document.from_bytes(client.query()))) and client.state().idle else None
+
+
+class LightSite(OurSite):
+    """Pacekeeper on members; all machines are one process on one node, and share its certificate."""
+
+    def _start_machines(self, lab: Lab) -> list[str]:
+        host = add_machine(lab, "machines")
+        host.boot()
+        command = [sys.executable, "-m", "bench.light_machines", str(FIRST_PORT), str(len(self.remotes))]
+        host.node.run(["sh", "-c", 'cd "$0" && setsid -f "$@" >/var/log/light 2>&1', str(ROOT), *command])
+        lab.wait_for("the machines listen", lambda: READY in host.node.file("/var/log/light").read_text())
+        return [host.fingerprint] * len(self.remotes)
+
+    def connection(self, name: str) -> str:
+        """Its primitive."""
+        address, port = self.cluster.lab["machines"].address, FIRST_PORT + self.remotes.index(name)
+        return service.primitive(name, CONNECTION, "10s", server=address, port=str(port))
 
 
 class PeerSite:
@@ -100,6 +142,7 @@ class PeerSite:
 
     def __init__(self, lab: Lab, remotes: list[str], daemon: Path) -> None:
         self.cluster = Peer(lab)
+        self.remotes = remotes
         for name in remotes:
             lab.add_node(name)
         key = os.urandom(256)
@@ -111,6 +154,10 @@ class PeerSite:
             self.cluster.start_remote(name, daemon)
         _start_members(self.cluster, _document(lab))
 
+    def connection(self, name: str) -> str:
+        """Its primitive."""
+        return service.primitive(name, CONNECTION, "10s", server=self.cluster.lab[name].address)
+
     def load(self, member: str, section: str, xml: str) -> None:
         """Replace a section of the configuration."""
         self.cluster.load(member, section, xml)
@@ -119,12 +166,19 @@ class PeerSite:
         """The whole CIB."""
         return self.cluster.tool(member, "cibadmin", "--query").encode()
 
-    def rested_at(self, member: str, since_ms: int, placed: Placed) -> int | None:
+    def rested_at(self, member: str, since_ms: int, until_ms: int, placed: Placed) -> int | None:
         """The same, as its log says: its tools, which take part of the processor, are asked only once it was idle."""
-        if self.cluster.idle_at(since_ms) is None or not placed(self.cluster.status(member)[1]):
+        if not self._was_idle(member) or self.cluster.idle_at(since_ms) is None:
             return None
-        self.cluster.tool(member, "crm_resource", "--wait")
+        if not placed(self.cluster.status(member)[1]):
+            return None
+        self.cluster.tool(member, "crm_resource", "--wait", f"--timeout={max(1, until_ms - boottime_ms())}ms")
         return self.cluster.idle_at(since_ms)
+
+    def _was_idle(self, dc: str) -> bool:
+        """Whether its last change of state was that; to take its logs of many MB apart each time would slow it."""
+        log = self.cluster.lab[dc].file(PACEMAKER_LOG).read_bytes()
+        return b"-> S_IDLE" in log[log.rfind(b"State transition") :].partition(b"\n")[0]
 
 
 def main() -> int:
@@ -134,84 +188,102 @@ def main() -> int:
     )
     parser.add_argument("--remotes", type=int, default=10)
     parser.add_argument("--services", type=int, default=100)
+    parser.add_argument("--light", type=int, default=100, help="light machines; 0: none")
     parser.add_argument("--runs", type=int, default=1)
     parser.add_argument("--agents", choices=PROVIDERS, default="debian", help="whose Dummy Pacekeeper runs")
-    parser.add_argument("--only", choices=("ours", "peer"))
-    parser.add_argument("--peer-remoted", type=Path, default=Path(TOOLS, "pacemaker-remoted"), metavar="FILE")
+    parser.add_argument("--only", choices=("ours", "peer", "light"))
+    parser.add_argument("--limit", type=int, default=300, metavar="SECONDS", help="for each step")
+    parser.add_argument("--delayed-acks", action="store_true")
+    parser.add_argument("--peer-remoted", type=Path, metavar="FILE", help="in the place of Debian's")
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available():
         say(f"left out: {reason}")
         return 0
     say(f"{machine()}\n{options.services} services on {options.remotes} remote nodes, {len(MEMBERS)} members")
-    reason = missing() or ("" if options.peer_remoted.is_file() else f"{options.peer_remoted} not found (see --help)")
-    if options.only != "ours":
-        say(f"left out: Pacemaker and Corosync: {reason}" if reason else versions())
-    remotes = [f"remote{number}" for number in range(1, options.remotes + 1)]
-    ours: list[Run] = []
-    peer: list[Run] = []
+    runs: dict[str, list[Run]] = {"ours": [], "peer": [], "light": []}
+    wanted = [options.only] if options.only else [side for side in runs if side != "light" or options.light]
+    code = 0
     try:
-        for _ in range(options.runs):
-            if options.only != "peer":
-                with Lab.create(MEMBERS) as lab:
-                    ours.append(_measure(OurSite(lab, remotes), remotes, options.services, PROVIDERS[options.agents]))
-            if options.only != "ours" and not reason:
-                with Lab.create(MEMBERS) as lab:
-                    site = PeerSite(lab, remotes, options.peer_remoted.resolve())
-                    peer.append(_measure(site, remotes, options.services, PROVIDERS["debian"]))
+        with peer_remoted(options.peer_remoted) if "peer" in wanted else nullcontext("") as daemon:
+            if daemon:
+                say(f"left out: Pacemaker and Corosync: {daemon}" if isinstance(daemon, str) else versions())
+            for side in wanted * options.runs:
+                if side != "peer" or isinstance(daemon, Path):
+                    runs[side].append(_run(side, options, Path(daemon)))
     except KeyboardInterrupt:
         return 130
-    except LabError as error:
+    except (LabError, ClientError) as error:
         sys.stderr.write(f"remote_nodes: {error}\n")
-        return 1
-    rows = [("", "Pacekeeper", "Pacemaker", "Pacemaker takes")]
+        code = 1
+    rows = [("", "Pacekeeper", "Pacemaker", "Pacemaker takes", f"Pacekeeper, {options.light} light machines")]
     for field, title in ROWS.items():
-        one, other = ([getattr(run, field) for run in runs] for runs in (ours, peer))
-        rows.append((title, cell(one), cell(other), "" if field == "restarted" else ratio(one, other)))
+        ours, peer, light = ([getattr(run, field) for run in side] for side in runs.values())
+        rows.append((title, cell(ours), cell(peer), "" if field == "restarted" else ratio(ours, peer), cell(light)))
     say("\n" + table(rows))
-    return 0
+    return code
 
 
-def _measure(site: OurSite | PeerSite, remotes: list[str], count: int, provider: str) -> Run:
-    lab, dc = site.cluster.lab, site.cluster.coordinator(MEMBERS[0])
+def _run(side: str, options: argparse.Namespace, daemon: Path) -> Run:
+    say(f"{side}: the nodes start")
+    light = side == "light"
+    remotes = [f"remote{number}" for number in range(options.light if light else options.remotes)]
+    services = [f"service{number}" for number in range(options.light if light else options.services)]
+    with Lab.create(MEMBERS) as lab:
+        site = PeerSite(lab, remotes, daemon) if side == "peer" else (LightSite if light else OurSite)(lab, remotes)
+        if not options.delayed_acks:
+            for node in lab.nodes.values():
+                node.run(["ip", "route", "replace", f"{NETWORK}0/24", "dev", INTERFACE, "quickack", "1"])
+        provider = PROVIDERS["debian" if side == "peer" else options.agents]
+        places = "".join(map(_only_on, services, remotes)) if light else _ON_REMOTES
+        return _measure(site, services, provider, places, options.limit * 1000)
+
+
+def _measure(site: OurSite | PeerSite, services: list[str], provider: str, places: str, limit_ms: int) -> Run:
+    lab, dc, remotes = site.cluster.lab, site.cluster.coordinator(MEMBERS[0]), site.remotes
     holder = next(name for name in MEMBERS if name != dc)
-    services = [f"service{number}" for number in range(count)]
     resources = _power(lab)
-    site.load(dc, "constraints", _constraints(dc, holder))
+    site.load(dc, "constraints", _constraints(dc, holder, places))
 
-    def add(more: str, placed: Placed) -> int:
+    def rest(what: str, since_ms: int, placed: Placed) -> int:
+        """How long it took."""
+        while (at := site.rested_at(dc, since_ms, since_ms + limit_ms, placed)) is None:
+            _pause(since_ms + limit_ms, f"not in {limit_ms // 1000} s (--limit): {what}", LOOK_S)
+        say(f"  {what} after {at - since_ms} ms")
+        return at - since_ms
+
+    def add(what: str, more: str, placed: Placed) -> int:
         nonlocal resources
         resources += more
         time.sleep(QUIET_S)
         begun = boottime_ms()
         site.load(dc, "resources", f"<resources>{resources}</resources>")
-        return _rest(site, dc, begun, placed) - begun
+        return rest(what, begun, placed)
+
+    def all_held(where: dict[str, str]) -> bool:
+        return all(where.get(name) == holder for name in remotes)
 
     def all_run(where: dict[str, str]) -> bool:
         return all(where.get(name) in remotes for name in services)
 
-    connections = "".join(service.primitive(name, CONNECTION, "10s", server=lab[name].address) for name in remotes)
-    connected = add(connections, lambda where: all(where.get(name) == holder for name in remotes))
+    def taken_up(where: dict[str, str]) -> bool:
+        return all_run(where) and all(where.get(name, holder) != holder for name in remotes)
+
+    connected = add("all connections stand", "".join(map(site.connection, remotes)), all_held)
     dummy = f'class="ocf" provider="{provider}" type="Dummy"'
-    started = add("".join(service.primitive(name, dummy, "10s") for name in services), all_run)
+    started = add("all services run", "".join(service.primitive(name, dummy, "10s") for name in services), all_run)
 
     time.sleep(QUIET_S)
     starts, cut = _starts(site.document(dc)), boottime_ms()
     lab.power_cut(holder)
     while (lost := site.cluster.lost_at(dc, cut)) is None:
-        _pause(cut, f"{dc} does not miss {holder}", 0.02)
-    end = _rest(site, dc, lost, lambda where: all_run(where) and all(where.get(n, holder) != holder for n in remotes))
-    return Run(connected, started, end - cut, end - lost, len(_starts(site.document(dc)) - starts))
+        _pause(cut + limit_ms, f"{dc} does not miss {holder}", 0.02)
+    after_loss = rest("others have the connections", lost, taken_up)
+    return Run(connected, started, lost - cut + after_loss, after_loss, len(_starts(site.document(dc)) - starts))
 
 
-def _rest(site: OurSite | PeerSite, member: str, since_ms: int, placed: Placed) -> int:
-    while (at := site.rested_at(member, since_ms, placed)) is None:
-        _pause(since_ms, "connections or services do not come to their places", LOOK_S)
-    return at
-
-
-def _pause(since_ms: int, failure: str, seconds: float) -> None:
-    if boottime_ms() > since_ms + LIMIT_MS:
+def _pause(until_ms: int, failure: str, seconds: float) -> None:
+    if boottime_ms() > until_ms:
         raise LabError(failure)
     time.sleep(seconds)
 
@@ -231,7 +303,8 @@ def _start_members(cluster: Ours | Peer, document: str) -> None:
 
 def _document(lab: Lab) -> str:
     ids = {str(number): name for number, name in enumerate(MEMBERS, 1)}
-    return service.document(ids=ids, body=f"<resources>{_power(lab)}</resources>", fencing=True)
+    options = "".join(f'<nvpair id="option-{name}" name="{name}" value="{value}"/>' for name, value in OPTIONS.items())
+    return service.document(ids=ids, body=f"<resources>{_power(lab)}</resources>", more_options=options, fencing=True)
 
 
 def _power(lab: Lab) -> str:
@@ -239,14 +312,16 @@ def _power(lab: Lab) -> str:
     return service.primitive("power", 'class="stonith" type="fence_lab"', "600s", socket=socket, pcmk_host_list=hosts)
 
 
-def _constraints(dc: str, holder: str) -> str:
+def _constraints(dc: str, holder: str, places: str) -> str:
     return (
         f'<constraints><rsc_location id="held" rsc-pattern="^remote" node="{holder}" score="1000"/>'
-        f'<rsc_location id="powered" rsc="power" node="{dc}" score="INFINITY"/>'
-        '<rsc_location id="far" rsc-pattern="^service"><rule id="far-rule" score="-INFINITY">'
-        '<expression id="far-kind" attribute="#kind" operation="ne" value="remote"/></rule></rsc_location>'
-        "</constraints>"
+        f'<rsc_location id="powered" rsc="power" node="{dc}" score="INFINITY"/>{places}</constraints>'
     )
+
+
+def _only_on(name: str, node: str) -> str:
+    where = f'node="{node}" score="INFINITY" resource-discovery="exclusive"'
+    return f'<rsc_location id="{name}-there" rsc-pattern="^{name}$" {where}/>'
 
 
 if __name__ == "__main__":

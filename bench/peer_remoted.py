@@ -1,0 +1,43 @@
+"""Pacemaker's daemon for remote nodes. Its package can't be installed beside pacemaker, so it is unpacked."""
+
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from bench.peer import TOOLS, missing
+
+PACKAGE = "pacemaker-remote"
+DAEMON = Path(TOOLS, "pacemaker-remoted")
+FETCH_S = 60
+
+
+@contextmanager
+def peer_remoted(named: Path | None) -> Iterator[Path | str]:
+    """The daemon, where the lab's nodes see it; or why there is none. Nothing is installed, and nothing is left."""
+    if reason := missing():
+        yield reason
+    elif named is not None:
+        yield named.resolve() if named.is_file() else f"{named} not found"
+    elif DAEMON.is_file():
+        yield DAEMON
+    else:
+        with tempfile.TemporaryDirectory(prefix="pacekeeper-bench-") as directory:
+            yield _fetched(Path(directory))
+
+
+def _fetched(directory: Path) -> Path | str:
+    """Of the very version of the installed pacemaker, whose libraries it uses."""
+    script = f"apt-get -qq download \"{PACKAGE}=$(dpkg-query -Wf '${{Version}}' pacemaker)\" && dpkg -x ./*.deb ."
+    try:
+        done = subprocess.run(
+            ["sh", "-c", script], cwd=directory, capture_output=True, text=True, timeout=FETCH_S, check=False
+        )
+    except subprocess.TimeoutExpired:
+        trouble = f"no answer in {FETCH_S} s"
+    else:
+        if not done.returncode:
+            return directory / DAEMON.relative_to("/")
+        trouble = done.stderr.strip().rpartition("\n")[2]
+    return f"apt-get can't fetch {PACKAGE} ({trouble}): name its daemon with --peer-remoted"
