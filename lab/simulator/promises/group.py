@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Protocol
 
-from heartbeat.corosync.events import Multicast, QuorumSaid
+from heartbeat.corosync.events import Multicast, QuorumSaid, RingChanged
 from heartbeat.corosync.messages import Goodbye, Proposal, Standing
 from heartbeat.events import ControllerSaid
 from heartbeat.messages import Delivered, Member, Quorum, QuorumChanged, Transmit, View, ViewInstalled, ViewLost
@@ -95,6 +95,8 @@ class NodeWatch:
         self._me = Member(name, 0)
         self._told_executor = 0
         self._resumed_at = 0
+        self._ringed_at = 0
+        """When it heard of a ring last, which ends a view only by an agreement."""
         self._over = 0
         """The lives up to this one are."""
         self._granted: set[RingId] = set()
@@ -126,6 +128,8 @@ class NodeWatch:
         if isinstance(event, QuorumSaid):
             self._refused = None if event.quorate else event
             (self._granted.add if event.quorate else self._granted.discard)(event.ring)
+        elif isinstance(event, RingChanged):
+            self._ringed_at = self._world.now
         elif isinstance(event, ControllerSaid) and isinstance(sent := event.message, Transmit):
             for member in self.view.members if self.view is not None and self.view.number == sent.view else ():
                 if member != self._me and (not sent.to or member.name in sent.to):
@@ -197,7 +201,7 @@ class NodeWatch:
         """Another member of its view has gone on without it."""
         if not self.holds(number) or self._me in self._all.goodbyes:
             return
-        left_ms = max(at, self.runs_since) + self._all.dropped_ms - self._world.now
+        left_ms = max(at, self.runs_since, self._ringed_at) + self._all.dropped_ms - self._world.now
         if left_ms < 0:
             self._fail("V6", f"is still in view {number}, which {by} left without it at {at} ms")
         self._world.after(left_ms + 1, lambda: self.is_dropped(number, by, at))
