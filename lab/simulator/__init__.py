@@ -8,7 +8,8 @@ It is a second shell over the very cores that the daemons run: `heartbeat.node.H
 - `network`: datagrams and streams that are late, lost, doubled, reordered and cut
 - `disk`: what is written, what of it was synced, what a power cut leaves
 - `machine`: one node: power, processes, disk, resources
-- `supervisor`, `messaging`, `controller`, `executor`: the three daemons' shells
+- `supervisor`, `layer`, `messaging`, `controller`, `executor`: the three daemons' shells
+- `corosync`: a played Corosync, and the second engine on it
 - `tempo`: how long things take
 - `agents`: simulated resources and fence devices
 - `third_party`: what decides between two nodes

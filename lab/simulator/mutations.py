@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from ipc.on_demand import on_demand
-from lab.simulator.scenario import SEEDS
+from lab.simulator.scenario import ON_COROSYNC, SEEDS
 
 if TYPE_CHECKING:
     from lab.simulator import runner
@@ -93,6 +93,12 @@ def first_seen(mutation: Mutation, seeds: Iterable[int]) -> tuple[int, str] | No
     return None
 
 
+def _next_seeds(mutation: Mutation, usual: Sequence[int]) -> Sequence[int]:
+    """The second engine runs in seeds of its own."""
+    seeds = ON_COROSYNC[: len(usual)] if mutation.file.startswith("heartbeat/corosync/") else usual
+    return seeds[mutation.tried :][: min(50, max(4, mutation.tried))]
+
+
 def fresh_processes(jobs: int) -> ProcessPoolExecutor:
     """For `first_seen`."""
     return ProcessPoolExecutor(jobs, multiprocessing.get_context("spawn"), max_tasks_per_child=1)
@@ -112,7 +118,7 @@ def main() -> int:
     with fresh_processes(options.jobs) as pool:
         # Few seeds for all before many for the stubborn ones, and never so many that much is lost by an interruption.
         while left := {name: each for name, each in chosen.items() if each.seed is None and each.tried < len(seeds)}:
-            turns = {name: seeds[each.tried :][: min(50, max(4, each.tried))] for name, each in left.items()}
+            turns = {name: _next_seeds(each, seeds) for name, each in left.items()}
             running = {pool.submit(first_seen, left[name], turn): name for name, turn in turns.items()}
             for done in as_completed(running):
                 name, seen = running[done], done.result()

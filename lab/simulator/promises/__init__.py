@@ -16,4 +16,5 @@ The numbers are those of docs/design/testing.md, "The promises".
 - `views`: 14
 - `transitions`: 15
 - `remotes`: 17 and 18
+- `group`: 19
 """
