@@ -515,9 +515,9 @@ class Coordinator:
         if unprobed := self.register.unprobed:
             graph = without_starts(graph, len(self._cib.node_names()))
             notes = (*notes, f"Nothing is started before the reset of {', '.join(unprobed)} is over.")
-        if elsewhere := self._cib.under_other_manager().keys() - set(probed):
+        if elsewhere := {name: mark for name, mark in self._cib.under_other_manager().items() if name not in probed}:
             graph = other_manager.looks_only(graph)
-            notes, plans = (*notes, other_manager.sentence(sorted(elsewhere))), ()
+            notes, plans = (*notes, other_manager.sentence(elsewhere)), ()
         actions = self.execution.prepare(graph)
         busy = self.execution.busy
         for plan in plans if actions else ():
@@ -563,7 +563,9 @@ class Coordinator:
             # What the graph was to do is done: nobody shall read that a node "must be fenced" which was.
             self._plans = ()
             # Every resource was probed on the members, so their histories say what a mark said.
-            if requests := self._cib.clear_marks(self.register.probed()):
+            marks = self._cib.under_other_manager().items()
+            going = [name for name, mark in marks if other_manager.is_about_to_go(mark, self._generation(name))]
+            if requests := self._cib.clear_marks(name for name in self.register.probed() if name not in going):
                 self._outbox.write(Upkeep("what runs on a node"), requests, force=True)
         wait = self._cib.options().cluster_recheck_interval_ms
         graph = self.execution.graph

@@ -23,6 +23,7 @@ from crmd.dc.resets import Resets
 from crmd.peer_messages import NODE_NUMBERS, FencingHere, JoinRequest, Term
 from crmd.recorded import shutdown_locks
 from crmd.recorded.cib_view import CibView, NodeRow
+from crmd.recorded.other_manager import noted
 from heartbeat.messages import Member, Quorum
 from ipc.units import Milliseconds
 from lrmd.messages import ResourceTable
@@ -268,7 +269,7 @@ class NodeRegister:
 
     def _begin_life(self, name: str, table: ResourceTable | None) -> list[CibRequest]:
         # Another cluster manager may have known it until now.
-        kept = self._cib.under_other_manager().get(name) or self._scores_kept(name, table)
+        kept = noted(self._cib.under_other_manager().get(name, {})) or self._scores_kept(name, table)
         return self._cib.replace_transient(name, kept)
 
     def _scores_kept(self, name: str, table: ResourceTable | None) -> dict[str, str]:

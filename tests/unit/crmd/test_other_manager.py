@@ -1,9 +1,11 @@
 """While another cluster manager runs on a node, this one only looks what runs."""
 
-from cib.values.other_manager_mark import OTHER_MANAGER, from_text, to_text
+from cib.settings import set_node_attribute, set_property
+from cib.values.other_manager_mark import ENGINE, LIFE, OTHER_MANAGER, from_text, to_text
+from crmd.messages import ApplyCib
 from crmd.recorded.other_manager import looks_only, sentence
 from lab.simulator.stage import Stage
-from tests.unit.crmd.stack import attributes_of, cib, dummy
+from tests.unit.crmd.stack import attributes_of, cib, dummy, running_cluster
 from tests.unit.crmd.test_left_running import action, graph, left_in
 
 
@@ -21,7 +23,8 @@ def test_only_questions_are_left_and_what_follows_upon_them():
         (action(4, "stop", "web"), ()),
     )
     assert left_in(looks_only(whole)) == ["vip_monitor_0"]
-    assert "node2" in sentence(["node2"])
+    assert "node2" in sentence({"node2": {}})
+    assert "crm cluster engine" in sentence({"node2": {ENGINE: "corosync"}})
 
 
 def test_nothing_is_done_before_the_last_node_has_come_over():
@@ -47,3 +50,33 @@ def test_nothing_is_done_before_the_last_node_has_come_over():
     assert len(cluster.where("a")) == 1
     assert attributes_of(cluster, "n3")["master-a"] == "7"
     assert OTHER_MANAGER not in cluster.controller("n1").document.to_bytes().decode()
+
+
+def test_a_node_that_marks_itself_can_go_and_is_not_fenced_for_it():
+    """Not even when the maintenance ends. The mark outlasts the life that wrote it, and no other."""
+    document = cib(dummy("a"), stonith=True, nodes=("n1", "n2", "n3"))
+    cluster = running_cluster("n1", "n2", "n3", cib=document)
+    (node,) = cluster.where("a")
+    others = [name for name in ("n1", "n2", "n3") if name != node]
+    (life,) = (each.generation for each in cluster.messaging(node).view.members if each.name == node)
+    mark = set_node_attribute(node, OTHER_MANAGER, to_text({LIFE: str(life), "master-a": "7"}))
+    cluster.ask(node, ApplyCib(2, (set_property("maintenance-mode", "true"), mark)))
+    cluster.run(500)
+    cluster.settle()
+    assert OTHER_MANAGER in cluster.controller(others[0]).document.to_bytes().decode()
+
+    cluster.stop_node(node)
+    cluster.run(5000)
+    assert any(f"{node} leaves; active ['a']" in line for line in cluster.trace)
+    cluster.ask(others[0], ApplyCib(3, (set_property("maintenance-mode", "false"),)))
+    cluster.run(5000)
+    assert not cluster.told("fence.asked")
+    assert cluster.started("a") == 1
+
+    cluster.power_cut(node)
+    cluster.boot(node)
+    cluster.run(20)
+    cluster.install("n1", "n2", "n3")
+    cluster.settle()
+    assert attributes_of(cluster, node) == {"master-a": "7"}
+    assert OTHER_MANAGER not in cluster.controller(node).document.to_bytes().decode()
