@@ -14,7 +14,6 @@ from crmsh.levels.cluster_join import clear_up, ending_in_order, finish, has_clu
 from crmsh.levels.cluster_remote_nodes import refuse_here
 from crmsh.levels.confirmations import has_person, refuse_file, with_answers
 from crmsh.levels.framework import TRY_OUT, CommandError, ShellSession
-from heartbeat.packets import Heartbeat
 from host.backups import restoring, survivors, taking
 from host.backups.archive import BackupOrigin
 from host.backups.fitting import Fitted, fitted, is_address
@@ -79,7 +78,7 @@ def restore(session: ShellSession, arguments: list[str]) -> None:
     refuse_running(session)
     nothing = "nothing was restored"
     refuse_findings(session, [*other_software(), *node.findings, *restoring.missing_packages(saved.origin)], nothing)
-    heard = survivors.heard(node.config, node.keys)
+    heard = _survivors(node, here.name)
     if here.name in heard:
         text = f"another machine called {here.name} runs in this cluster: its services would be started twice"
         raise CommandError(f"{nothing}: {text}", ("  switch it off first",), exit_codes.UNSAFE)
@@ -93,7 +92,7 @@ def restore(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError("this machine has the files of a cluster already: say yes or use -y to put them away")
     session.info("starting this node")
     with ending_in_order():
-        restoring.restore(node.files, saved.origin, directories, session.info)
+        restoring.restore(node.files, saved.origin, directories, session.info, engine=node.config.engine)
     finish(session, entrance)
     _start_console(session, saved.origin)
     _tell_what_follows(session, [name for name in node.nodes if name != here.name], heard, saved.origin)
@@ -123,6 +122,13 @@ def _moved(words: list[str]) -> dict[str, str]:
     return moved
 
 
+def _survivors(node: Fitted, here: str) -> dict[str, bool]:
+    """The nodes that run, and whether they have quorum."""
+    if node.ring is None:
+        return {name: beat.quorate for name, beat in survivors.heard(node.config, node.keys).items()}
+    return survivors.on_ring(node.config, {name: its for name, its in node.ring.addresses.items() if name != here})
+
+
 def _at_old_addresses(node: Fitted, moved: Mapping[str, str]) -> Iterator[Finding]:
     for address in survivors.answering(node.config, (old for old in moved if old not in moved.values())):
         yield Finding(f"a node still runs at the old address {address}", "switch it off first")
@@ -137,10 +143,10 @@ def _start_console(session: ShellSession, origin: BackupOrigin) -> None:
 
 
 def _tell_what_follows(
-    session: ShellSession, others: list[str], heard: Mapping[str, Heartbeat], origin: BackupOrigin
+    session: ShellSession, others: list[str], heard: Mapping[str, bool], origin: BackupOrigin
 ) -> None:
     missing = [name for name in others if name not in heard]
-    running = [name for name, beat in heard.items() if beat.quorate]
+    running = [name for name, quorate in heard.items() if quorate]
     if running or not missing:
         _wait_for_dc(session)
     if running:

@@ -2,6 +2,7 @@
 
 - `archive`: what a backup holds, and its bytes
 - `needs`: which files of a machine a configuration relies on
+- `ring`: Corosync's files, where it is the engine
 - `taking`: making a backup on a node
 - `fitting`: the files with which one machine becomes a node again, and what speaks against that
 - `survivors`: which nodes of the cluster still run

@@ -25,8 +25,9 @@ from heartbeat.config.authkeys import AuthKeys, parse_authkeys
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
 from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node
 from heartbeat.config.links import Link, Mcast, Ucast
-from host.backups import needs
+from host.backups import needs, ring
 from host.backups.archive import Backup, BackupOrigin, SavedFile
+from host.backups.ring import Ring
 from host.joining.links import translated
 from host.joining.messages import Finding, Interface, Machine
 from host.joining.node_files import AUTHKEYS, HA_CF
@@ -47,14 +48,20 @@ class Fitted(Struct, frozen=True):
     keys: AuthKeys
     nodes: tuple[str, ...]
     findings: tuple[Finding, ...]
+    ring: Ring | None = None
+    """Where it is the engine."""
 
 
 def fitted(backup: Backup, here: Machine, moved: Mapping[str, str], source: str) -> Fitted:
     """`moved`: the new addresses of nodes by their old ones. Raises Failure where no node can be made of it."""
     document = _document(backup.cib, f"{source}: cib.xml")
-    _refuse_strays(backup, document, source)
     texts = {file.name: file.content for file in backup.files if file.place == "config"}
     saved = _config(texts.get(HA_CF, b""), backup.origin.node, source)
+    conf = next((each for each in backup.files if (each.place, f"/{each.name}") == ("machine", str(ring.CONF))), None)
+    corosync = (
+        ring.read(conf.content if conf else b"", f"{source}: {ring.CONF}") if saved.engine == "corosync" else None
+    )
+    _refuse_strays(backup, document, corosync, source)
     nodes = voters(document) or saved.nodes
     if here.name not in nodes:
         text = f"{source} is of a cluster with the nodes {', '.join(nodes)}, and this machine is called {here.name}"
@@ -62,7 +69,7 @@ def fitted(backup: Backup, here: Machine, moved: Mapping[str, str], source: str)
     keys = parse_authkeys(texts.get(AUTHKEYS, b""), Path(f"{source}: {AUTHKEYS}"))
     if keys.keys is None:
         raise _unusable(keys.problems, source)
-    ha_cf = _ha_cf(texts[HA_CF], saved, backup.origin, here, moved)
+    ha_cf = texts[HA_CF] if corosync else _ha_cf(texts[HA_CF], saved, backup.origin, here, moved)
     config = _config(ha_cf, here.name, source)
     files = [
         replace(file, content=ha_cf) if (file.place, file.name) == ("config", HA_CF) else file
@@ -70,6 +77,10 @@ def fitted(backup: Backup, here: Machine, moved: Mapping[str, str], source: str)
         if file.name not in _OF_ONE_NODE or here.name == backup.origin.node
     ]
     files.append(SavedFile("state", "cib/cib.xml", _at_rest(document), 0o600))
+    if conf is not None and corosync is not None:
+        content = ring.with_moved(conf.content, moved)
+        files[files.index(conf)], corosync = replace(conf, content=content), ring.read(content)
+        return Fitted(tuple(files), config, keys.keys, nodes, tuple(ring.about_addresses(corosync, here)), corosync)
     return Fitted(tuple(files), config, keys.keys, nodes, tuple(_about_addresses(config, here, len(nodes))))
 
 
@@ -92,8 +103,10 @@ def _at_rest(document: Document) -> bytes:
     return document.to_disk_bytes()
 
 
-def _refuse_strays(backup: Backup, document: Document, source: str) -> None:
+def _refuse_strays(backup: Backup, document: Document, corosync: Ring | None, source: str) -> None:
     files, directories = {*needs.programs(document), *needs.SETTINGS}, needs.directories(document)
+    if corosync is not None:
+        files, directories = {*files, *corosync.files}, [*directories, *ring.DIRECTORIES]
     for file in backup.files:
         path = PurePosixPath("/", file.name)
         is_needed = path in files or any(directory in path.parents for directory in directories)

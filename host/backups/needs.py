@@ -11,6 +11,7 @@ from pathlib import PurePosixPath
 from cib.configuration import ConfiguredResource, resources
 from cib.document import Document
 from host.placing.system_files import CONSOLE_OPTIONS
+from host.placing.unit_ends import ON_COROSYNC
 from lrmd.agent_environment import DEFAULT_OCF_ROOT
 from stonith import sbd
 
@@ -18,8 +19,8 @@ SETTINGS = (PurePosixPath("/etc/default/heartbeat"), PurePosixPath(CONSOLE_OPTIO
 """People write these, also where a package has brought them."""
 _UNITS = PurePosixPath("/etc/systemd/system")
 _DROP_INS = (_UNITS / "heartbeat.service.d", _UNITS / "resource-agents-deps.target.d", _UNITS / "sbd.service.d")
-PLACED = _UNITS / "heartbeat.service.d/pacemaker.conf"
-"""Comes when a machine has become a node. Before that it would have the real Pacemaker started."""
+PLACED = (_UNITS / "heartbeat.service.d/pacemaker.conf", _UNITS / ON_COROSYNC)
+"""Come when a machine has become a node. Before that they would have the real Pacemaker started."""
 _FILES_OF_DEVICES = ("identity_file", "password_script", "passwd_script")
 """Parameters of fence agents. Source: the fence-agents' common options."""
 

@@ -9,6 +9,8 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from heartbeat.by_systemd import SYSTEMD
+from heartbeat.config.engine import keep_engine, last_engine
+from heartbeat.messages import Engine
 from host.backups.archive import BackupOrigin, SavedFile
 from host.joining import service
 from host.joining.joining_node import leave_no_trace
@@ -32,6 +34,7 @@ def restore(
     directories: NodeDirectories,
     tell: Callable[[str], None],
     root: Path = Path("/"),
+    engine: Engine = "heartbeat",
 ) -> None:
     """Let this machine be a node with these files. Where that fails, it is as before. Raises Failure, OSError.
 
@@ -49,6 +52,9 @@ def restore(
                 tell(f"{tops[file.place] / file.name} said something else, which is kept as {aside}")
         undo.callback(leave_no_trace, entrance)
         entrance.put(of_cluster)
+        if (last := last_engine(directories.state)) is not None and last != engine:
+            undo.callback(keep_engine, directories.state, last)
+            keep_engine(directories.state, engine)
         if origin.has_sbd:
             link = root / "etc/systemd/system/heartbeat.service.requires/sbd.service"
             if not link.is_symlink():

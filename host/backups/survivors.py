@@ -9,7 +9,7 @@ from __future__ import annotations
 import select
 import socket
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from contextlib import ExitStack, suppress
 
 import msgspec
@@ -44,9 +44,15 @@ def heard(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbeat]:
     return found
 
 
+def on_ring(config: HaConfig, others: Mapping[str, Iterable[str]]) -> dict[str, bool]:
+    """Which of the other nodes of a ring run, by their addresses, and whether they are a majority with this one."""
+    running = [name for name, addresses in others.items() if answering(config, addresses)]
+    return dict.fromkeys(running, 2 * len(running) > len(others))
+
+
 def answering(config: HaConfig, addresses: Iterable[str]) -> list[str]:
     """Those at which something takes the nodes' streams. Nodes that know other addresses alone are not `heard`."""
-    ports = {config.streamport or link.port for link in config.links}
+    ports = {config.streamport or link.port for link in config.links} or {config.streamport or config.udpport}
     return [address for address in addresses if any(_connects(address, port) for port in ports)]
 
 

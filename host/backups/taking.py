@@ -10,7 +10,7 @@ import tempfile
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 
 from cib.configuration import resources
 from cib.document import Document
@@ -19,7 +19,7 @@ from cib.store import Store
 from heartbeat.addresses import is_ipv6
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.network.links import LinkError, own_ipv6_addresses
-from host.backups import needs
+from host.backups import needs, ring
 from host.backups.archive import BYTES_MAX, Backup, BackupOrigin, Place, SavedFile, from_bytes, to_bytes
 from host.joining.machine import interfaces
 from host.joining.messages import Finding, Interface
@@ -32,6 +32,7 @@ from ipc.version import VERSION
 from manage.ground.failure import Failure
 from manage.ground.whole_files import write_whole
 from manage.tickets import tickets
+from stonith import sbd
 
 _UNITS = "etc/systemd/system"
 _ASK_S = 60.0
@@ -50,21 +51,25 @@ def stored_document(directories: NodeDirectories) -> Document:
 def take(document: Document, directories: NodeDirectories, root: Path = Path("/")) -> Backup:
     """A backup of this configuration and this node's files. Raises Failure, OSError."""
     here = os.uname().nodename
-    if read_ha_cf(directories.config / HA_CF, here).config is None or not (directories.config / AUTHKEYS).exists():
+    ha_cf = read_ha_cf(directories.config / HA_CF, here).config
+    if ha_cf is None or not (directories.config / AUTHKEYS).exists():
         text = f"no node could start with the files in {directories.config}: 'heartbeat check' says why"
         raise Failure(exit_codes.CONFIG, text)
     has_sbd = any((root / _UNITS).glob("heartbeat.service.requires/sbd.service"))
+    of_ring = _of_ring(root) if ha_cf.engine == "corosync" else []
+    if of_ring and any((root / _UNITS).glob("corosync.service.requires/sbd.service")):  # as Pacemaker's nodes have it
+        has_sbd = bool(sbd.disks_of(sbd.read_settings(_text(root / sbd.SETTINGS.lstrip("/")))))
     config = [path for path in _below(directories.config) if not _is_left_over(path.relative_to(directories.config))]
     programs = [path for name in needs.programs(document) if _is_file(path := root / name.relative_to("/"))]
     beside = [path for name in needs.directories(document) for path in _below(root / name.relative_to("/"))]
-    beside = [path for path in beside if path != root / needs.PLACED.relative_to("/")]
+    beside = [path for path in beside if PurePosixPath("/", path.relative_to(root)) not in needs.PLACED]
     # A package may list ha.cf, which is the cluster's all the same.
     scripts = [
         path for path in config if not belongs_to_one_cluster("config", str(path.relative_to(directories.config)))
     ]
     packages = _packages([*scripts, *programs, *beside])
     settings = [path for name in needs.SETTINGS if (path := root / name.relative_to("/")).is_file()]
-    machine = [*settings, *(path for path in (*programs, *beside) if path not in packages)]
+    machine = [*settings, *of_ring, *(path for path in (*programs, *beside) if path not in packages)]
     files = (
         *_saved("config", directories.config, (path for path in config if path not in packages)),
         *_saved("state", directories.state, _below(directories.state / "secrets")),
@@ -75,12 +80,25 @@ def take(document: Document, directories: NodeDirectories, root: Path = Path("/"
         int(time.time()),
         VERSION,
         _interfaces(directories, here),
-        {f"/{path.relative_to(root)}": packages[path] for path in programs if path in packages},
+        {f"/{path.relative_to(root)}": packages[path] for path in programs if path in packages}
+        | (ring.PACKAGED if of_ring else {}),
         tuple(name for name, ticket in tickets(document.root).items() if ticket.granted),
         has_console=any((root / _UNITS).glob(f"*.wants/{CONSOLE}")),
         has_sbd=has_sbd,
     )
     return Backup(origin, document.to_disk_bytes(), files)
+
+
+def _of_ring(root: Path) -> list[Path]:
+    """Raises Failure, OSError."""
+    corosync = ring.read((root / ring.CONF.relative_to("/")).read_bytes())
+    named = [root / name.relative_to("/") for name in corosync.files]
+    below = [path for name in ring.DIRECTORIES for path in _below(root / name.relative_to("/"))]
+    return [*filter(Path.is_file, named), *below]
+
+
+def _text(path: Path) -> str:
+    return path.read_text("utf-8", "replace") if path.exists() else ""
 
 
 def lacking(document: Document, backup: Backup) -> Iterator[Finding]:

@@ -18,12 +18,14 @@ from crmsh.levels import cluster_backup
 from crmsh.levels.dispatch import run_line
 from crmsh.levels.framework import ShellSession
 from crmsh.levels.root import LEVEL
+from heartbeat.config.engine import keep_engine, kept_engine
 from heartbeat.crypto.datagram_seal import DatagramSealer
 from heartbeat.messages import Member
 from heartbeat.packets import Heartbeat
 from host.backups import archive, restoring, survivors, taking
 from host.backups.archive import Backup, BackupOrigin, SavedFile, from_bytes, to_bytes
 from host.backups.fitting import fitted
+from host.corosync.node_list import new_conf, with_node
 from host.joining import joining_node, service
 from host.joining.messages import Interface, Machine
 from host.joining.node_files import JoinFiles
@@ -362,3 +364,34 @@ def test_a_cluster_of_ipv6_is_restored_in_another_network() -> None:
     assert node.findings == ()
     (finding,) = fitted(backup, here, {}, "saved").findings
     assert finding.text.endswith("link on eth0, and this machine has no such interface with an IPv6 address")
+
+
+def test_on_corosync_its_files_come_back_with_the_addresses_of_today(old: Path, tmp_path: Path, no_systemd) -> None:
+    conf = with_node(new_conf("shop", HERE, ["10.0.0.1"]), "n2", {0: "10.0.0.2"})
+    of_ring = {
+        "etc/ha.d/ha.cf": b"engine corosync\n",
+        "etc/corosync/authkey": b"k",
+        "etc/corosync/qdevice/net/db": b"c",
+    }
+    for name, data in (of_ring | {"etc/corosync/corosync.conf": conf.encode(), "etc/corosync/qnetd/db": b"-"}).items():
+        (old / name).parent.mkdir(parents=True, exist_ok=True)
+        (old / name).write_bytes(data)
+    stand_ins.place(old, keeps_corosync=True)
+    saved = from_bytes(to_bytes(taking.take(Document.from_bytes(CIB), directories(old), old)), "file")
+    assert "corosync" in saved.origin.packaged.values()
+    there = machine(interface=replace(ETH0, address="10.0.0.2"))
+    assert "had the address 10.0.0.1" in fitted(saved, there, {}, "file").findings[0].text
+    with pytest.raises(Failure, match=r"no node with the address 10\.9\.9\.9"):
+        fitted(saved, there, {"10.9.9.9": "10.0.0.2"}, "file")
+
+    node = fitted(saved, there, {"10.0.0.1": "10.0.0.2", "10.0.0.2": "10.0.0.1"}, "file")
+    assert (node.findings, node.ring.addresses) == ((), {HERE: ("10.0.0.2",), "n2": ("10.0.0.1",)})
+    new = tmp_path / "new"
+    directories(new).state.mkdir(parents=True)
+    keep_engine(directories(new).state, "heartbeat")
+    restoring.restore(node.files, saved.origin, directories(new), print, new, node.config.engine)
+    JoinFiles(directories(new)).keep()
+    assert kept_engine(directories(new).state) == "corosync"
+    back = {name: data for name, data in files_of(new).items() if not name.endswith(("cib.xml", "engine"))}
+    assert back.pop("etc/corosync/corosync.conf") == content(node.files, "etc/corosync/corosync.conf")
+    assert back == ON_THE_MACHINE | of_ring
