@@ -12,9 +12,12 @@ from crmsh.levels.confirmations import has_person, refuse_file, with_answers
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.machine_steps import refuse, told, wait_until_it_answers
 from crmsh.levels.waiting import wait_until_idle
-from host.adopting import cib_secrets, from_heartbeat, from_pacemaker, handed_tickets, heartbeat_here
+from heartbeat.messages import Member, Status
+from host.adopting import cib_secrets, from_heartbeat, from_pacemaker, handed_tickets, heartbeat_here, own_marks
 from host.adopting.converting import our_cib
 from host.adopting.from_pacemaker import Theirs
+from host.adopting.objections import KEEP
+from host.joining.cluster_side import ask_status
 from ipc.directories import NodeDirectories
 from manage.actions.editing import set_property
 from manage.backend import BackendError
@@ -29,15 +32,19 @@ what is different from then on:
   the nodes speak by /etc/ha.d/ha.cf (UDP port 694) in the place of corosync.conf
   a node that fails is noticed after deadtime there
   failures that were counted so far are forgotten"""
+_DIFFERENT_ON_COROSYNC = """\
+what is different from then on:
+  Corosync runs on as it is; beside it the nodes speak by TCP port 694
+  failures that were counted so far are forgotten"""
 
 
 @with_answers
 def adopt(session: ShellSession, arguments: list[str]) -> None:
     """Take this machine over from Pacemaker while its services run, or give it back."""
     refuse_file(session)
-    unknown = [word for word in arguments if word != BACK]
+    unknown = [word for word in arguments if word not in (BACK, KEEP)]
     if unknown:
-        raise CommandError(f"adopt: unknown option '{unknown[0]}': expected {BACK} or -y")
+        raise CommandError(f"adopt: unknown option '{unknown[0]}': expected {KEEP}, {BACK} or -y")
     if BACK in arguments:
         if from_heartbeat.is_adopted(NodeDirectories.from_environment()):
             classic_adoption.give_back(session)
@@ -45,9 +52,11 @@ def adopt(session: ShellSession, arguments: list[str]) -> None:
             _give_back(session)
         return
     if heartbeat_here.runs():
+        if KEEP in arguments:
+            raise CommandError(f"adopt: {KEEP}: this is a cluster of Heartbeat; 'crm cluster engine' changes it later")
         classic_adoption.adopt(session)
         return
-    theirs = told(from_pacemaker.look)
+    theirs = told(lambda: from_pacemaker.look(keeps_corosync=KEEP in arguments))
     refuse(from_pacemaker.against(theirs))
     _tell_what_changes(session, theirs)
     if session.dry_run:
@@ -58,6 +67,8 @@ def adopt(session: ShellSession, arguments: list[str]) -> None:
     left = told(lambda: from_pacemaker.adopt(theirs, NodeDirectories.from_environment(), session.info))
     wait_until_it_answers(session)
     _bring_tickets(session, left)
+    if theirs.keeps_corosync:
+        _wait_for_configuration(session)
     session.info(f"{_here()} has come over")
     if theirs.others:
         session.info(
@@ -84,6 +95,15 @@ def _bring_tickets(session: ShellSession, left: Document) -> None:
             grants = tuple(f"  crm site ticket grant {name}" for name in handed_tickets.granted(left))
             text = f"{_here()} has come over, but not its tickets ({why}): look at them before the maintenance ends"
             raise CommandError(text, grants)
+        time.sleep(_LOOK_S)
+
+
+def _wait_for_configuration(session: ShellSession) -> None:
+    """The next node must find this one in Corosync's group, or it brings a configuration of its own."""
+    until = time.monotonic() + _JOINS_S_MAX
+    while not session.backend.client().state().dc:
+        if time.monotonic() > until:
+            raise CommandError(f"{_here()} has come over, but has no DC: 'heartbeat status' says why")
         time.sleep(_LOOK_S)
 
 
@@ -115,31 +135,49 @@ def _tell_what_changes(session: ShellSession, theirs: Theirs) -> None:
             session.out(f"{what}: {', '.join(names)}")
     doubts = [each.sentence() for each in (*reports, *check_units(root))]
     doubts += [*cib_secrets.missing(theirs.document, theirs.secrets), *theirs.settings.left]
-    doubts += [
-        f"corosync.conf: {name} does not come along: each node has one vote" for name in theirs.corosync.of_votes
-    ]
+    of_votes = () if theirs.keeps_corosync else theirs.corosync.of_votes
+    doubts += [f"corosync.conf: {name} does not come along: each node has one vote" for name in of_votes]
     for sentence in doubts:
         session.warning(sentence)
-    session.out(_DIFFERENT)
+    session.out(_DIFFERENT_ON_COROSYNC if theirs.keeps_corosync else _DIFFERENT)
 
 
 def _give_back(session: ShellSession) -> None:
-    against = told(lambda: list(from_pacemaker.against_going_back(NodeDirectories.from_environment())))
-    if against:
-        lines = tuple(f"  {each.text}: {each.remedy}" for each in against)
-        raise CommandError("this node can't go back to Pacemaker; nothing was changed", lines)
+    directories = NodeDirectories.from_environment()
+    told(lambda: from_pacemaker.notes(directories))
+    status = _refuse_going_back(session, "nothing was changed")
+    keeps_corosync = status.engine == "corosync"
+    theirs = "Pacemaker" if keeps_corosync else "Corosync and Pacemaker"
     if session.dry_run:
-        session.out(f"{_here()} would go back to Corosync and Pacemaker, while its services run on")
+        session.out(f"{_here()} would go back to {theirs}, while its services run on")
         set_property(session.backend, "maintenance-mode", "true")
         return
     has_person(session)
-    if not session.confirm("Let this machine go back to Corosync and Pacemaker? Its services run on"):
+    if not session.confirm(f"Let this machine go back to {theirs}? Its services run on"):
         raise CommandError("nothing was done: say yes, or use -y")
-    set_property(session.backend, "maintenance-mode", "true")
+    # Forced: on a shared ring the last nodes to go have quorum, but are no majority.
+    set_property(session.backend, "maintenance-mode", "true", force=keeps_corosync)
+    if keeps_corosync:
+        me = Member(status.node, status.generation)
+        session.backend.apply(own_marks.marking(Document.from_bytes(session.backend.read()), [me]), force=True)
     wait_until_idle(session)
+    _refuse_going_back(session, "it is in maintenance mode, and runs on")  # who is a member behind the mark has it
     ours = Document.from_bytes(session.backend.read())
     if requests := handed_tickets.merging(handed_tickets.marking(handed_tickets.marks(ours))):
         session.backend.apply(requests)
-    told(lambda: from_pacemaker.give_back(ours, NodeDirectories.from_environment(), session.info))
+    staying = told(lambda: from_pacemaker.give_back(ours, directories, session.info, keeps_corosync=keeps_corosync))
+    if staying:
+        session.info(f"now the same command on {', then on '.join(staying)}: until then Pacemaker starts nothing")
     session.info(f"{_here()} belongs to Pacemaker again. When all nodes do, end its maintenance mode:")
     session.info("  crm_attribute --type crm_config --name maintenance-mode --update false")
+
+
+def _refuse_going_back(session: ShellSession, outcome: str) -> Status:
+    """Returns how this node stands. Raises CommandError where anything speaks against it."""
+    ours = Document.from_bytes(session.backend.read())
+    status = told(lambda: ask_status(NodeDirectories.from_environment()))
+    against = told(lambda: list(from_pacemaker.against_going_back(ours, status, NodeDirectories.from_environment())))
+    if against:
+        lines = tuple(f"  {each.text}: {each.remedy}" for each in against)
+        raise CommandError(f"this node can't go back to Pacemaker; {outcome}", lines)
+    return status

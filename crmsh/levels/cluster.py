@@ -24,6 +24,7 @@ if TYPE_CHECKING:
         adoption,
         cluster_backup,
         cluster_check,
+        cluster_engine,
         cluster_fence_test,
         cluster_health,
         cluster_init,
@@ -40,6 +41,7 @@ else:
     adoption = on_demand("crmsh.levels.adoption")
     cluster_backup = on_demand("crmsh.levels.cluster_backup")
     cluster_check = on_demand("crmsh.levels.cluster_check")
+    cluster_engine = on_demand("crmsh.levels.cluster_engine")
     cluster_health = on_demand("crmsh.levels.cluster_health")
     cluster_init = on_demand("crmsh.levels.cluster_init")
     cluster_join = on_demand("crmsh.levels.cluster_join")
@@ -394,6 +396,17 @@ it, and the configuration of that stays in force.
 OLD=NEW: a node has another address than before; give all of these everywhere."""
 
 
+def _about_engine() -> str:
+    return """\
+In maintenance mode, with all nodes there. It shows the nodes, links and times
+that the other engine will have, and asks; --dry-run ends there. Then the cluster
+is restarted on all nodes at once. Nothing is started, stopped or fenced until
+they have met again.
+
+Where a change has broken off, the same command finishes it or takes it back: on
+each node that has another engine than the one that it names."""
+
+
 def _about_adoption() -> str:
     return """\
 On a node of a running cluster of Corosync and Pacemaker. It reads their
@@ -401,6 +414,9 @@ configuration, says what will be different, and refuses what can't come along.
 Then both are stopped on this node and Pacekeeper is started. All services run
 on: both are in maintenance until the last node has come. The same command on
 the other nodes, one after the other, takes them along.
+
+--keep-corosync replaces Pacemaker alone. Corosync is never stopped, and is the
+engine from then on: DLM, GFS2, lvmlockd and a quorum device come along.
 
 A classic Heartbeat is taken over in the same way, first on the node that runs no
 service: it becomes what haresources says.
@@ -441,9 +457,12 @@ LEVEL = Level(
         Command("address", cluster_leave.address, "address OLD NEW",
                 "have all nodes know another address of one of them", minimum=2, maximum=2,
                 example="address 10.0.0.2 10.0.0.12", more=_about_address),
-        Command("adopt", adoption.adopt, "adopt [--back] [-y]",
-                "take a running cluster over from Pacemaker or Heartbeat", maximum=1, arguments=("--back",),
-                changes=True, example="adopt", more=_about_adoption),
+        Command("adopt", adoption.adopt, "adopt [--keep-corosync | --back] [-y]",
+                "take a running cluster over from Pacemaker or Heartbeat", maximum=1,
+                arguments=("--keep-corosync|--back",), changes=True, example="adopt", more=_about_adoption),
+        Command("engine", cluster_engine.engine, "engine [heartbeat|corosync] [-y]",
+                "what is below the cluster; change it in maintenance, while the services run",
+                arguments=("heartbeat|corosync",), changes=True, example="engine corosync", more=_about_engine),
         Command("backup", cluster_backup.backup, "backup FILE",
                 "save all that the cluster needs to come back on fresh machines", arguments=("file",),
                 example="backup /root/cluster.tar.gz", more=_about_backup),

@@ -22,7 +22,7 @@ else:
 _ON_MACHINES = {
     "": "console",
     "alert": "test",
-    "cluster": "add address adopt copy disable enable leave remove restart run start stop",
+    "cluster": "add address adopt copy disable enable engine leave remove restart run start stop",
     "configure": "rsctest",
     "maintenance": "action",
     "ra": "test",

@@ -14,6 +14,10 @@ from functools import partial
 from crmsh.levels.confirmations import has_person
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.shell.candidates import source
+from heartbeat.config.engine import kept_engine
+from heartbeat.messages import Engine
+from host.placing import sbd_unit
+from ipc.directories import NodeDirectories
 from manage.actions.editing import edit, read_copy
 from manage.actions.editing_node_files import change_file
 from manage.actions.other_nodes import is_here, known_nodes, put_file, run_on, why
@@ -39,15 +43,6 @@ DISKS_MAX = 3
 """More than sbd takes."""
 _SERVICE_S_MAX = 60.0
 _AGENT = "fence_sbd"
-_RESTART = "'systemctl restart heartbeat', one node after the other"
-DROP_IN = "/etc/systemd/system/sbd.service.d/heartbeat.conf"
-UNIT = b"""\
-# sbd is there before anything runs and goes after the node was stopped, but stays where heartbeat dies.
-[Unit]
-Before=heartbeat.service
-PartOf=heartbeat.service
-"""
-"""Debian's unit can't be started or stopped by hand, and knows Corosync's service only."""
 _PARTS = {"disk_metadata": "timeouts on the disks", "sysconfig": SETTINGS, "property": "what the cluster does with it"}
 _PROPERTIES = ("stonith-enabled", "stonith-timeout")
 _TIMEOUT, _WATCHDOG, _DISK = "-timeout", "watchdog-device", "device"
@@ -59,6 +54,15 @@ _HELP = {
     _DISK: "a disk that all nodes share; once for each",
     _WATCHDOG: "the watchdog that sbd feeds, such as /dev/watchdog",
 }
+
+
+def _engine() -> Engine:
+    """sbd starts and ends with the unit of this name."""
+    return kept_engine(NodeDirectories.from_environment().state)
+
+
+def _restart() -> str:
+    return f"'systemctl restart {_engine()}', one node after the other"
 
 
 def _nodes(session: ShellSession) -> list[str]:
@@ -280,11 +284,11 @@ def _arrange(
     values |= {"SBD_WATCHDOG_DEV": watchdog} if watchdog else {}
     problems = change_file(nodes, SETTINGS, partial(with_settings, values=values))
     _tell_failures(session, problems, f"{SETTINGS} is not changed")
-    for ran in put_file(nodes, DROP_IN, UNIT, 0o644, _SERVICE_S_MAX):
+    for ran in put_file(nodes, str(sbd_unit.DROP_IN), sbd_unit.TEXTS[_engine()].encode(), 0o644, _SERVICE_S_MAX):
         if ran.code:
-            session.warning(f"{ran.node}: {DROP_IN} could not be written: {why(ran)}")
-    _let_start(session, nodes, ["add-requires", "heartbeat.service", "sbd.service"])
-    session.info(f"sbd uses {', '.join(disks)} from the next start of each node on: {_RESTART}")
+            session.warning(f"{ran.node}: {sbd_unit.DROP_IN} could not be written: {why(ran)}")
+    _let_start(session, nodes, sbd_unit.REQUIRED)
+    session.info(f"sbd uses {', '.join(disks)} from the next start of each node on: {_restart()}")
     session.info("'crm sbd status' says then whether all is well, and what comes next")
     if len(disks) == 1:
         # Only with Pacemaker does sbd ask whether the cluster is well before it gives up a node without disks.
@@ -316,7 +320,7 @@ def _ask(session: ShellSession, watchers: list[SbdDaemon], fresh: list[str]) -> 
     """Raises CommandError where disks must not be written anew."""
     if used := [watcher.node for watcher in watchers if set(watcher.watched) & set(fresh)]:
         text = f"sbd watches {', '.join(fresh)} on {', '.join(used)} and may reset the node when it is written anew"
-        raise CommandError(f"{text}: stop all nodes first with 'systemctl stop heartbeat'")
+        raise CommandError(f"{text}: stop all nodes first with 'systemctl stop {_engine()}'")
     question = f"All that is on {', '.join(fresh)} will be lost. Go on?"
     has_person(session)
     if fresh and not session.dry_run and not session.confirm(question):
@@ -383,7 +387,7 @@ def purge(session: ShellSession, arguments: list[str]) -> None:
     problems = change_file(nodes, SETTINGS, partial(with_settings, values={"SBD_DEVICE": ""}))
     _tell_failures(session, problems, f"{SETTINGS} still names disks")
     _let_start(session, nodes, ["disable", "sbd.service"])
-    session.info(f"sbd ends with the next stop of each node: {_RESTART}")
+    session.info(f"sbd ends with the next stop of each node: {_restart()}")
 
 
 # --- completion and help
@@ -415,6 +419,8 @@ fence-agents. The way there:
   systemctl restart heartbeat               on every node, one after the other
   crm sbd status                            says whether all nodes watch it
   crm script run sbd devices=/dev/disk/by-id/…
+
+Where Corosync is the engine, sbd ends with that: 'systemctl restart corosync'.
 
 A node that can read less than half of its disks resets itself, however well the
 cluster is, and does not start it: a single disk that fails ends all nodes.

@@ -111,6 +111,11 @@ def with_times(text: str, times: Mapping[str, int]) -> str:
     return "".join(lines)
 
 
+def without_directives(text: str, names: Collection[str]) -> str:
+    """The file without their lines."""
+    return "".join(line for line in _lines(text) if _words(line)[0] not in names)
+
+
 def _device_here(lines: list[str], address: str) -> str:
     """The device whose peers are nearest to an address, as each machine has names of its own; empty where none is."""
     near: dict[str, int] = {}

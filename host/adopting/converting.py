@@ -18,6 +18,7 @@ from cib.settings import set_node_attribute, set_property
 from cib.typed.status_view import transient_attributes
 from cib.values.other_manager_mark import OTHER_MANAGER, to_text
 from heartbeat.addresses import is_ipv6, is_loopback, parsed, zone_of
+from host.adopting import pacemaker_marks
 from host.adopting.corosync_conf import Corosync
 from host.joining.machine import addresses_of
 from host.joining.messages import Interface
@@ -39,6 +40,8 @@ def our_cib(theirs: Document) -> bytes:
     document = theirs.copy()
     noted = {node.id: noted_on(theirs, node.id) for node in nodes(theirs)}
     requests = [without_option(name) for name in OF_PACEMAKER if name in options_of(document)]
+    if pacemaker_marks.are_in(document):
+        requests.append(Request("delete", xpath=pacemaker_marks.ALL, multiple=True))
     requests.append(set_property("maintenance-mode", "true"))
     requests += [set_node_attribute(node, OTHER_MANAGER, to_text(attributes)) for node, attributes in noted.items()]
     apply_requests(document, requests)
@@ -69,6 +72,13 @@ def our_authkeys(key: bytes, cluster_name: str) -> str:
     return authkeys(HKDF(algorithm=SHA256(), length=_KEY_BYTES, salt=None, info=info).derive(key))
 
 
+def ha_cf_on_corosync() -> str:
+    """ha.cf of a node that keeps its Corosync, whose file says the rest."""
+    return (
+        "# Written by 'crm cluster adopt'. Nodes, links and times are in corosync.conf.\nengine corosync\ninitdead 30\n"
+    )
+
+
 def our_ha_cf(
     corosync: Corosync,
     names: dict[str, str],
@@ -81,20 +91,36 @@ def our_ha_cf(
     `names` are those of the nodes by their ids, `here` is this one's. `resolve` gives the addresses of what
     corosync.conf has for one, which may be a host's name: those of IPv4 first.
     """
+    lines = ha_cf(here, (), deadtime_s=deadtime_s(corosync), writer="crm cluster adopt").splitlines()
+    lines.remove(f"node {here}")
+    return "\n".join([*lines, *link_and_node_lines(corosync, names, here, interfaces, resolve), ""])
+
+
+def deadtime_s(corosync: Corosync) -> int:
+    """Whoever gave Corosync more time has a network that needs it."""
+    return max(DEADTIME_S, -(-corosync.token_ms // 1000))
+
+
+def link_and_node_lines(
+    corosync: Corosync,
+    names: dict[str, str],
+    here: str,
+    interfaces: tuple[Interface, ...],
+    resolve: Callable[[str], Sequence[str]] = addresses_of,
+) -> list[str]:
+    """Those of `our_ha_cf`. Raises Failure."""
     called = {node: names.get(node.id) or node.name or node.addresses[0] for node in corosync.nodes}
     own = next((node for node in corosync.nodes if called[node] == here), None)
     if own is None:
         raise Failure(exit_codes.CONFIG, f"corosync.conf has no address of {here}, by which the others find it")
     links = [_own(written, resolve(written), interfaces, only_ipv6=corosync.only_ipv6) for written in own.addresses]
-    # Whoever gave Corosync more time has a network that needs it.
-    deadtime_s = max(DEADTIME_S, -(-corosync.token_ms // 1000))
-    lines = ha_cf(here, links, deadtime_s=deadtime_s, writer="crm cluster adopt").splitlines()
+    lines = [*(f"ucast {link.device} {link.address}" for link in links), f"node {here}"]
     for node in corosync.nodes:
         if node is not own:
             for link, written in zip(links, node.addresses, strict=False):
                 lines.append(f"ucast {link.device} {_of_another(called[node], written, resolve(written), link)}")
             lines.append(f"node {called[node]}")
-    return "\n".join([*lines, ""])
+    return lines
 
 
 def _own(written: str, found: Sequence[str], interfaces: Sequence[Interface], *, only_ipv6: bool) -> Interface:

@@ -12,6 +12,7 @@ from manage.ground.failure import Failure
 
 TOKEN_MS_DEFAULT = 3000
 LINKS_MAX = 8
+KEY_FILE_DEFAULT = "/etc/corosync/authkey"
 
 
 class CorosyncNode(Struct, frozen=True):
@@ -37,6 +38,8 @@ class Corosync(Struct, frozen=True):
     """The settings that count votes in another way than one for each node."""
     only_ipv6: bool = False
     """`ip_version: ipv6`: the IPv4 addresses of names are not meant."""
+    wait_for_all: str = ""
+    """Empty: as `two_node` has it."""
 
 
 def read_corosync_conf(text: str, source: str) -> Corosync:
@@ -62,9 +65,10 @@ def read_corosync_conf(text: str, source: str) -> Corosync:
         token_ms=int(token),
         nodes=tuple(nodes),
         quorum_device=next((device.get("model", "?") for device in root.below("quorum.device")), ""),
-        key_file=root.get("totem.keyfile", "/etc/corosync/authkey"),
+        key_file=root.get("totem.keyfile", KEY_FILE_DEFAULT),
         of_votes=tuple(dict.fromkeys(_of_votes(root))),
         only_ipv6=root.get("totem.ip_version") == "ipv6",
+        wait_for_all=root.get("quorum.wait_for_all"),
     )
 
 

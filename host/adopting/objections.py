@@ -2,37 +2,45 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
+
+from msgspec import Struct
 
 from cib.catalogue.runners import why_not_run
 from cib.tree.name_values import values_of
 from cib.tree.xml import Element
 from host.adopting.corosync_conf import Corosync
 from host.joining.messages import Finding
+from manage.configuration.on_corosync import what_needs_corosync
+from stonith.sbd import SETTINGS
 
-_ON_COROSYNC = {
-    "controld": "the distributed lock manager (DLM)",
-    "dlm": "the distributed lock manager (DLM)",
-    "lvmlockd": "lvmlockd",
-    "clvm": "clustered LVM",
-    "clvmd": "clustered LVM",
-    "o2cb": "the lock manager of OCFS2",
+KEEP = "--keep-corosync"
+_TIMES_THAT_FENCE = {
+    "stonith-watchdog-timeout": "counts on sbd's watch over Pacemaker",
+    "fencing-watchdog-timeout": "counts on sbd's watch over Pacemaker",
+    "node-pending-timeout": "has Pacemaker fence a node of the ring on which it does not run",
 }
-"""Types of agents -> what they start. All of these talk to Corosync, and end with it."""
-_FILESYSTEMS = {"gfs2": "GFS2", "ocfs2": "OCFS2"}
 
 
-def objections(corosync: Corosync, configuration: Element, machine: str, services: frozenset[str]) -> Iterator[Finding]:
+class Sbd(Struct, frozen=True):
+    """The sbd that runs on this machine."""
+
+    has_disks: bool
+    watches_cluster: bool
+    """Pacemaker or Corosync, now or after its next start."""
+
+
+def objections(
+    corosync: Corosync, configuration: Element, machine: str, sbd: Sbd | None, *, keeps_corosync: bool = False
+) -> Iterator[Finding]:
     """Why the services can't go on while their cluster is taken over; nothing where they can.
 
-    `machine` is what `uname -n` prints, `services` the names of those that run on this machine.
+    `machine` is what `uname -n` prints.
     """
-    for primitive in configuration.iter("primitive"):
+    for primitive in configuration.iter("primitive", "template"):
         kind = (primitive.get("type") or "").lower()
-        filesystem = values_of([primitive], "instance_attributes").get("fstype", "").lower()
-        needs = _ON_COROSYNC.get(kind) or (_FILESYSTEMS.get(filesystem) if kind == "filesystem" else None)
-        if needs:
-            yield Finding(f"resource {primitive.get('id')} is {needs}, which lives on Corosync", _STAY)
+        if not keeps_corosync and (needs := what_needs_corosync(primitive)):
+            yield Finding(f"resource {primitive.get('id')} is {needs}, which lives on Corosync", _KEEP_IT)
         elif why := why_not_run(primitive.get("class")):
             yield Finding(f"resource {primitive.get('id')}: {why}", _STAY)
         elif (primitive.get("provider"), kind) == ("pacemaker", "remote"):
@@ -46,16 +54,47 @@ def objections(corosync: Corosync, configuration: Element, machine: str, service
     for bundle in configuration.iter("bundle"):
         if bundle.find("primitive") is not None:
             yield Finding(f"bundle {bundle.get('id')}: Pacemaker's own executor runs in its containers", _BUNDLE)
-    if corosync.quorum_device:
+    if corosync.quorum_device and not keeps_corosync:
         text = f"the cluster has a quorum device ({corosync.quorum_device}), which belongs to Corosync"
-        yield Finding(text, "remove it first; an arbiter does its work here (ha.cf)")
-    if "sbd" in services:
-        yield Finding("sbd runs, and resets this machine when Pacemaker ends", "use another fencing device first")
+        yield Finding(text, f"{_KEEP_IT}; or remove it first, and let an arbiter do its work (ha.cf)")
+    if keeps_corosync:
+        yield from _on_one_ring(corosync, configuration, sbd)
+    elif sbd is not None:
+        yield Finding("sbd runs, and ends with Corosync", f"{_KEEP_IT}; or use another fencing device first")
     names = sorted(node.get("uname", "") for node in configuration.iter("node"))
     if machine not in names:
         yield Finding(
             f"this machine is called {machine}, and the cluster's nodes {', '.join(names)}: it needs its node's name",
             "give it the name that the cluster has for it: hostnamectl hostname NAME",
+        )
+
+
+def _on_one_ring(corosync: Corosync, configuration: Element, sbd: Sbd | None) -> Iterator[Finding]:
+    if sbd is not None and not sbd.has_disks:
+        yield Finding("sbd runs without a disk, and resets this machine when Pacemaker ends", _SBD_AWAY)
+    elif sbd is not None and sbd.watches_cluster:
+        yield Finding("sbd watches the cluster, and may reset this machine once Pacemaker has ended", _DISKS_ALONE)
+    for pair in configuration.iterfind("crm_config//nvpair"):
+        name, value = pair.get("name", ""), pair.get("value", "")
+        if name in _TIMES_THAT_FENCE and any(digit in value for digit in "123456789"):
+            remedy = f"crm_attribute --type crm_config --name {name} --delete"
+            yield Finding(f"{name}={value} {_TIMES_THAT_FENCE[name]}", remedy)
+    called = {node.get("id"): node.get("uname", "") for node in configuration.iterfind("nodes/node")}
+    for node in corosync.nodes:
+        if (name := called.get(node.id, "")) and name != (node.name or node.addresses[0]):
+            yield Finding(
+                f"corosync.conf does not say that node {node.id} is called {name}",
+                f"write 'name: {name}' into its entry on all nodes, then 'corosync-cfgtool -R'",
+            )
+
+
+def of_absent_nodes(absent: Collection[str], manager: str) -> Iterator[Finding]:
+    """Before the first node leaves its manager on a ring that both will share."""
+    if absent:
+        yield Finding(
+            f"{manager} does not run on {', '.join(sorted(absent))}: there it would start later, with quorum and "
+            "without knowing of the change, and run the services a second time",
+            "start it there first, or remove the node from the cluster",
         )
 
 
@@ -66,5 +105,14 @@ def _comes_later(name: str, kind: str, how: str) -> str:
     )
 
 
+_KEEP_IT = f"'crm cluster adopt {KEEP}' replaces Pacemaker alone"
+_DISKS_ALONE = (
+    f"let it watch its disks alone: in {SETTINGS} of each node SBD_PACEMAKER=no and SBD_SYNC_RESOURCE_STARTUP=no, and "
+    "neither -P nor -c in SBD_OPTS; then 'systemctl restart corosync' there, one node after the other"
+)
+_SBD_AWAY = (
+    "give it a disk or use another fencing device, and restart each node's cluster without it; afterwards 'watchdog' "
+    "in ha.cf can do its work"
+)
 _BUNDLE = "stop and delete it, and configure it again after the adoption: its image can stay as it is"
 _STAY = "take it out of the configuration first, or stay with Pacemaker"

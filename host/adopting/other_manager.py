@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import time
 from collections.abc import Iterable
 from pathlib import Path
 
 from cib.document import Document
+from cib.values.scalars import is_false
+from host.adopting import pacemaker_marks
+from host.adopting.objections import Sbd
 from host.joining.service import run_program
 from ipc import exit_codes
 from manage.ground.failure import Failure
+from stonith.sbd import SETTINGS, read_settings
 
 PROGRAMS = Path("/usr/sbin")
 ASIDE = ".distrib"
@@ -60,9 +65,34 @@ def wait_until_idle() -> None:
     _tool("crm_resource", "--wait")
 
 
-def services() -> frozenset[str]:
-    """Which services that belong to a cluster of Corosync run here besides it."""
-    return frozenset(name for name in ("sbd",) if _systemctl("is-active", "--quiet", name).returncode == 0)
+def mark(document: Document) -> None:
+    """Let it start nothing on any of these nodes, whether or not it is in maintenance mode. Raises Failure."""
+    _tool("cibadmin", "--modify", "--scope", "nodes", "--xml-pipe", given=pacemaker_marks.marking(document).decode())
+
+
+def unmark() -> None:
+    """Undo `mark`. Raises Failure."""
+    if pacemaker_marks.are_in(read_cib()):
+        _tool("cibadmin", "--delete-all", "--force", "--xpath", pacemaker_marks.ALL)
+
+
+def sbd() -> Sbd | None:
+    """None: it does not run here."""
+    if _systemctl("is-active", "--quiet", "sbd").returncode:
+        return None
+    titles = subprocess.run(["pgrep", "-ax", "sbd"], capture_output=True, text=True, check=False).stdout
+    try:
+        return read_sbd(titles, Path(SETTINGS).read_text("utf-8", "replace"))
+    except OSError:
+        return read_sbd(titles, "")
+
+
+def read_sbd(titles: str, settings: str) -> Sbd:
+    """From how its processes call themselves, and its file. Source: sbd(8)."""
+    values = read_settings(settings)
+    has_option = any(re.match(r"-[a-zA-Z]*[Pc]", word) for word in values.get("SBD_OPTS", "").split())
+    will = has_option or not is_false(values.get("SBD_PACEMAKER"))
+    return Sbd("watcher: /" in titles, will or "watcher: Pacemaker" in titles or "watcher: Cluster" in titles)
 
 
 def enabled() -> tuple[str, ...]:
@@ -70,10 +100,13 @@ def enabled() -> tuple[str, ...]:
     return tuple(unit for unit in UNITS if _systemctl("is-enabled", "--quiet", unit).returncode == 0)
 
 
-def stop() -> None:
-    """Stop both, and let neither start with the machine. In maintenance the services go on. Raises Failure."""
+def stop(*, keeps_corosync: bool = False) -> None:
+    """Stop both, or Pacemaker alone, and let neither start with the machine by itself. Raises Failure.
+
+    In maintenance the services go on.
+    """
     run_program(["systemctl", "disable", *UNITS])
-    for unit in UNITS:
+    for unit in UNITS[:1] if keeps_corosync else UNITS:
         run_program(["systemctl", "stop", unit])
 
 

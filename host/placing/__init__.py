@@ -7,6 +7,7 @@
 - `other_stack`: whether Pacemaker or Corosync run here
 - `node_unit`: the unit `heartbeat`, which the classic program has as well
 - `stand_ins`: Pacemaker's and Corosync's units, which start and stop our node; `unit_ends` is what they run
+- `sbd_unit`: how sbd starts and ends with the node
 - `package_scripts`: how other packages are kept from stopping or disabling these units
 - `machine`: what an installation needs beside our own files; `system_files` has their text, `pages` the manual
 """

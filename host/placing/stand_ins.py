@@ -93,7 +93,7 @@ _ON_COROSYNC = f"""\
 {_OURS}# Corosync is this node's engine. Not BindsTo=: when Corosync dies, the node ends by itself, and at once.
 [Unit]
 Requires=corosync.service
-After=corosync.service
+After=corosync.service sbd.service
 """
 _FILES = {
     PACEMAKER: _PACEMAKER,

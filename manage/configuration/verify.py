@@ -12,8 +12,10 @@ from cib.tree.places import located
 from cib.tree.xml import Element, find_by_id, tag_of
 from cib.values.reports import Report, Severity
 from cib.values.scalars import INFINITY, is_false, score_or
+from ipc.version import NAME
 from manage.configuration.fencing_check import check_fencing
 from manage.configuration.nesting import Nesting
+from manage.configuration.on_corosync import what_needs_corosync
 from manage.configuration.precedence import check_in_vain
 from manage.configuration.references import constraints_of, matches, references_of, stand_ins
 from manage.configuration.sections import a_kind
@@ -34,7 +36,18 @@ def verify(document: Document) -> list[Report]:
     reports = list(validate(document))
     if not any(report.severity == "error" for report in reports):
         reports += [*check(document), *check_void(document), *check_fencing(document), *check_in_vain(document)]
+        reports += check_engine(document)
     return sorted(reports, key=lambda report: report.severity != "error")
+
+
+def check_engine(document: Document) -> Iterator[Report]:
+    """Each resource that lives on Corosync, in a cluster that says that it runs on the other engine."""
+    said = document.root.iterfind("configuration/crm_config//nvpair[@name='cluster-infrastructure']")
+    if any(pair.get("value") == NAME for pair in said):
+        for each in document.root.iter("primitive", "template"):
+            if what := what_needs_corosync(each):
+                text = f"it is {what}, which lives on Corosync: 'crm cluster engine corosync' puts the cluster on it"
+                yield Report("resource.engine", "warning", text, tag_of(each), each.get("id", ""), each.sourceline or 0)
 
 
 # Constraints that name what exists, and that the cluster ignores all the same.

@@ -18,8 +18,8 @@ CHANGES_A_MACHINE = re.compile(
     r"|pacekeeper (install|uninstall|place|take-back)"
     r"|(pacekeeper )?heartbeat (start|stop|restart|reload|arbiter)"
     r"|(pacekeeper )?crm (-\S+ )*(sbd (device|configure|purge)|console (enable|disable)|cluster (init|add|join|adopt"
-    r"|leave|remove|address|start|stop|restart|enable|disable|backup|restore|copy|rotate-key|remote enable|fence-setup "
-    r"|fence-test --reset|timing set)))"
+    r"|engine |leave|remove|address|start|stop|restart|enable|disable|backup|restore|copy|rotate-key|remote enable"
+    r"|fence-setup |fence-test --reset|timing set)))"
 )
 NOT_RUN = {
     ("fencing.md", "crm sbd device add /dev/disk/by-id/scsi-1-part1"),

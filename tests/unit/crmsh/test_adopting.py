@@ -17,7 +17,7 @@ from host.adopting import cib_secrets, from_pacemaker, handed_tickets, unit_sett
 from host.adopting.converting import our_authkeys, our_cib, our_ha_cf
 from host.adopting.corosync_conf import read_corosync_conf
 from host.adopting.from_pacemaker import their_configuration
-from host.adopting.objections import objections
+from host.adopting.objections import Sbd, objections
 from host.joining.messages import File, Interface
 from host.joining.node_files import FROM_PACEMAKER
 from ipc.directories import NodeDirectories
@@ -143,7 +143,7 @@ def test_the_configuration_begins_in_maintenance_with_what_agents_have_noted():
 )
 def test_what_lives_on_corosync_is_refused_with_the_reason(resource, told):
     configuration = theirs(resource).section("configuration")
-    (found,) = objections(read_corosync_conf(CONF, "corosync.conf"), configuration, "a", frozenset())
+    (found,) = objections(read_corosync_conf(CONF, "corosync.conf"), configuration, "a", None)
     assert told in found.text
 
 
@@ -151,15 +151,17 @@ def test_a_quorum_device_sbd_and_a_machine_of_another_name_are_refused():
     conf = read_corosync_conf(
         CONF.removesuffix("}\n") + "    device {\n        model: net\n    }\n}\n", "corosync.conf"
     )
-    found = list(objections(conf, theirs().section("configuration"), "x", frozenset({"sbd"})))
+    found = list(objections(conf, theirs().section("configuration"), "x", Sbd(has_disks=True, watches_cluster=True)))
     assert [each.text.split()[0] for each in found] == ["the", "sbd", "this"]
 
 
 def test_a_change_that_fails_leaves_pacemaker_at_work_as_before(tmp_path, monkeypatch):
     """Not in maintenance, in which nobody would look after the services; and the next node may be the first."""
     done = []
-    for name in ("set_option", "forget_option", "wait_until_idle", "stop", "start"):
-        monkeypatch.setattr(from_pacemaker.other_manager, name, lambda *words, name=name: done.append((name, *words)))
+    for name in ("set_option", "forget_option", "wait_until_idle", "stop", "start", "unmark"):
+        monkeypatch.setattr(
+            from_pacemaker.other_manager, name, lambda *words, name=name, **_: done.append((name, *words))
+        )
     monkeypatch.setattr(from_pacemaker.other_manager, "enabled", lambda: ("pacemaker",))
     monkeypatch.setattr(from_pacemaker, "_files", lambda *_: [File("config", "ha.cf", b"node a\n", 0o644)])
     monkeypatch.setattr(from_pacemaker.machine, "release", list)
@@ -179,16 +181,17 @@ def test_a_change_that_fails_leaves_pacemaker_at_work_as_before(tmp_path, monkey
         from_pacemaker.adopt(before, directories, lambda text: None)
     assert not (directories.config / "ha.cf").exists()
     assert not (directories.state / FROM_PACEMAKER).exists(), "there is nothing to go back from"
-    assert done[-3:] == [
+    assert done[-4:] == [
         ("start", ("pacemaker",)),
         ("forget_option", from_pacemaker.BEGUN),
+        ("unmark",),
         ("set_option", "maintenance-mode", "false"),
     ]
 
 
 def test_booth_is_not_refused():
     configuration = theirs(DB.format("booth-site", "")).section("configuration")
-    assert list(objections(read_corosync_conf(CONF, "corosync.conf"), configuration, "a", frozenset())) == []
+    assert list(objections(read_corosync_conf(CONF, "corosync.conf"), configuration, "a", None)) == []
 
 
 def test_names_of_hosts_become_the_addresses_that_are_no_loopback():

@@ -47,7 +47,7 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("MACHINES", str(tmp_path))
     for module in (sbd, level):
         monkeypatch.setattr(module, "SETTINGS", str(tmp_path / "default/sbd"))
-    monkeypatch.setattr(level, "DROP_IN", str(tmp_path / "default/heartbeat.conf"))
+    monkeypatch.setattr(level.sbd_unit, "DROP_IN", tmp_path / "default/heartbeat.conf")
     programs = {"sbd": SBD, "pgrep": PGREP, "systemctl": SYSTEMCTL, "test": '#!/bin/sh\n[ -e "$2" ]\n'}
     other_machines(tmp_path, tmp_path / "default", monkeypatch, programs=programs)
     for name in ("alpha", "beta"):

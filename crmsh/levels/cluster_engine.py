@@ -1,0 +1,305 @@
+"""`crm cluster engine`: which engine is below the cluster, and the change to the other one while the services run.
+
+The node on which it is typed has every node take the steps of `host.adopting.engine_change`, by `--step`. The last one
+ends the connections by which it was ordered, so it goes on by itself. Marks in the configuration say that a change is
+under way, and keep both parts of the cluster still until they have met again.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+
+import msgspec
+
+from cib.configuration import cluster_options, nodes, voters
+from cib.document import Document
+from cib.settings import delete_node_attribute
+from cib.values.other_manager_mark import ENGINE, OTHER_MANAGER, from_text
+from crmd.client import Client, ClientError
+from crmsh.levels.cluster_remote_nodes import refuse_here
+from crmsh.levels.confirmations import has_person, refuse_file, with_answers
+from crmsh.levels.framework import CommandError, ShellSession
+from crmsh.levels.machine_steps import told
+from crmsh.levels.waiting import wait_until_idle
+from crmsh.tools.messaging import ask_heartbeat
+from heartbeat.config.engine import ENGINES
+from heartbeat.corosync.messages import GROUP
+from heartbeat.messages import Engine, Member, Status
+from host.adopting import engine_change, engine_files, own_marks, ring_groups
+from host.adopting.converting import deadtime_s
+from host.adopting.engine_change import RingFiles
+from host.backups.taking import stored_document
+from host.corosync.node_list import KEY_BYTES
+from host.joining.messages import Finding
+from host.placing.installation import own_program
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
+from manage.actions.other_nodes import is_here, run_on, why
+from manage.backend import BackendError
+from manage.configuration.on_corosync import what_needs_corosync
+
+_STEP = "--step"
+_COMMAND = ("pacekeeper", "crm", "cluster", "engine")
+_STEP_S_MAX = 120.0
+_ARRIVES_S_MAX = 300.0
+_ANSWER_S = 3.0
+"""A node stops so long after it was told to: its answer has to get through."""
+_LOOK_S = 0.5
+
+
+@with_answers
+def engine(session: ShellSession, arguments: list[str]) -> None:
+    """Say which engine runs, or take all nodes to the other one."""
+    refuse_file(session)
+    refuse_here("engine")
+    directories, status = NodeDirectories.from_environment(), _status()
+    if not arguments:
+        session.out(status.engine if status else told(lambda: engine_change.configuration(directories)).engine)
+        return
+    wanted = next((each for each in ENGINES if each == arguments[0]), None)
+    if wanted is None or (arguments[1:] and (len(arguments) != 3 or arguments[1] != _STEP)):
+        raise CommandError(f"engine: '{' '.join(arguments)}': expected {' or '.join(ENGINES)}")
+    if os.geteuid() != 0:
+        raise CommandError("only root can change the engine", rc=exit_codes.NO_PERMISSION)
+    if arguments[1:] and not session.dry_run:
+        _take_step(session, arguments[2], wanted, directories)
+        return
+    document = Document.from_bytes(session.backend.read()) if status else told(lambda: stored_document(directories))
+    members = status.view.members if status and status.view else ()
+    if _parted(document) - {member.name for member in members}:
+        _go_on(session, wanted, status, document, directories)
+    elif status is None:
+        raise CommandError("the cluster does not run on this node: 'crm cluster start --all' first")
+    elif status.engine == wanted:
+        _unmark(session, document, members)
+        session.info(f"the engine is {wanted} already")
+    else:
+        _change(session, wanted, members, document, directories)
+
+
+def _status() -> Status | None:
+    return ask_heartbeat(exit_codes.NO_PERMISSION)
+
+
+def _parted(document: Document) -> set[str]:
+    """The nodes that have not been members since they were marked for a change."""
+    return {node.uname for node in nodes(document) if ENGINE in from_text(node.attributes.get(OTHER_MANAGER, ""))}
+
+
+# --- a change that begins
+
+
+def _change(
+    session: ShellSession, wanted: Engine, members: Sequence[Member], document: Document, directories: NodeDirectories
+) -> None:
+    names = list(voters(document))
+    against = [*_against_any(document, members), *(_against_heartbeat(document) if wanted == "heartbeat" else ())]
+    _refuse(against if session.dry_run else [*_outside_maintenance(document), *against])
+    found = _on_all(names, wanted, "look")
+    ring = _preview(session, wanted, document, dict(zip(names, map(str.split, found), strict=True)), directories)
+    if session.dry_run:
+        for finding in _outside_maintenance(document):
+            session.warning(f"{finding.text}: {finding.remedy}")
+        return
+    has_person(session)
+    if not session.confirm(f"Restart the cluster on {', '.join(names)} with {wanted}? The services run on"):
+        raise CommandError("nothing was done: say yes, or use -y")
+    _on_all(names, wanted, "prepare", msgspec.json.encode(ring))
+    wait_until_idle(session)
+    session.backend.apply(own_marks.marking(Document.from_bytes(session.backend.read()), members, wanted))
+    wait_until_idle(session)
+    # Who is still a member behind the marks has them.
+    status, document = _status(), Document.from_bytes(session.backend.read())
+    now = status.view.members if status and status.view else ()
+    if set(now) != set(members) or not cluster_options(document).maintenance_mode:
+        raise CommandError("a node has come or gone meanwhile, or the maintenance has ended: no node was stopped")
+    _switch(session, wanted, names, directories)
+    _wait_for_all(session, wanted, names, directories)
+
+
+def _outside_maintenance(document: Document) -> Iterator[Finding]:
+    if not cluster_options(document).maintenance_mode:
+        yield Finding("the cluster is not in maintenance mode, so a stop would stop the services", "crm maintenance on")
+
+
+def _against_any(document: Document, members: Sequence[Member]) -> Iterator[Finding]:
+    if absent := sorted(set(voters(document)) - {member.name for member in members}):
+        text = f"{', '.join(absent)} would come back on the old engine, as a cluster of its own"
+        yield Finding(text, "start the cluster there, or remove the node")
+    options = cluster_options(document)
+    if options.watchdog_timeout_ms:
+        yield Finding("a node that is left alone would reset itself", "set fencing-watchdog-timeout=0 meanwhile")
+    if options.no_quorum_policy == "fence":
+        yield Finding("a node that is left without quorum would reset itself", "set no-quorum-policy=stop meanwhile")
+
+
+def _against_heartbeat(document: Document) -> Iterator[Finding]:
+    for each in document.root.iter("primitive", "template"):
+        if what := what_needs_corosync(each):
+            yield Finding(f"resource {each.get('id')} is {what}, which lives on Corosync", "stop and delete it first")
+    if model := told(engine_change.ring).quorum_device:
+        yield Finding(f"there is a quorum device ({model})", "remove it first; an arbiter can do its work afterwards")
+    # sbd has a group whatever it watches, and starts again with the node.
+    if others := sorted(name for name in told(ring_groups.look) if name != GROUP and not name.startswith("sbd:")):
+        yield Finding(
+            f"other programs use Corosync, in the groups {', '.join(others)}", "'corosync-cpgtool' says where"
+        )
+
+
+def _refuse(findings: Sequence[Finding]) -> None:
+    if findings:
+        lines = tuple(f"  {each.text}: {each.remedy}" for each in findings)
+        raise CommandError("the engine can't be changed now; nothing was changed", lines)
+
+
+def _preview(
+    session: ShellSession,
+    wanted: Engine,
+    document: Document,
+    addresses: dict[str, list[str]],
+    directories: NodeDirectories,
+) -> RingFiles:
+    """Tell what will be; returns what all nodes need for it."""
+    config = told(lambda: engine_change.configuration(directories))
+    if wanted == "heartbeat":
+        corosync = told(engine_change.ring)
+        for node in corosync.nodes:
+            session.out(f"{node.name or node.addresses[0]}: {', '.join(node.addresses)}")
+        session.out(
+            f"ha.cf gets these nodes and links (UDP port {config.udpport}), and deadtime {deadtime_s(corosync)}"
+        )
+        for name in corosync.of_votes:
+            session.warning(f"corosync.conf: {name} does not come along: each node has one vote")
+        return RingFiles()
+    ids = engine_files.node_ids([node for node in nodes(document) if node.uname in addresses])
+    name = cluster_options(document).values.get("cluster-name") or "hacluster"
+    text = told(lambda: engine_files.corosync_conf(name, config, ids, addresses))
+    session.out(f"corosync.conf will be, with a new key and a UDP port from 5405 on for each link:\n{text.rstrip()}")
+    return RingFiles(text.encode(), os.urandom(KEY_BYTES))
+
+
+def _on_all(names: Sequence[str], wanted: Engine, step: str, given: bytes = b"") -> list[str]:
+    """What each has printed. Raises CommandError."""
+    results = run_on(names, [*_COMMAND, wanted, _STEP, step], _STEP_S_MAX, given)
+    if failed := tuple(f"  {ran.node}: {why(ran)}" for ran in results if ran.code):
+        raise CommandError(f"not all nodes can go to {wanted}; nothing was changed", failed)
+    return [ran.out for ran in results]
+
+
+# --- a change that has broken off
+
+
+def _go_on(
+    session: ShellSession, wanted: Engine, status: Status | None, document: Document, directories: NodeDirectories
+) -> None:
+    """Take this part of the cluster to an engine; the others are out of reach."""
+    members = status.view.members if status and status.view else ()
+    here = [member.name for member in members] or [os.uname().nodename]
+    away = [name for name in voters(document) if name not in here]
+    stays = status is not None and status.engine == wanted
+    session.info(f"a change of the engine is not over: {', '.join(here)} {'stay' if stays else 'go'} with {wanted}")
+    if not stays:
+        _refuse(list(_outside_maintenance(document)))
+        told(lambda: engine_change.refuse_unprepared(directories))
+        if session.dry_run:
+            return
+        has_person(session)
+        if not session.confirm(f"Restart the cluster there with {wanted}? The services run on"):
+            raise CommandError("nothing was done: say yes, or use -y")
+        with suppress(BackendError):  # for what agents have noted; the marks that are there keep everybody still
+            if members:
+                session.backend.apply(own_marks.marking(document, members, wanted), force=True)
+        _switch(session, wanted, here, directories)
+    session.info(
+        f"unless that is their engine, enter 'crm cluster engine {wanted}' on {', '.join(away) or 'the others'}"
+    )
+    session.info("when 'crm status' has all nodes again: crm maintenance off")
+
+
+def _unmark(session: ShellSession, document: Document, members: Sequence[Member]) -> None:
+    """All are here, so a change that was begun is over."""
+    marked = _parted(document) & {member.name for member in members}
+    if requests := [delete_node_attribute(node.id, OTHER_MANAGER) for node in nodes(document) if node.uname in marked]:
+        session.backend.apply(requests)
+
+
+# --- both
+
+
+def _switch(session: ShellSession, wanted: Engine, names: Sequence[str], directories: NodeDirectories) -> None:
+    """Have these nodes go; returns when this one runs again. Raises CommandError."""
+    session.info(f"restarting {', '.join(names)} with {wanted}; the services go on")
+    for ran in run_on([name for name in names if not is_here(name)], [*_COMMAND, wanted, _STEP, "begin"], _STEP_S_MAX):
+        if ran.code:
+            session.warning(f"{ran.node}: {why(ran)}")
+    if _begin(wanted, directories).wait():
+        said = (directories.log / engine_change.LOG).read_text(errors="replace").splitlines()
+        raise CommandError(f"this node does not run with {wanted}", (*said, *_ways_out(wanted, "here")))
+
+
+def _wait_for_all(session: ShellSession, wanted: Engine, names: Sequence[str], directories: NodeDirectories) -> None:
+    until, missing = time.monotonic() + _ARRIVES_S_MAX, set(names)
+    while missing:
+        if time.monotonic() > until:
+            late = ", ".join(sorted(missing))
+            text = f"{late} did not arrive: {directories.log / engine_change.LOG} there says why"
+            raise CommandError(text, _ways_out(wanted, f"on {late}"), exit_codes.TIMEOUT)
+        time.sleep(_LOOK_S)
+        with suppress(ClientError), Client.connect() as client:
+            view = client.messaging().view
+            missing = set(names) - set(view.names if view else ()) or _parted(Document.from_bytes(client.query()))
+    run_on(names, [*_COMMAND, wanted, _STEP, "forget"], _STEP_S_MAX)
+    session.info(f"all nodes run with {wanted}: look at 'crm status', then 'crm maintenance off'")
+
+
+def _ways_out(wanted: Engine, where: str) -> tuple[str, ...]:
+    (other,) = (each for each in ENGINES if each != wanted)
+    return (
+        "until all nodes have one engine, nothing is started, stopped or fenced",
+        f"  to finish: 'crm cluster engine {wanted}' {where}",
+        f"  to take it back: 'crm cluster engine {other}' on each node",
+    )
+
+
+# --- what each node does
+
+
+def _take_step(session: ShellSession, step: str, wanted: Engine, directories: NodeDirectories) -> None:
+    match step:
+        case "look":
+            session.out(" ".join(engine_change.look(wanted, directories)))
+        case "prepare":
+            try:
+                ring = msgspec.json.decode(sys.stdin.buffer.read(4 << 20), type=RingFiles)
+            except msgspec.MsgspecError as error:
+                raise CommandError(f"engine: {_STEP} is for the node that leads a change: {error}") from None
+            engine_change.prepare(wanted, ring, directories)
+        case "begin":
+            engine_change.refuse_unprepared(directories)
+            _begin(wanted, directories).returncode = 0  # it goes on without us: nobody is to wait for it
+        case "switch":
+            time.sleep(_ANSWER_S)
+            document = stored_document(directories)
+            if not (_parted(document) and cluster_options(document).maintenance_mode):
+                raise CommandError(
+                    "this node's disk has no change of the engine in maintenance mode: it stays as it is"
+                )
+            engine_change.switch(wanted, directories)
+        case "forget":
+            engine_change.forget(directories)
+        case _:
+            raise CommandError(f"engine: {_STEP} is for the node that leads a change, and has no step '{step}'")
+
+
+def _begin(wanted: Engine, directories: NodeDirectories) -> subprocess.Popen[bytes]:
+    """The step `switch`, in a process that outlives the node's daemons and the login of whoever has typed."""
+    with (directories.log / engine_change.LOG).open("wb") as log:
+        command = [str(own_program()), *_COMMAND[1:], wanted, _STEP, "switch"]
+        return subprocess.Popen(
+            command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd="/", start_new_session=True
+        )

@@ -1,0 +1,190 @@
+"""What one machine does when its cluster changes the engine. Services run on during each step.
+
+First each node keeps the files of both engines (`prepare`). From then on `switch` takes it to either, from wherever it
+is, and may be cut short and repeated: so a change that breaks off can be finished or taken back node by node.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import time
+from pathlib import Path
+
+import msgspec
+
+from crmd.corosync_conf import FILE as COROSYNC_CONF
+from crmd.corosync_conf import runs_no_cluster
+from heartbeat.addresses import is_link_local
+from heartbeat.config.corosync_conf import decoded, encoded
+from heartbeat.config.engine import keep_engine
+from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
+from heartbeat.corosync import service as corosync
+from heartbeat.messages import Engine
+from heartbeat.network.links import LinkError, own_ipv6_addresses
+from host.adopting import engine_files, other_manager
+from host.adopting.corosync_conf import KEY_FILE_DEFAULT, Corosync, read_corosync_conf
+from host.corosync import here
+from host.joining import service
+from host.joining.cluster_side import ask_status
+from host.joining.links import offers
+from host.joining.machine import interfaces
+from host.joining.node_files import FROM_PACEMAKER, HA_CF
+from host.placing import other_stack, sbd_unit
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
+from ipc.modes import make_directory
+from ipc.problems import render
+from manage.ground.failure import Failure
+from manage.ground.whole_files import write_whole
+
+LOG = "engine-change.log"
+OTHERS_S_MAX = 60.0
+"""So long after this one the other nodes may take to stop."""
+_LOOK_S = 2.0
+_BOTH, _LOCK = "engine-change.json", "engine-change.lock"
+
+
+class RingFiles(msgspec.Struct, frozen=True):
+    """What all nodes need alike for a new ring; empty on the way to heartbeat."""
+
+    conf: bytes = b""
+    key: bytes = b""
+
+
+class _Both(msgspec.Struct, frozen=True):
+    ha_cf: dict[Engine, bytes]
+    ring: RingFiles
+    has_sbd: bool
+
+
+def look(engine: Engine, directories: NodeDirectories) -> list[str]:
+    """Whether this node can go to an engine; returns its addresses for Corosync's links. Raises Failure."""
+    config = configuration(directories)
+    _ha_cf_for(engine, directories)
+    if engine == "heartbeat":
+        return []
+    if not here.is_installed():
+        raise Failure(exit_codes.CONFIG, f"Corosync is not installed: {here.INSTALL}")
+    if running := other_stack.running():
+        raise Failure(exit_codes.CONFIG, f"{running[0]} runs here already, for another cluster: stop it")
+    try:
+        links = offers(config, tuple(interfaces()), own_ipv6_addresses(config.links))
+    except LinkError as error:
+        raise Failure(exit_codes.CONFIG, str(error)) from None
+    addresses = list(dict.fromkeys(link.address for link in links))
+    if local := [address for address in addresses if is_link_local(address)]:
+        raise Failure(exit_codes.CONFIG, f"{local[0]} is link-local: give that link other addresses for Corosync")
+    return addresses
+
+
+def prepare(engine: Engine, ring: RingFiles, directories: NodeDirectories) -> None:
+    """Keep the files of the engine that runs, and of this one. Nothing else changes. Raises Failure, OSError."""
+    present = configuration(directories).engine
+    texts = {present: (directories.config / HA_CF).read_bytes(), engine: _ha_cf_for(engine, directories)}
+    if present == "corosync":
+        ring = RingFiles(COROSYNC_CONF.read_bytes())  # its key stays where it is
+    both = _Both(texts, ring, has_sbd=other_manager.sbd() is not None)
+    write_whole(directories.state / _BOTH, msgspec.json.encode(both), 0o600)
+
+
+def switch(engine: Engine, directories: NodeDirectories) -> None:
+    """Stop this node, and start it on an engine that was prepared. Raises Failure, OSError."""
+    both = _prepared(directories)
+    with (directories.state / _LOCK).open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        service.stop()
+        if here.is_installed() and corosync.is_running():
+            corosync.stop()
+        _put_ring(both.ring, engine, directories)
+        write_whole(directories.config / HA_CF, both.ha_cf[engine], 0o644)
+        keep_engine(directories.state, engine)
+        if both.has_sbd:
+            sbd_unit.tie(engine)
+        _start(directories)
+
+
+def _start(directories: NodeDirectories) -> None:
+    """A node that starts gives way to one that still runs on the other engine, and so has to try again."""
+    until = time.monotonic() + OTHERS_S_MAX
+    service.start()
+    while time.monotonic() < until:
+        time.sleep(_LOOK_S)
+        try:
+            if ask_status(directories).quorum.quorate:
+                return
+        except Failure:
+            service.start()
+    try:
+        ask_status(directories)
+    except Failure:
+        raise Failure(
+            exit_codes.ERROR, "this node ends again and again: another one still has the other engine"
+        ) from None
+
+
+def refuse_unprepared(directories: NodeDirectories) -> None:
+    """Raises Failure where `switch` has nothing to go by."""
+    _prepared(directories)
+
+
+def forget(directories: NodeDirectories) -> None:
+    """The change is over on all nodes. Raises OSError."""
+    (directories.state / _BOTH).unlink(missing_ok=True)
+
+
+def configuration(directories: NodeDirectories) -> HaConfig:
+    """This node's ha.cf. Raises Failure, OSError."""
+    return _checked((directories.config / HA_CF).read_bytes(), directories, "has errors")
+
+
+def ring() -> Corosync:
+    """This node's corosync.conf. Raises Failure, OSError."""
+    return read_corosync_conf(decoded(COROSYNC_CONF.read_bytes()), str(COROSYNC_CONF))
+
+
+def _ha_cf_for(engine: Engine, directories: NodeDirectories) -> bytes:
+    text = decoded((directories.config / HA_CF).read_bytes())
+    if engine == "corosync":
+        text = engine_files.ha_cf_for_corosync(text)
+    else:
+        initdead, name = configuration(directories).initdead, os.uname().nodename
+        text = engine_files.ha_cf_for_heartbeat(text, initdead, ring(), name, tuple(interfaces()))
+    _checked(encoded(text), directories, f"can't be made one for {engine}")
+    return encoded(text)
+
+
+def _checked(data: bytes, directories: NodeDirectories, what: str) -> HaConfig:
+    result = parse_ha_cf(data, directories.config / HA_CF, os.uname().nodename)
+    if result.config is None:
+        errors = tuple(render(problem) for problem in result.problems if problem.severity == "error")
+        raise Failure(exit_codes.CONFIG, f"{HA_CF} {what}", errors)
+    return result.config
+
+
+def _prepared(directories: NodeDirectories) -> _Both:
+    try:
+        return msgspec.json.decode((directories.state / _BOTH).read_bytes(), type=_Both)
+    except (OSError, msgspec.MsgspecError) as error:
+        text = f"this node has not the files of both engines ({directories.state / _BOTH}: {error})"
+        raise Failure(exit_codes.CONFIG, f"{text}: take the other nodes to its engine") from None
+
+
+def _put_ring(files: RingFiles, engine: Engine, directories: NodeDirectories) -> None:
+    """What else was in their places is kept beside them, with a `~`."""
+    if engine == "heartbeat":
+        # Nothing would keep it up to date for pcs. Pacemaker needs it where the node may go back to that.
+        if not (directories.state / FROM_PACEMAKER).exists():
+            _put_aside(COROSYNC_CONF, b"")
+        return
+    make_directory(COROSYNC_CONF.parent, 0o755)
+    for path, content, mode in ((Path(KEY_FILE_DEFAULT), files.key, 0o400), (COROSYNC_CONF, files.conf, 0o644)):
+        if content:
+            _put_aside(path, content)
+            write_whole(path, content, mode)
+
+
+def _put_aside(path: Path, unless: bytes) -> None:
+    found = path.read_bytes() if path.exists() else unless
+    if found != unless and not runs_no_cluster(found.decode(errors="replace")):
+        path.replace(f"{path}~")

@@ -1,0 +1,25 @@
+"""Resources that talk to Corosync, and end with it."""
+
+from __future__ import annotations
+
+from cib.tree.name_values import values_of
+from cib.tree.xml import Element
+
+_AGENTS = {
+    "controld": "the distributed lock manager (DLM)",
+    "dlm": "the distributed lock manager (DLM)",
+    "lvmlockd": "lvmlockd",
+    "clvm": "clustered LVM",
+    "clvmd": "clustered LVM",
+    "o2cb": "the lock manager of OCFS2",
+}
+"""Types of agents -> what they start."""
+_FILESYSTEMS = {"gfs2": "GFS2", "ocfs2": "OCFS2"}
+
+
+def what_needs_corosync(primitive: Element) -> str:
+    """What a primitive or template is, for people; empty where it can do without."""
+    kind = (primitive.get("type") or "").lower()
+    if kind == "filesystem":
+        return _FILESYSTEMS.get(values_of([primitive], "instance_attributes").get("fstype", "").lower(), "")
+    return _AGENTS.get(kind.removesuffix(".service"), "")
