@@ -123,7 +123,8 @@ class Routes:
             return []
         node, told = operation.resource, told_by(result)
         if is_of_bundle(operation):
-            if operation.action in CONNECTS and result.succeeded:
+            is_found = operation.action == "monitor" and not operation.interval_ms and self.container(node) is None
+            if (operation.action in CONNECTS or is_found) and result.succeeded:
                 return self.found_in(node, Container(operation.meta[BUNDLE_HOST], operation.meta["CRM_meta_container"]))
             return self.is_down(node, fenced=False) if told is not None and told.news is News.RELEASED else []
         if told is None:

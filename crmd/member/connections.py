@@ -51,6 +51,7 @@ from crmd.remote_messages import (
 from crmd.timers import Timer, Whose
 from ipc.units import Milliseconds
 from lrmd.messages import OcfExit, Operation
+from pengine.graph import BUNDLE_HOST
 
 LINK_BEAT_TIMER = Timer(Whose.REMOTE, "beat")
 SEARCH_TIMER = Timer(Whose.REMOTE, "search")
@@ -160,6 +161,8 @@ class Connections:
         if name in self._held and self._held[name].starting:
             self._end(name, News.GIVEN_UP, f"{action} was ordered meanwhile", now)
         connection = self._held.get(name)
+        if action == "monitor" and is_of_bundle(operation) and self._is_hosted(operation):
+            self._bundles.add(name)
         stands = name in self._bundles or connection is not None
         if action in CONNECTS and is_of_bundle(operation):
             self._bundles.add(name)
@@ -175,6 +178,19 @@ class Connections:
                 self.histories.ended(operation, OcfExit.OK, now, Told(self._let_go(name)))
                 return
         self.histories.ended(operation, OcfExit.OK if stands or action != "monitor" else OcfExit.NOT_RUNNING, now)
+
+    def _is_hosted(self, probe: Operation) -> bool:
+        """Whether a bundle's node was up here before this controller, or its container was found running here.
+
+        Its connection needs no link, and in maintenance nobody would start it again.
+        """
+        state, container = state_of(self._cib, probe.resource), probe.meta["CRM_meta_container"]
+        if state.in_ccm and state.host:
+            return state.host == self._me
+        entries = (each for each in self._cib.history(self._me, container) if not each.interval_ms)
+        last = max(entries, key=lambda each: each.call_id, default=None)
+        is_found = last is not None and (last.operation, last.rc) == ("monitor", OcfExit.OK)
+        return is_found and probe.meta[BUNDLE_HOST] == self._me
 
     def _connect(self, operation: Operation, now: Milliseconds) -> None:
         """One that is booting has the operation's time. One that was up a moment ago answers soon or never."""

@@ -5,9 +5,19 @@ from pathlib import Path
 
 import pytest
 
-from lab.namespaces.containers import IMAGE, add_image, busybox, files, missing, set_up, with_libraries
+from lab.namespaces.containers import IMAGE, add_image, busybox, files, libraries, missing, set_up, with_libraries
 
-__all__ = ["IMAGE", "add_image", "busybox", "download", "files", "require_podman", "set_up", "with_libraries"]
+__all__ = [
+    "IMAGE",
+    "add_image",
+    "busybox",
+    "download",
+    "files",
+    "libraries",
+    "require_podman",
+    "set_up",
+    "with_libraries",
+]
 
 
 def require_podman() -> None:

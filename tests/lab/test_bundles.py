@@ -8,11 +8,12 @@ import pytest
 from lxml import etree
 
 from lab.namespaces.lab import Lab, available
-from lab.namespaces.node import Node
-from lab.namespaces.remote_machines import add_machine
+from lab.namespaces.node import LabError, Node
+from lab.namespaces.remote_machines import Machine, add_machine
 from tests.lab import containers
 from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 from tests.lab.containers import IMAGE
+from tests.manual import block, inline
 
 pytestmark = pytest.mark.lab
 
@@ -56,9 +57,25 @@ def with_podman(make_cluster: ClusterMaker) -> TestCluster:
     return cluster
 
 
+def with_remote_node(lab: Lab) -> Machine:
+    lab.write_cluster_files(ha_cf(["node1"]), f"auth 1\n1 aes256-gcm {'5a' * 32}\n")
+    machine = add_machine(lab, "db7")
+    lab.boot()
+    for each in lab.nodes.values():
+        containers.set_up(each)
+        containers.add_image(each, IMAGE, containers.busybox(scripts={AGENT[1:]: INSIDE}))
+    lab.start(["node1"])
+    machine.start()
+    return machine
+
+
 def configure(node: Node, lines: str) -> str:
     done = node.run(["crm", "configure"], stdin=f"{lines}commit\n")
     return done.stdout + done.stderr
+
+
+def shown(node: Node) -> str:
+    return node.run(["crm_mon", "-1r"], check=False).stdout
 
 
 def status(node: Node) -> etree._Element:
@@ -77,7 +94,13 @@ def replicas(node: Node) -> list[tuple[str, str]]:
 
 def wait_for_roles(cluster: TestCluster, node: Node, *roles: str) -> list[str]:
     """The hosts of these."""
-    cluster.lab.wait_for(f"the replicas are {roles}", lambda: tuple(role for role, _ in replicas(node)) == roles, 90)
+    try:
+        cluster.lab.wait_for(
+            f"the replicas are {roles}", lambda: tuple(role for role, _ in replicas(node)) == roles, 90
+        )
+    except LabError as error:
+        error.add_note(shown(node))
+        raise
     node.run(["crm_resource", "--wait"])
     return [host for _, host in replicas(node)]
 
@@ -292,14 +315,7 @@ def test_a_bundle_runs_on_a_remote_node() -> None:
         pytest.skip(reason)
     with Lab.create(["node1"]) as lab:
         cluster, node = TestCluster(lab, ["node1"]), lab["node1"]
-        lab.write_cluster_files(ha_cf(["node1"]), f"auth 1\n1 aes256-gcm {'5a' * 32}\n")
-        machine = add_machine(lab, "db7")
-        lab.boot()
-        for each in lab.nodes.values():
-            containers.set_up(each)
-            containers.add_image(each, IMAGE, containers.busybox(scripts={AGENT[1:]: INSIDE}))
-        lab.start(["node1"])
-        machine.start()
+        machine = with_remote_node(lab)
         lines = f"property stonith-enabled=false\n{machine.lines()}{PLAIN}location b-there b -inf: node1\n"
         node.run(["crm", "-F", "configure", "load", "update", "-"], stdin=lines)
         assert wait_for_roles(cluster, node, "Started") == ["db7"]
@@ -318,3 +334,96 @@ def test_a_bundle_runs_on_a_remote_node() -> None:
         assert wait_for_roles(cluster, node, "Started") == ["db7"]
         node.run(["crm", "--wait", "resource", "stop", "b"])
         assert identity(machine.node) == ""
+
+
+@pytest.mark.long(seconds=30, watches=(*WATCHES, "remoted/"))
+def test_a_remote_node_is_fenced_before_its_replica_starts_elsewhere() -> None:
+    containers.require_podman()
+    if reason := available():
+        pytest.skip(reason)
+    with Lab.create(["node1"]) as lab:
+        cluster, node = TestCluster(lab, ["node1"]), lab["node1"]
+        machine = with_remote_node(lab)
+        power = f"primitive power stonith:fence_lab params socket={lab.directory}/power pcmk_host_list=db7\n"
+        lines = f"{power}{machine.lines('op start timeout=10s')}{PLAIN}location b-there b 100: db7\n"
+        node.run(["crm", "-F", "configure", "load", "update", "-"], stdin=lines)
+        lab.wait_for("it runs on the machine", lambda: replicas(node) == [("Started", "db7")], 60)
+        inside = f"PATH=/.pacekeeper/bin:$PATH; {REPLICATION} -v one; {REPLICATION} -qG; crm_attribute -N db7 -n standby -v on"
+        done = machine.node.run(["podman", "exec", "b-podman-0", "sh", "-c", inside], check=False)
+        assert (done.stdout, "in the bundle b-0 may not" in done.stderr) == ("one\n", True), done.stderr
+
+        machine.node.run(["ip", "link", "set", "eth0", "down"])
+        lab.wait_for("a container runs on the member", lambda: identity(node) != "", 90)
+        assert [target for _, _, target in lab.fencings] == ["db7"]
+        assert wait_for_roles(cluster, node, "Started") == ["node1"]
+        assert node.run(["attrd_updater", "-Q", "-q", "-N", "b-0", "-n", "started"]).stdout == "in\n"
+        assert [target for _, _, target in lab.fencings] == ["db7"]
+
+
+@pytest.mark.long(seconds=30, watches=WATCHES)
+def test_a_replica_is_found_when_its_host_is_restarted_in_maintenance(make_cluster: ClusterMaker) -> None:
+    cluster = with_podman(make_cluster)
+    node = cluster.lab["node1"]
+    configure(node, PROMOTABLE)
+    names = wait_for_roles(cluster, node, "Promoted", "Unpromoted")
+    hosts = [cluster.lab[name] for name in names]
+    before = [identity(host) for host in hosts]
+    configure(node, "property maintenance-mode=true\n")
+    for restarted in (hosts[:1], hosts[1:], hosts):
+        for host in restarted:
+            host.stop()
+        for host in restarted:
+            host.start()
+        cluster.lab.wait_for("both are online", lambda: "Online: [ node1 node2 ]" in shown(node), 60)
+        assert wait_for_roles(cluster, node, "Promoted", "Unpromoted") == names
+        assert status(node).xpath("nodes/node[@online='true']/@name") == ["b-0", "b-1", "node1", "node2"], shown(node)
+    configure(node, "property maintenance-mode=false\n")
+    assert wait_for_roles(cluster, node, "Promoted", "Unpromoted") == names
+    assert ([identity(host) for host in hosts], failures(node), cluster.lab.fencings) == (before, [], [])
+
+    configure(node, "property maintenance-mode=true\n")
+    hosts[1].stop()
+    hosts[1].run(["podman", "kill", "--all"])
+    hosts[1].start()
+    cluster.lab.wait_for("both are online", lambda: "Online: [ node1 node2 ]" in shown(node), 60)
+    wait_for_roles(cluster, node, "Promoted")
+    configure(node, "property maintenance-mode=false\n")
+    assert wait_for_roles(cluster, node, "Promoted", "Unpromoted") == names
+    assert (identity(hosts[0]), cluster.lab.fencings) == (before[0], [])
+    node.run(["crm", "--wait", "resource", "stop", "b"])
+    assert [identity(host) for host in hosts] == ["", ""]
+
+
+@pytest.mark.long(seconds=60, watches=(*WATCHES, "docs/user/bundles.md"))
+def test_the_manuals_redis_replicates_and_outlasts_the_host_of_its_primary(make_cluster: ClusterMaker) -> None:
+    containers.require_podman()
+    programs = ("/bin/bash", "/usr/bin/redis-server", "/usr/bin/redis-cli", "/usr/bin/getent")
+    if not all(Path(each).exists() for each in programs):
+        pytest.skip("redis is not installed")
+    cluster = make_cluster(3)
+    lab, node = cluster.lab, cluster.lab["node1"]
+    files = {name[1:]: Path(name).read_bytes() for name in programs}
+    files["etc/passwd"] = b"root:x:0:0::/:/bin/sh\nredis:x:999:999::/:/bin/false\n"
+    settings = {"etc/redis/redis.conf": "protected-mode no\ndir /var/lib/redis\nrepl-diskless-sync-delay 0\n"}
+    image = containers.busybox(settings, files | containers.libraries(*programs))
+    for number, each in enumerate(lab.nodes.values(), 1):
+        containers.set_up(each)
+        containers.add_image(each, "localhost/redis:7", image)
+        each.run(["ip", "address", "add", f"192.168.1.{number}/24", "dev", "eth0"])
+        each.run(["bash", "-c", inline("bundles.md", "install -d")])
+    assert configure(node, block("bundles.md", "the node's executor runs the agent in the container").text) == ""
+    first, *others = (lab[name] for name in wait_for_roles(cluster, node, "Promoted", "Unpromoted", "Unpromoted"))
+
+    def ask(host: Node, *words: str) -> str:
+        address = re.findall(r"192\.168\.1\.13\d", host.run(["ip", "-brief", "address"]).stdout)[0]
+        return others[0].run(["redis-cli", "-h", address, *words]).stdout.strip()
+
+    assert ask(first, "set", "kept", "yes") == "OK"
+    lab.wait_for("both replicas have it", lambda: [ask(host, "get", "kept") for host in others] == ["yes", "yes"], 60)
+    assert failures(node) == []
+    lab.power_cut(first.name)
+    lab.wait_for("its replica is gone", lambda: len(replicas(others[0])) == 2, 90)
+    second, third = (lab[name] for name in wait_for_roles(cluster, others[0], "Promoted", "Unpromoted"))
+    assert ask(second, "append", "kept", "!") == "4"
+    lab.wait_for("the replica follows", lambda: ask(third, "get", "kept") == "yes!", 60)
+    assert failures(second) == []
