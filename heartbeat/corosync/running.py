@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from heartbeat.addresses import parsed
 from heartbeat.config import ha_cf_values
+from heartbeat.config.corosync_conf import Section
 from heartbeat.corosync.events import RingNode, RingSettings
 from heartbeat.corosync.library import Cfg, Cmap, Value, within
 
@@ -19,10 +20,10 @@ DEVICE_SYNC_MS = 30_000
 
 
 class RingUnusable(ValueError):
-    """Corosync runs with a configuration that is none for this node; the text says what to change."""
+    """Corosync's configuration is none for this node; the text says what to change."""
 
     def __init__(self, text: str, expected: str) -> None:
-        super().__init__(f"{CONFIGURATION}, as Corosync has read it: {text}; expected {expected}")
+        super().__init__(f"{CONFIGURATION}: {text}; expected {expected}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +52,7 @@ def read_ring(cmap: Cmap, cfg: Cfg, name: str) -> Ring:
     for prefix in ("nodelist.", "totem.", "quorum.", "runtime.config.totem."):
         keys |= cmap.below(prefix)
     settings = settings_of(keys, cfg.local_node(), name)
-    addresses = {}
+    addresses: dict[int, dict[int, str]] = {}
     for entry in _entries(keys):
         links = sorted(int(link[1]) for link in map(_LINK_KEY.fullmatch, entry) if link)
         node = int(entry["nodeid"])
@@ -61,21 +62,41 @@ def read_ring(cmap: Cmap, cfg: Cfg, name: str) -> Ring:
 
 def settings_of(keys: Mapping[str, Value], local: int, name: str) -> RingSettings:
     """`local`: this node's id. Raises RingUnusable."""
-    if keys.get("quorum.provider") != PROVIDER:
-        raise RingUnusable(
-            "nobody counts votes, so each half of a split would go on", f"provider: {PROVIDER} in quorum"
-        )
-    nodes = tuple(map(_node, _entries(keys)))
-    names = [node.name for node in nodes]
-    if twice := [each for each in names if [other.lower() for other in names].count(each.lower()) > 1]:
-        raise RingUnusable(f"two nodes have the name {twice[0]}", "each node once in nodelist")
+    nodes = _usable_nodes(keys)
     own = next((node.name for node in nodes if node.id == local), None)
     if own != name:
-        listed = f"this machine is {own} there" if own else "this machine is not in nodelist"
+        listed = f"the running Corosync is {own}" if own else "the running Corosync is not in its own nodelist"
         raise RingUnusable(listed, f"'name: {name}', as `uname -n` prints it, for nodeid {local}")
     token, consensus = (int(keys[f"runtime.config.totem.{time}"]) for time in ("token", "consensus"))
     device_ms = int(keys.get("quorum.device.sync_timeout", DEVICE_SYNC_MS)) if keys.get("quorum.device.model") else 0
     return RingSettings(local, nodes, token, consensus, device_ms)
+
+
+def check_file(root: Section, name: str) -> None:
+    """What can be known of the same before Corosync has read its file. Raises RingUnusable."""
+    keys: dict[str, Value] = {"quorum.provider": root.get("quorum.provider")}
+    for place, node in enumerate(root.below("nodelist.node")):
+        keys |= {f"nodelist.node.{place}.{entry.key}": entry.value for entry in node.entries}
+    names = [_name(entry) for entry in _entries(keys)]
+    _check_provider(keys)
+    if name not in names:
+        expected = f"a node with 'name: {name}', as `uname -n` prints it; listed are {', '.join(names) or 'none'}"
+        raise RingUnusable("this machine is not in nodelist", expected)
+
+
+def _check_provider(keys: Mapping[str, Value]) -> None:
+    if keys.get("quorum.provider") != PROVIDER:
+        expected = f"'provider: {PROVIDER}' in the section quorum"
+        raise RingUnusable("nobody counts votes, so each half of a split would go on", expected)
+
+
+def _usable_nodes(keys: Mapping[str, Value]) -> tuple[RingNode, ...]:
+    _check_provider(keys)
+    nodes = tuple(map(_node, _entries(keys)))
+    names = [node.name.lower() for node in nodes]
+    if twice := [node.name for node in nodes if names.count(node.name.lower()) > 1]:
+        raise RingUnusable(f"two nodes have the name {twice[0]}", "each node once in nodelist")
+    return nodes
 
 
 def is_encrypted(keys: Mapping[str, Value]) -> bool:
@@ -92,10 +113,14 @@ def _entries(keys: Mapping[str, Value]) -> list[dict[str, Value]]:
     return [entries[place] for place in sorted(entries)]
 
 
-def _node(entry: Mapping[str, Value]) -> RingNode:
-    """Without a name, the host name of its first link is that, as for Pacemaker."""
+def _name(entry: Mapping[str, Value]) -> str:
+    """Without one, the host name of its first link is that, as for Pacemaker."""
     address = str(entry.get("ring0_addr", ""))
-    name = str(entry.get("name", address if parsed(address) is None else ""))
+    return str(entry.get("name", address if parsed(address) is None else ""))
+
+
+def _node(entry: Mapping[str, Value]) -> RingNode:
+    name, address = _name(entry), entry.get("ring0_addr", "")
     if "nodeid" not in entry:
         raise RingUnusable(f"the node {name or address} has no nodeid", "one for each node")
     if not name:

@@ -13,8 +13,10 @@ import time
 from pathlib import Path
 
 from heartbeat import by_systemd
+from heartbeat.config.corosync_conf import BadConf, encoded, parse
 from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, NotRunning, load_all, within
-from heartbeat.corosync.running import CONFIGURATION, RingUnusable, ask_ring
+from heartbeat.corosync.ring_files import CONF, objections, read_conf
+from heartbeat.corosync.running import RingUnusable, ask_ring, check_file
 
 UNIT = "corosync.service"
 PID_FILE = Path("/run/corosync.pid")
@@ -50,12 +52,17 @@ def obstacle(node: str) -> str:
         if is_running():
             ask_ring(node)
             return ""
-        tried = subprocess.run(
-            [_program(), "-t"], capture_output=True, text=True, errors="replace", check=False, timeout=START_S_MAX
-        )
-    except (OSError, RingUnusable, subprocess.TimeoutExpired) as error:
+        _program()
+        text = read_conf(CONF)
+        check_file(parse(text), node)
+        said = objections(encoded(text))
+    except BadConf as error:
+        return error.at(CONF)
+    except FileNotFoundError:
+        return f"{CONF} is missing: 'crm cluster init --engine corosync' or 'crm cluster join' writes it"
+    except (OSError, RingUnusable) as error:
         return str(error)
-    return f"Corosync does not take {CONFIGURATION}: {_trouble(tried.stderr)}" if tried.returncode else ""
+    return f"Corosync does not take {CONF}: {'; '.join(said)}" if said else ""
 
 
 def start_for(node: str) -> None:

@@ -51,6 +51,10 @@ def armed(make_cluster: ClusterMaker) -> Iterator[tuple[TestCluster, Node, Stand
         device.close()
 
 
+def has_ended(node: Node) -> bool:
+    return [pid for pid, _ in node.processes()] == node.daemon_pids("corosync")
+
+
 def log(node: Node) -> str:
     return node.file("/var/log/ha-log").read_text(errors="replace")
 
@@ -72,7 +76,7 @@ def test_the_device_is_fed_while_the_node_runs_and_disarmed_when_it_left_in_good
 def test_a_heartbeat_that_dies_leaves_the_device_armed_and_a_new_one_feeds_it_again(make_cluster: ClusterMaker) -> None:
     with armed(make_cluster) as (cluster, node, device):
         node.kill_daemon("heartbeat")
-        cluster.lab.wait_for("everything is stopped", lambda: list(node.processes()) == [])
+        cluster.lab.wait_for("everything is stopped", lambda: has_ended(node))
         assert b"V" not in device.read()
         assert node.run(["find", "/run", "-name", "Logged-*"]).stdout == ""
         fed = len(device.written)
@@ -94,7 +98,7 @@ def test_without_a_watchdog_a_stop_that_fails_is_told_and_nothing_is_rebooted(ma
     node = cluster.lab["node1"]
     (cluster.lab.directory / "faults/two.stop").write_text("1\n")
     node.kill_daemon("heartbeat")
-    cluster.lab.wait_for("the daemons ended", lambda: list(node.processes()) == [])
+    cluster.lab.wait_for("the daemons ended", lambda: has_ended(node))
     assert node.is_on
     assert "no watchdog is armed: two could not be stopped" in log(node)
     left = node.run(["find", "/run", "-name", "Logged-*"]).stdout.split()

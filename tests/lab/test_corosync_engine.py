@@ -1,0 +1,259 @@
+"""The second engine on a real Corosync: what only it can suffer. What holds on both has the marker `both_engines`."""
+
+import base64
+import os
+import sys
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from heartbeat.messages import Status, StatusQuery
+from ipc.blocking import BlockingConnection
+from lab.namespaces.journal import read, starts
+from lab.probe import boottime_ms
+from tests.lab.conftest import KEYS, RESOURCES, ha_cf
+
+pytestmark = pytest.mark.lab
+SHELL = ("heartbeat/corosync/", "heartbeat/daemon/on_corosync.py", "heartbeat/network/ring_links.py")
+CONF = "/etc/corosync/corosync.conf"
+START = [sys.executable, "-Ic", "from heartbeat.corosync import service; service.start()"]
+MB = 1_000_000
+
+
+@pytest.fixture
+def make(make_cluster):
+    return lambda *count, **how: make_cluster(*count, engine="corosync", **how)
+
+
+def status(node):
+    with BlockingConnection(node.directories().heartbeat_socket) as connection:
+        connection.send(msgspec.msgpack.encode(StatusQuery()))
+        return msgspec.msgpack.decode(connection.receive(), type=Status)
+
+
+def members(node):
+    view = status(node).view
+    return view.names if view else ()
+
+
+def log(node):
+    return node.file("/var/log/ha-log").read_text(errors="replace")
+
+
+def edit(node, old, new):
+    text = node.file(CONF).read_text()
+    assert old in text
+    node.file(CONF).write_text(text.replace(old, new))
+
+
+def wait_moved_from_node1(cluster, since):
+    cluster.wait(
+        "the others run everything",
+        lambda seen: seen.idle and all(seen.placements.get(name) in ("node2", "node3") for name in RESOURCES),
+        on="node2",
+        since=since,
+    )
+
+
+def wait_whole(cluster):
+    nodes, names = cluster.lab.nodes.values(), tuple(cluster.names)
+    cluster.lab.wait_for("all are in one view", lambda: all(members(node) == names for node in nodes))
+    cluster.wait_running(on="node1", since=boottime_ms())
+
+
+@pytest.mark.long(seconds=12, watches=(*SHELL, "heartbeat/checks.py", "heartbeat/command.py"))
+def test_what_keeps_a_node_from_starting_is_named(make):
+    node = make(1, fencing=False, start=False).lab["node1"]
+    good = node.file(CONF).read_text()
+
+    def refusal(old, new, action="start"):
+        edit(node, old, new)
+        done = node.run(["heartbeat", action], check=False)
+        node.file(CONF).write_text(good)
+        assert done.returncode
+        assert list(node.processes()) == []
+        return done.stderr
+
+    assert "not in nodelist; expected a node with 'name: node1'" in refusal("name: node1", "name: other")
+    assert "nobody counts votes" in refusal("provider: corosync_votequorum", "")
+    assert "has no end" in refusal("system {", "system {\nmore {", "check")
+    assert "/etc/corosync/none" in refusal("version: 2", "version: 2\nkeyfile: /etc/corosync/none")
+    said = refusal("to_syslog: no", "to_syslog: no\n}\nsystem {\nstate_dir: /none")
+    assert "Corosync does not start" in said
+    assert "/none" in said
+    assert "for engine corosync can be used" in node.run(["heartbeat", "check"]).stdout
+    edit(node, "name: node1", "name: other")
+    node.run(START)
+    assert "the running Corosync is other" in node.run(["heartbeat", "start"], check=False).stderr
+    node.reboot()
+    node.run(["sh", "-c", "rm /usr/lib/*/libcpg.so.4*"])
+    assert "a library of Corosync 3 is missing (libcpg.so.4" in refusal("", "")
+
+
+@pytest.mark.long(seconds=15, watches=SHELL)
+def test_corosyncs_links_times_and_nodes_are_followed(make):
+    cluster = make(2, start=False)
+    lab = cluster.lab
+    one, two = lab["node1"], lab["node2"]
+    for number, node in enumerate((one, two), 1):
+        node.run(["ip", "address", "add", f"172.17.0.{number}/24", "dev", "eth0"])
+        edit(node, "nodeid: 1\n", "nodeid: 1\nring1_addr: 172.17.0.1\n")
+        edit(node, "nodeid: 2\n", "nodeid: 2\nring1_addr: 172.17.0.2\n")
+    lab.start()
+    cluster.wait_running(on="node1")
+
+    def heard():
+        return {link.name: link.peers_heard for link in status(one).links}
+
+    lab.wait_for("both links", lambda: heard() == {f"ring0 {one.address}": ("node2",), "ring1 172.17.0.1": ("node2",)})
+    before = status(one)
+    assert (before.engine, before.commands) == ("corosync", "unencrypted")
+    assert one.run(["corosync-cfgtool", "-H"], check=False).returncode, "it may not end under a node"
+
+    rules = "add table inet f\nadd chain inet f in { type filter hook input priority 0; }\n"
+    two.run(["nft", "-f", "-"], stdin=f"{rules}add rule inet f in ip saddr 172.17.0.1 drop\n")
+    lab.wait_for("one link is down", lambda: heard()["ring1 172.17.0.1"] == ())
+
+    for node in (one, two):
+        edit(node, "token: 1000", "token: 2000")
+        edit(node, "two_node: 1", "")
+        third = "name: n3\nnodeid: 3\nring0_addr: 172.16.20.99\nring1_addr: 172.17.0.3"
+        edit(node, "nodelist {", f"nodelist {{\nnode {{\n{third}\n}}")
+    one.run(["corosync-cfgtool", "-R"])
+    lab.wait_for("it is taken", lambda: "Corosync goes on with n3, node1, node2, lost after 4400 ms" in log(two))
+    assert status(one).view == before.view
+
+
+@pytest.mark.long(seconds=12, watches=SHELL)
+@pytest.mark.parametrize("cipher", ["aes256", "none"])
+def test_commands_need_corosyncs_encryption_too(make, cipher):
+    lab = make(1, fencing=False, start=False).lab
+    lab.corosync.totem = f"crypto_cipher: {cipher}\ncrypto_hash: sha256"
+    lab.write_cluster_files(ha_cf(["node1"]), f"auth 1\n1 aes256-gcm {os.urandom(32).hex()}\n")
+    lab.start()
+    assert status(lab["node1"]).commands == ("unencrypted" if cipher == "none" else "on")
+
+
+@pytest.mark.long(seconds=15, watches=SHELL)
+def test_a_daemon_that_stands_still_is_left_behind_and_begins_a_new_life(make):
+    cluster = make(3)
+    lab, node = cluster.lab, cluster.lab["node1"]
+    lab.fencing_refused = "it is to come back"
+    life = status(node).generation
+    node.pause("heartbeat")
+    lab.wait_for("the others go on", lambda: members(lab["node2"]) == ("node2", "node3"))
+    assert "only Corosync runs on node1" in lab["node2"].run(["heartbeat", "status"]).stdout
+    node.resume("heartbeat")
+    lab.wait_for("it lives anew", lambda: status(node).generation > life and len(members(node)) == 3)
+    assert "node.paused" in log(node)
+    assert len(starts(read(lab.journal), "one")) == 1
+
+
+@pytest.mark.long(seconds=20, watches=SHELL)
+@pytest.mark.parametrize("noticed", ["by the others", "by its own daemon too"])
+def test_a_corosync_that_stood_still_ends_its_nodes_life(make, noticed):
+    """Woken, it says that the others have left, while they were together all the time."""
+    cluster = make(3)
+    lab, node = cluster.lab, cluster.lab["node1"]
+    lab.fencing_refused = "it is to come back"
+    view = status(node).view
+    node.pause("corosync")
+    lab.wait_for("the others go on", lambda: members(lab["node2"]) == ("node2", "node3"))
+    if noticed != "by the others":
+        lab.wait_for("it has no view", lambda: status(node).view is None)
+    node.resume("corosync")
+    lab.wait_for("it is back", lambda: all(len(members(n)) == 3 and status(n).view != view for n in lab.nodes.values()))
+    assert len(starts(read(lab.journal), "one")) == 1
+    lab.fencing_refused = ""
+    cluster.wait_running(on="node2", since=boottime_ms())
+
+
+@pytest.mark.long(seconds=15, watches=SHELL)
+def test_a_killed_daemon_is_fenced_although_its_corosync_stays(make):
+    cluster = make(3)
+    lab, cause = cluster.lab, boottime_ms()
+    lab.fencing_refused = "not yet"
+    lab["node1"].kill_daemon("heartbeat")
+    lab.wait_for("its fencing is tried", lambda: lab.fencing_requests > 0)
+    assert "only Corosync runs on node1" in lab["node2"].run(["heartbeat", "status"]).stdout
+    assert len(starts(read(lab.journal), "one")) == 1
+    lab.fencing_refused = ""
+    wait_moved_from_node1(cluster, cause)
+    assert [name for _, _, name in lab.fencings] == ["node1"]
+
+
+@pytest.mark.long(seconds=15, watches=SHELL)
+@pytest.mark.parametrize("fencing", [True, False])
+def test_corosyncs_end_is_the_nodes_end(make, fencing):
+    cluster = make(2, fencing=fencing, start=False)
+    lab, node = cluster.lab, cluster.lab["node1"]
+    lab.write_cluster_files(ha_cf(cluster.names, extra="stop-grace 5\n"), KEYS)
+    lab.start()
+    cluster.wait_running(on="node2")
+    cause = boottime_ms()
+    node.kill_daemon("corosync")
+    wait_moved_from_node1(cluster, cause)
+    assert "Corosync has ended" in log(node)
+    assert [name for _, _, name in lab.fencings] == ["node1"] * fencing
+    node.start()
+    wait_whole(cluster)
+
+
+def through_corosync(node):
+    said = node.run(["corosync-cmapctl", "-m", "stats", "stats.knet."]).stdout.splitlines()
+    return sum(int(line.split()[-1]) for line in said if ".rx_data_bytes" in line and ".node3." not in line)
+
+
+@pytest.mark.long(seconds=25, watches=SHELL)
+@pytest.mark.parametrize("port", ["open", "closed"])
+def test_a_large_document_costs_nobody_the_view(make, port):
+    cluster = make(3, start=False)
+    lab = cluster.lab
+    lab.corosync.token_ms = 3000
+    lab.write_cluster_files(ha_cf(cluster.names), KEYS)
+    rules = "add table inet f\nadd chain inet f in { type filter hook input priority 0; }\n"
+    for node in lab.nodes.values() if port == "closed" else ():
+        node.run(["nft", "-f", "-"], stdin=f"{rules}add rule inet f in tcp dport 694 drop\n")
+    lab.start()
+    wait_whole(cluster)
+    view, before = status(lab["node3"]).view, through_corosync(lab["node3"])
+    values = [base64.b64encode(os.urandom(7500)).decode() for _ in range(500)]
+    pairs = "".join(f'<nvpair id="v{at}" name="v{at}" value="{value}"/>' for at, value in enumerate(values))
+    large = f'<cluster_property_set id="large">{pairs}</cluster_property_set>'
+    lab["node1"].run(["cibadmin", "--create", "--scope", "crm_config", "--xml-pipe"], stdin=large)
+    for node in lab.nodes.values():
+        lab.wait_for(f"{node.name} has it", lambda node=node: values[-1] in node.run(["cibadmin", "-Q"]).stdout)
+    carried = through_corosync(lab["node3"]) - before
+    assert carried > 3 * MB if port == "closed" else carried < MB
+    assert [status(node).view for node in lab.nodes.values()] == [view] * 3
+
+
+def test_what_corosyncs_queue_does_not_take_is_sent_later_in_order(make):
+    node = make(1, start=False).lab["node1"]
+    node.run(START)
+    program = Path(__file__).with_name("crowded_group.py").read_text()
+    assert node.run([sys.executable, "-I", "-"], stdin=program).stdout.splitlines() == ["try again", "all in order"]
+
+
+@pytest.mark.long(seconds=15, watches=(*SHELL, "heartbeat/network/other_engine.py", "heartbeat/daemon/shell.py"))
+@pytest.mark.parametrize(("engine", "other"), [("corosync", "heartbeat"), ("heartbeat", "corosync")])
+def test_a_node_that_comes_with_another_engine_is_named_and_stops(make_cluster, engine, other):
+    """The one that is there has quorum alone, as the new one would."""
+    cluster = make_cluster(2, fencing=False, start=False, engine="heartbeat")
+    lab, there, new = cluster.lab, cluster.lab["node1"], cluster.lab["node2"]
+    for node, own, initdead in ((there, engine, 1), (new, other, 15)):
+        lab.engine = own
+        lab.corosync.quorum = "two_node: 1" + "\nwait_for_all: 0" * (node is there)
+        lab.write_node_files(node, ha_cf(cluster.names, initdead=initdead), KEYS)
+    there.start()
+    cluster.wait_running(on="node1")
+    new.run(["heartbeat", "start"], check=False)
+    lab.wait_for("it stops", lambda: not new.daemon_pids("heartbeat"))
+    assert f"node1 runs on engine {engine}, and node2 on engine {other}: this node stops" in log(new)
+    assert f"node2 runs on engine {other}, and node1 on engine {engine}" in log(there)
+    assert status(there).quorum.quorate
+
+    lab.engine = engine
+    lab.write_node_files(new, ha_cf(cluster.names), KEYS)
+    assert f"this node last ran on {other}" in new.run(["heartbeat", "start"], check=False).stderr
