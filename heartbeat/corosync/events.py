@@ -88,6 +88,12 @@ class LastWordHeard(msgspec.Struct, frozen=True, tag=True):
     word: LastWord
 
 
+class CorosyncPaused(msgspec.Struct, frozen=True, tag=True):
+    """Corosync has not answered for longer than the token. Said once, before anything that it gives afterwards."""
+
+    duration_ms: int
+
+
 class CorosyncEnded(msgspec.Struct, frozen=True, tag=True):
     """A handle has lost its Corosync."""
 
@@ -95,7 +101,15 @@ class CorosyncEnded(msgspec.Struct, frozen=True, tag=True):
 
 
 CorosyncEvent = (
-    LayerEvent | RingSettings | GroupChanged | RingChanged | GroupDelivered | QuorumSaid | LastWordHeard | CorosyncEnded
+    LayerEvent
+    | RingSettings
+    | GroupChanged
+    | RingChanged
+    | GroupDelivered
+    | QuorumSaid
+    | LastWordHeard
+    | CorosyncPaused
+    | CorosyncEnded
 )
 
 

@@ -100,15 +100,14 @@ class _Worker(ABC):
         if not self._is_closed:
             deed()
 
-    def _rest(self, seconds: float | None, *descriptors: int) -> bool:
-        """Until one of them has something. Returns whether it was woken."""
+    def _rest(self, seconds: float | None, *descriptors: int) -> None:
+        """Until one of them has something, or it is woken."""
         poll = select.poll()
         for descriptor in (self._rung.fileno(), *descriptors):
             poll.register(descriptor, select.POLLIN)
         ready = dict(poll.poll(None if seconds is None else max(0.0, seconds) * 1000))
         if self._rung.fileno() in ready:
             self._rung.recv(4096)
-        return self._rung.fileno() in ready
 
 
 def _raise(mistake: Exception) -> None:
@@ -189,22 +188,32 @@ class GroupHandle(_Worker):
 
 
 class QuorumHandle(_Worker):
-    """Votequorum's word. When it is woken, it looks whether `two_node` has changed."""
+    """Votequorum's word. It is asked all the time, to see that Corosync runs: it alone answers while a ring forms."""
 
-    def __init__(self, owner: Owner, said: Callable[[QuorumSaid], None]) -> None:
+    def __init__(
+        self,
+        owner: Owner,
+        said: Callable[[QuorumSaid], None],
+        answered: Callable[[], None],
+        every_ms: Callable[[], int],
+    ) -> None:
         super().__init__("quorum", owner)
-        self._said = said
+        self._said, self._answered, self._every_ms = said, answered, every_ms
         self._last: QuorumSaid | None = None
 
     def _work(self) -> None:
         with Votequorum() as votes, Quorum(partial(self._say, votes)) as quorum:
             descriptor = quorum.fileno()
             while not self._is_closed:
-                if not quorum.dispatch() and self._rest(None, descriptor) and self._last is not None:
-                    self._say(votes, self._last.ring, self._last.quorate)
+                if quorum.dispatch():
+                    continue
+                if self._last is not None:
+                    self._say(votes, self._last.ring, self._last.quorate)  # `two_node` may be another by now
+                self._rest(self._every_ms() / 1000, descriptor)
 
     def _say(self, votes: Votequorum, ring: RingId, quorate: bool) -> None:
         word = QuorumSaid(ring, quorate, VoteFlag.TWO_NODE in votes.votes().flags)
+        self._hand(self._answered)
         if word != self._last:
             self._last = word
             self._hand(partial(self._said, word))

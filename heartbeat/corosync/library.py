@@ -40,6 +40,7 @@ class Code(IntEnum):
     OK = 1
     LIBRARY = 2
     TRY_AGAIN = 6
+    BUSY = 10
     ACCESS = 11
     NOT_EXIST = 12
     EXIST = 14
@@ -146,8 +147,7 @@ class _Handle:
 
     def _insist(self, function: str, *arguments: object, unless: int = Code.OK) -> bool:
         """False: the answer was the code `unless`."""
-        until = time.monotonic() + ANSWER_S
-        while (code := self._call(function, *arguments)) == Code.TRY_AGAIN and time.monotonic() < until:
+        while (code := self._call(function, *arguments)) == Code.TRY_AGAIN:
             time.sleep(_AGAIN_S)
         if code not in (Code.OK, unless):
             raise _error(f"{self.PREFIX}_{function}", code)
@@ -279,7 +279,8 @@ class Cfg(_Handle):
 
     def shut_down(self) -> None:
         """Have Corosync leave the ring and end, unless one of its clients objects."""
-        self._ask("try_shutdown", _SHUTDOWN_REQUEST)
+        if not self._ask("try_shutdown", _SHUTDOWN_REQUEST, unless=Code.BUSY):
+            raise CorosyncError("Corosync does not stop: a node still runs on it, or DLM; stop that first", Code.BUSY)
 
     def object_to_shutdowns(self) -> None:
         """From now on `dispatch` says no where Corosync asks whether it may end."""

@@ -12,6 +12,7 @@ from heartbeat.corosync.events import (
     CorosyncEffect,
     CorosyncEnded,
     CorosyncEvent,
+    CorosyncPaused,
     GroupChanged,
     GroupDelivered,
     JoinGroup,
@@ -206,6 +207,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
                 return self._reconfigured(event)
             case Paused(duration_ms):
                 return self._paused(duration_ms, now)
+            case CorosyncPaused(silence_ms):
+                return self._live_anew("node.paused", f"Corosync has not answered for {silence_ms} ms", now)
             case ControllerSaid(message):
                 return self._controller_said(message, now)
             case ChildAttached() | ProcessStarted():

@@ -124,7 +124,7 @@ def _await_answer(process: subprocess.Popen[bytes], said: int) -> None:
 
 
 def stop() -> None:
-    """Have it leave the ring, and wait for its end. It is refused while a node lives on it. Raises CorosyncError."""
+    """Have it leave the ring, and wait for its end. The node has to be stopped before. Raises CorosyncError."""
     if by_systemd.look(UNIT).main_pid:
         if reason := by_systemd.order("stop", UNIT):
             raise CorosyncError(f"Corosync does not stop: {reason}")

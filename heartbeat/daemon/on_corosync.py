@@ -14,6 +14,7 @@ from heartbeat.corosync import last_words, ring_files
 from heartbeat.corosync.events import (
     CorosyncEnded,
     CorosyncEvent,
+    CorosyncPaused,
     GroupChanged,
     GroupDelivered,
     JoinGroup,
@@ -83,6 +84,8 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         self._is_in_group = False
         self._handles: list[GroupHandle | QuorumHandle | RingHandle] = []
         """The others."""
+        self._answered_at: Milliseconds | None = None
+        """When Corosync was last seen to run; None: the core knows that this is long ago."""
 
     def _owner(self) -> Owner:
         return Owner(asyncio.get_running_loop(), self._priority, lambda reason: self.give(CorosyncEnded(reason)))
@@ -95,7 +98,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
 
     def _begun(self) -> None:
         self._handles = [
-            QuorumHandle(self._owner(), self.give),
+            QuorumHandle(self._owner(), self.give, self._answered, lambda: self._config.keepalive),
             RingHandle(self._owner(), self._place.name, self._reloaded, self._linked),
             GroupHandle(LAST_WORDS_GROUP, self._owner(), self._last_word, lambda _: None),
         ]
@@ -116,6 +119,20 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
     @property
     def _pause_ms(self) -> int:
         return self._ring.settings.token_ms
+
+    def _notice_pause(self) -> None:
+        """A Corosync that stood still delivers what came before the others went on without it."""
+        super()._notice_pause()
+        if self._answered_at is None:
+            return
+        silence = self._alive_at - self._answered_at
+        if silence > self._pause_ms + self._config.keepalive:  # it is asked every keepalive
+            self._answered_at = None
+            self._handle(CorosyncPaused(silence))
+
+    def _answered(self) -> None:
+        self._notice_pause()
+        self._answered_at = self._alive_at
 
     def _decide(self, event: CorosyncEvent, now: Milliseconds) -> list[LayerEffect | GroupEffect]:
         return self._node.handle(event, now)
@@ -184,6 +201,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         if ring == self._ring:
             return
         self._notice_pause()  # by the times that held until now
+        self._answered_at = None  # it was asked as seldom as they allowed
         before, self._ring = self._config.deadtime, ring
         self._config = _in_force(self._file, ring)
         self._retime()

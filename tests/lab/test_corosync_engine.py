@@ -2,6 +2,7 @@
 
 import base64
 import os
+import re
 import sys
 from pathlib import Path
 
@@ -79,9 +80,9 @@ def test_what_keeps_a_node_from_starting_is_named(make):
     assert "nobody counts votes" in refusal("provider: corosync_votequorum", "")
     assert "has no end" in refusal("system {", "system {\nmore {", "check")
     assert "/etc/corosync/none" in refusal("version: 2", "version: 2\nkeyfile: /etc/corosync/none")
-    said = refusal("to_syslog: no", "to_syslog: no\n}\nsystem {\nstate_dir: /none")
-    assert "Corosync does not start" in said
-    assert "/none" in said
+    node.run(["mkdir", "/run/corosync.pid"])
+    assert re.search("Corosync does not start .*lock file", refusal("", ""))
+    node.run(["rmdir", "/run/corosync.pid"])
     assert "for engine corosync can be used" in node.run(["heartbeat", "check"]).stdout
     edit(node, "name: node1", "name: other")
     node.run(START)
@@ -109,7 +110,7 @@ def test_corosyncs_links_times_and_nodes_are_followed(make):
     lab.wait_for("both links", lambda: heard() == {f"ring0 {one.address}": ("node2",), "ring1 172.17.0.1": ("node2",)})
     before = status(one)
     assert (before.engine, before.commands) == ("corosync", "unencrypted")
-    assert one.run(["corosync-cfgtool", "-H"], check=False).returncode, "it may not end under a node"
+    assert "a node still runs on it" in one.run([*START[:2], START[2].replace("start", "stop")], check=False).stderr
 
     rules = "add table inet f\nadd chain inet f in { type filter hook input priority 0; }\n"
     two.run(["nft", "-f", "-"], stdin=f"{rules}add rule inet f in ip saddr 172.17.0.1 drop\n")
@@ -120,7 +121,7 @@ def test_corosyncs_links_times_and_nodes_are_followed(make):
         edit(node, "two_node: 1", "")
         third = "name: n3\nnodeid: 3\nring0_addr: 172.16.20.99\nring1_addr: 172.17.0.3"
         edit(node, "nodelist {", f"nodelist {{\nnode {{\n{third}\n}}")
-    one.run(["corosync-cfgtool", "-R"])
+    one.run(["/usr/sbin/corosync-cfgtool", "-R"])
     lab.wait_for("it is taken", lambda: "Corosync goes on with n3, node1, node2, lost after 4400 ms" in log(two))
     assert status(one).view == before.view
 
@@ -151,19 +152,19 @@ def test_a_daemon_that_stands_still_is_left_behind_and_begins_a_new_life(make):
 
 
 @pytest.mark.long(seconds=20, watches=SHELL)
-@pytest.mark.parametrize("noticed", ["by the others", "by its own daemon too"])
-def test_a_corosync_that_stood_still_ends_its_nodes_life(make, noticed):
+def test_a_corosync_that_stood_still_ends_its_nodes_life(make):
     """Woken, it says that the others have left, while they were together all the time."""
     cluster = make(3)
     lab, node = cluster.lab, cluster.lab["node1"]
     lab.fencing_refused = "it is to come back"
-    view = status(node).view
+    life = status(node).generation
     node.pause("corosync")
     lab.wait_for("the others go on", lambda: members(lab["node2"]) == ("node2", "node3"))
-    if noticed != "by the others":
-        lab.wait_for("it has no view", lambda: status(node).view is None)
+    lab.wait_for("it has no view", lambda: status(node).view is None)
+    assert "Corosync has not answered for" in log(node)
     node.resume("corosync")
-    lab.wait_for("it is back", lambda: all(len(members(n)) == 3 and status(n).view != view for n in lab.nodes.values()))
+    lab.wait_for("it is back", lambda: all(len(members(each)) == 3 for each in lab.nodes.values()))
+    assert status(node).generation > life
     assert len(starts(read(lab.journal), "one")) == 1
     lab.fencing_refused = ""
     cluster.wait_running(on="node2", since=boottime_ms())
@@ -201,7 +202,7 @@ def test_corosyncs_end_is_the_nodes_end(make, fencing):
 
 
 def through_corosync(node):
-    said = node.run(["corosync-cmapctl", "-m", "stats", "stats.knet."]).stdout.splitlines()
+    said = node.run(["/usr/sbin/corosync-cmapctl", "-m", "stats", "stats.knet."]).stdout.splitlines()
     return sum(int(line.split()[-1]) for line in said if ".rx_data_bytes" in line and ".node3." not in line)
 
 

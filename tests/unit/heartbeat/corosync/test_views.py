@@ -2,7 +2,15 @@
 
 import pytest
 
-from heartbeat.corosync.events import CorosyncEnded, Departure, GroupChanged, GroupDelivered, JoinGroup, LeaveGroup
+from heartbeat.corosync.events import (
+    CorosyncEnded,
+    CorosyncPaused,
+    Departure,
+    GroupChanged,
+    GroupDelivered,
+    JoinGroup,
+    LeaveGroup,
+)
 from heartbeat.corosync.messages import Goodbye, Process, Silent, Standing
 from heartbeat.events import ControllerSaid, DurableState, Paused
 from heartbeat.messages import Member, NodesEmptying, StillHere, ViewInstalled, ViewLost
@@ -189,12 +197,13 @@ def begins_anew(node):
     assert LeaveGroup() in node.effects
 
 
-def test_a_node_that_stood_still_takes_nothing_that_waited():
+@pytest.mark.parametrize("pause", [Paused, CorosyncPaused])
+def test_a_node_that_stood_still_takes_nothing_that_waited(pause):
     group = Group()
     one, paused = group["n1"], group["n3"]
     one.send(b"start it")
     paused.disk_hangs = True
-    paused.give(Paused(TOKEN_MS + 1))
+    paused.give(pause(TOKEN_MS + 1))
     group.run(TOKEN_MS)
     begins_anew(paused)
     assert (paused.payloads, paused.effects.count(JoinGroup())) == ([], 1)
