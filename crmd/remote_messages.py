@@ -15,6 +15,8 @@ from crmd.peer_messages import FromMachine, ToMachine
 SILENCE_MIN_MS = 2000
 """Controllers have no real-time priority, and so get more time than a short deadtime."""
 _TAKEOVER_MS = 6000
+REPLACED_MS = 10_000
+"""After this time the messaging layer kills a controller that hangs."""
 
 
 def silence_ms(deadtime_ms: int) -> int:
@@ -28,8 +30,11 @@ def takeover_ms(deadtime_ms: int) -> int:
 
 
 def lease_ms(deadtime_ms: int) -> int:
-    """Where nothing fences: how long a machine goes on without an owner. Enough for another member to come."""
-    return silence_ms(deadtime_ms) + takeover_ms(deadtime_ms)
+    """Where nothing fences: how long a machine goes on without an owner.
+
+    Enough for another member to come, or another controller in the place of one that stands still.
+    """
+    return max(silence_ms(deadtime_ms), REPLACED_MS) + takeover_ms(deadtime_ms)
 
 
 class Rank(IntEnum):

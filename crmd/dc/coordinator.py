@@ -598,6 +598,7 @@ class Coordinator:
             case FencedRecorded():
                 self.execution.fencings.written(purpose, ok, now)
                 self.join.exclude(purpose.target)
+                self.remotes.member_told(purpose.target, (), now)
             case JoinRecorded():
                 if ok:
                     self.private.recorded()

@@ -125,7 +125,10 @@ class Routes:
         if is_of_bundle(operation):
             is_found = operation.action == "monitor" and not operation.interval_ms and self.container(node) is None
             if (operation.action in CONNECTS or is_found) and result.succeeded:
-                return self.found_in(node, Container(operation.meta[BUNDLE_HOST], operation.meta["CRM_meta_container"]))
+                container = Container(operation.meta[BUNDLE_HOST], operation.meta["CRM_meta_container"])
+                # The calls of another host's executor would be taken for later than those that come now.
+                ended = self.is_down(node, fenced=False) if self.container(node) not in (None, container) else []
+                return [*ended, *self.found_in(node, container)]
             return self.is_down(node, fenced=False) if told is not None and told.news is News.RELEASED else []
         if told is None:
             return []

@@ -9,6 +9,7 @@ from cib.values.parameter_digests import FEATURE_SET, WITH_REMOTE_NODES
 from crmd.dc.execution import Execution
 from crmd.messages import ApplyCib, Fence
 from crmd.peer_messages import RemoteState
+from heartbeat.supervision.supervisor import HANG_MS
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.earlier_members import earlier_members
 from lab.simulator.many_remotes import lose_a_member, started
@@ -106,6 +107,21 @@ def test_without_fencing_a_machine_stops_its_service_before_it_is_started_elsewh
     stage.run_until(lambda: stage.where("db") == ["r2"], 120_000)
 
     assert stage.violations == []
+
+
+@pytest.mark.parametrize("is_dc", [True, False])
+def test_without_fencing_a_lease_outlasts_a_controller_that_hangs(is_dc):
+    stage = running(fencing=False)
+    owner = stage.acting_dc() if is_dc else another(stage.acting_dc())
+    stage.clients.prefer("r1", owner)
+    stage.run(3_400)
+
+    stage.stall_controller(owner)
+    stage.run(HANG_MS)
+    stage.kill_controller(owner)
+    stage.run(30_000)
+
+    assert (stage.where("db"), stage.started("db")) == (["r1"], 1)
 
 
 def test_a_machine_that_left_its_service_running_in_maintenance_is_not_taken_for_empty():
@@ -384,3 +400,28 @@ def test_a_machine_is_not_believed_about_a_bundle_that_was_not_put_there(monkeyp
 
     assert [nodes for nodes in taken_over if "r1" in nodes] == [{"r1"}]
     assert (stage.where("db"), fenced(stage)) == (["r1"], [])
+
+
+def delete(stage, name):
+    """As `crm --force configure delete` does, with the constraints that name it."""
+    root = stage.controller(stage.acting_dc()).document.root
+    named = (*root.xpath(f"configuration/constraints/*[@*='{name}']/@id"), name)
+    requests = tuple(Request("delete", xpath=f"/cib/configuration/*/*[@id='{each}']") for each in named)
+    stage.ask(stage.acting_dc(), ApplyCib(1, requests))
+
+
+@pytest.mark.parametrize(
+    ("remotes", "name", "controller_dies", "resets"),
+    [(REMOTES, "r1", False, []), (REMOTES, "r1", True, ["r1"]), ((GUEST, "r2"), LAUNCHER, True, [])],
+)
+def test_a_service_leaves_a_node_that_is_deleted_under_it(remotes, name, controller_dies, resets):
+    stage = running(remotes)
+    owner = stage.remotes[remotes[0]].owner
+
+    delete(stage, name)
+    if controller_dies:
+        stage.run(8)
+        stage.kill_controller(owner)
+    stage.run(15_000)
+
+    assert (stage.where("db"), stage.where(LAUNCHER), stage.violations, fenced(stage)) == (["r2"], [], [], resets)
