@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from lab.simulator.hypervisor import ON_BOTH, Transfer
-from lab.simulator.promises.resources import is_ordered
-from lrmd.events import AgentExited, AgentNotRun
+from lab.simulator.promises.resources import is_ordered, promotion_of
+from lrmd.events import AgentExited, AgentNotRun, ContainerDied
 from lrmd.messages import OcfExit, Operation, OperationStatus
 
 if TYPE_CHECKING:
@@ -66,6 +66,10 @@ class SimulatedResources:
         self._world = machine.world
         self.active: dict[str, str] = {}
         """Resource -> `started`, or `dirty` (a start or stop was cut off or failed: nobody can rely on it)."""
+        self.promoted: dict[str, None] = {}
+        """From the begin of a promotion to the good end of a demotion or a stop."""
+        self._containers: dict[str, str] = {}
+        """By resource, that in which its agent was run last."""
         self.held: set[str] = set()
         """Resources that something else than their agent holds: a bind mount, a container."""
         self._places: dict[str, str] = {}
@@ -93,7 +97,7 @@ class SimulatedResources:
 
     def lose_disks(self) -> None:
         """A fabric cut the machine off: what runs here can't touch the data any more."""
-        for resource in [*self.active, *self._left_behind]:
+        for resource in [*self.active, *self._left_behind, *map(promotion_of, self.promoted)]:
             self._watch.gone(self._machine.name, resource)
 
     def get_disks_back(self) -> None:
@@ -128,11 +132,22 @@ class SimulatedResources:
         """Whether something is being started or stopped."""
         return any(execution.operation.action in ("start", "stop") for execution in self.executions.values())
 
+    def lay(self, resource: str, container: str = "", *, promoted: bool = False) -> None:
+        """It is active from before the simulation."""
+        self.active[resource] = "started"
+        if container:
+            self._containers[resource] = container
+        if promoted:
+            self.promoted[resource] = None
+        self._machine.cluster.resource_changed(self._machine, resource)
+
     def crash(self, resource: str) -> bool:
         """The resource's process dies by itself; whether it was running."""
         if self.active.get(resource) != "started":
             return False
         self._vanish(resource)
+        if resource in self._containers.values() and self._machine.executor is not None:
+            self._machine.executor.post(ContainerDied(resource))
         return True
 
     # -- agents ----------------------------------------------------------------------------------------------------
@@ -152,11 +167,16 @@ class SimulatedResources:
             )
             return
         fault = self._machine.cluster.fault_of(self._machine.name, operation) or self._fault(operation)
+        if operation.container:
+            self._containers[operation.resource] = operation.container
         if operation.action == "start":
             if self._machine.cut_off:
                 fault = AgentFault("fail", 1, OcfExit.NOT_INSTALLED)
-            else:
+            elif not self._lacks_container(operation):
                 self._activate(operation)
+        elif operation.action == "promote" and operation.resource in self.active:
+            self.promoted[operation.resource] = None
+            self._watch.activated(self._machine.name, promotion_of(operation.resource))
         tempo = self._machine.cluster.tempo
         if operation.action == "migrate_to":
             execution.transfer = Transfer(self._machine, operation)
@@ -197,7 +217,13 @@ class SimulatedResources:
         else:
             self._exit(execution, execution.transfer.end("" if fault is None or fault.kind == "slow" else fault.kind))
 
+    def _lacks_container(self, operation: Operation) -> bool:
+        return bool(operation.container) and operation.container not in self.active
+
     def _perform(self, operation: Operation, fault: AgentFault | None) -> int:
+        is_gone = self._lacks_container(operation) or (operation.container and operation.resource not in self.active)
+        if is_gone and operation.action not in ("stop", "monitor", "notify"):
+            return OcfExit.GENERIC
         if fault is not None and fault.kind == "fail":
             return self._fail(operation, fault.code)
         if fault is not None and fault.kind == "lost":
@@ -210,6 +236,8 @@ class SimulatedResources:
             if resource in self.active and resource in self.held and self._sees_what_holds(resource):
                 return self._fail(operation, OcfExit.GENERIC)
             self._deactivate(operation)
+        elif operation.action == "demote":
+            self._demote(resource, heard=True)
         elif operation.action in ("monitor", "migrate_from"):
             return self._monitor(operation, lie=fault is not None and fault.kind == "lie")
         return OcfExit.OK
@@ -230,12 +258,17 @@ class SimulatedResources:
         if state is not None and not self._is_meant(operation):
             return OcfExit.NOT_RUNNING
         if state is None:
-            self._watch.stopped(self._machine.name, operation.resource, heard=True)
+            self._stopped(operation.resource, heard=True)
             return OcfExit.NOT_RUNNING
         if lie:
             self._watch.lied(self._machine.name, operation.resource)
             return OcfExit.NOT_RUNNING
-        return OcfExit.OK if state == "started" else OcfExit.GENERIC
+        if state != "started":
+            return OcfExit.GENERIC
+        if operation.resource in self.promoted:
+            return OcfExit.RUNNING_PROMOTED
+        self._demote(operation.resource, heard=True)
+        return OcfExit.OK
 
     def signal(self, run_id: int) -> None:
         """SIGTERM or SIGKILL to an agent's process group: it ends soon, its work half done."""
@@ -326,13 +359,31 @@ class SimulatedResources:
             return
         state = self._machine.controller_state()
         heard = is_ordered(operation) or (state is not None and bool(state.dc))
-        self._watch.stopped(self._machine.name, operation.resource, heard=heard)
+        self._stopped(operation.resource, heard=heard)
+
+    def _stopped(self, resource: str, *, heard: bool) -> None:
+        """So is all that was inside."""
+        for name in (resource, *self._inside(resource)):
+            self.active.pop(name, None)
+            self._demote(name, heard=heard)
+            self._watch.stopped(self._machine.name, name, heard=heard)
+
+    def _demote(self, resource: str, *, heard: bool) -> None:
+        self.promoted.pop(resource, None)
+        self._watch.stopped(self._machine.name, promotion_of(resource), heard=heard)
+
+    def _inside(self, container: str) -> list[str]:
+        return [name for name, around in self._containers.items() if around == container]
 
     def _vanish(self, resource: str) -> None:
         """It is gone without anybody's order."""
         self.active.pop(resource, None)
         self._machine.cluster.resource_changed(self._machine, resource)
         self._watch.gone(self._machine.name, resource)
+        if self.promoted.pop(resource, False) is None:
+            self._watch.gone(self._machine.name, promotion_of(resource))
+        for name in self._inside(resource):
+            self._vanish(name)
 
 
 def _makes_known(operation: Operation) -> bool:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from cib.requests import Request
 from cib.settings import set_property
 from crmd.messages import ApplyCib, CibApplied, CleanupResource, ClientReply, ClientRequest, Done, UpdateAttribute
+from lab.simulator.bundles import BUNDLES
 from lab.simulator.scenario import MOVABLE, movable
 
 if TYPE_CHECKING:
@@ -129,6 +130,10 @@ class Administrators:
         """`crm node standby` and `online`."""
         self._ask(lambda number: UpdateAttribute(number, node, "standby", "on" if on else "off", "forever"))
 
+    def set_attribute(self, node: str, name: str, value: str) -> None:
+        """`crm node attribute NODE set`."""
+        self._ask(lambda number: UpdateAttribute(number, node, name, value, "forever"))
+
     def set_maintenance(self, *, on: bool) -> None:
         """`crm configure property maintenance-mode=…`."""
         request = set_property("maintenance-mode", "true" if on else "false")
@@ -150,6 +155,8 @@ class Administrators:
             self.set_maintenance(on=False)
         for name in self._cluster.all_machines:
             self.set_standby(name, on=False)
+        for name in BUNDLES if self._cluster.scenario.has_bundles else ():
+            self.end_ban(name)
 
     def cleanup(self) -> None:
         """`crm resource cleanup` of everything."""

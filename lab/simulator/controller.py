@@ -367,7 +367,7 @@ class ControllerProcess(SimulatedProcess):
 
     def recorded_active(self) -> dict[str, set[str]]:
         """Where each primitive is active, as the history in this replica says."""
-        outcome = schedule(unpack(self.core.document.copy()), self.machine.wall_seconds(self.world.now))
+        outcome = schedule(unpack(self.core.document.copy(), as_run=True), self.machine.wall_seconds(self.world.now))
         return {name: set(place.current) for name, place in outcome.placements.items() if place.current}
 
 

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from crmd.remote_messages import takeover_ms
-from lab.simulator.scenario import LAUNCHER
+from cib.values.attribute_names import promotion_score_name
+from lab.simulator import bundles
+from lab.simulator.agents import AgentFault
+from lab.simulator.scenario import LAUNCHER, REMOTES
 
 if TYPE_CHECKING:
     import random
@@ -72,9 +74,6 @@ class RemoteFaults:
     def owners_controller_stalls(self, rng: random.Random) -> str:
         """Its links stand, and are silent."""
         owner, duration = self._owner(rng), rng.randint(200, SPARING_MS)
-        scenario = self._cluster.scenario
-        if scenario.spares_remotes and not scenario.fencing:
-            duration = min(duration, takeover_ms(scenario.deadtime_ms))  # the cluster waits longer than a lease lasts
         if owner.controller is not None:
             owner.controller.stall()
             self._world.after(duration, owner.controller.go_on)
@@ -194,6 +193,65 @@ class RemoteFaults:
         member = rng.choice(self._cluster.scenario.nodes)
         self._cluster.clients.prefer(LAUNCHER, member)
         return member
+
+    # -- bundles and clones ----------------------------------------------------------------------------------------
+
+    def _host(self, rng: random.Random, resource: str) -> SimulatedMachine:
+        machines = list(self._cluster.all_machines.values())
+        return rng.choice([each for each in machines if resource in each.resources.active] or machines)
+
+    def _crash(self, rng: random.Random, name: str) -> str:
+        host = self._host(rng, name)
+        return f"{name} on {host.name}" if host.resources.crash(name) else f"{name} (runs nowhere)"
+
+    def container_dies(self, rng: random.Random) -> str:
+        """With all that is in it."""
+        return self._crash(rng, rng.choice(bundles.CONTAINERS))
+
+    def instance_dies(self, rng: random.Random) -> str:
+        """One of a clone, or what runs in a container."""
+        return self._crash(rng, rng.choice((*bundles.CLONED, *bundles.INSIDE)))
+
+    def instance_fails(self, rng: random.Random) -> str:
+        """The next operation of a kind fails, hangs or takes long; soon there is a reason for it."""
+        name, action = rng.choice(bundles.ALL), rng.choice(("start", "stop", "stop", "promote", "demote", "monitor"))
+        host, kind = self._host(rng, name), rng.choice(("fail", "hang", "slow"))
+        host.resources.faults[name, action] = AgentFault(kind, 1)
+        self._world.after(rng.randint(0, 3_000), lambda: self._world.trace("fault", self.instance_dies(rng)))
+        return f"{name} {action} on {host.name}: {kind}"
+
+    def bundle_moves(self, rng: random.Random) -> str:
+        """An administrator bans it from one of its hosts for a while."""
+        name, clients = rng.choice(bundles.BUNDLES), self._cluster.clients
+        host = self._host(rng, f"{name}-podman-0").name
+        clients.ban(name, host)
+        self._world.after(rng.randint(500, SPARING_MS), lambda: clients.end_ban(name))
+        return f"{name} from {host}"
+
+    def promotion_moves(self, rng: random.Random) -> str:
+        """Another node gets the best score."""
+        name = rng.choice(bundles.PROMOTABLE)
+        host = rng.choice(REMOTES) if name in bundles.CLONED else self._host(rng, rng.choice(bundles.INSIDE[2:])).name
+        self._cluster.clients.set_attribute(host, promotion_score_name(name), str(self._world.now))
+        return f"{name} to {host}"
+
+    def host_is_hit(self, rng: random.Random) -> str:
+        """The host of a container loses its power, its executor or its controller, often amid the container's end."""
+        name = rng.choice(bundles.CONTAINERS)
+        host, delay_ms = self._host(rng, name), rng.choice((0, rng.randint(1, 1_500)))
+        what = rng.choice(("power", "executor", "controller"))
+
+        def hit() -> None:
+            if what == "power":
+                host.power_off("power cut")
+                self._cluster.boot_later(host, rng.randint(1_500, SPARING_MS))
+            elif (process := host.executor if what == "executor" else host.controller) is not None:
+                process.die("SIGKILL")
+
+        if delay_ms:
+            host.resources.crash(name)
+        self._world.after(delay_ms, hit)
+        return f"{what} of {host.name}, which has {name}, after {delay_ms} ms"
 
     def _standby(self, rng: random.Random, name: str) -> str:
         clients = self._cluster.clients

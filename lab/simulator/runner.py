@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 
+from cib.values.attribute_names import base_name
+from lab.simulator import bundles
 from lab.simulator.clients import MARK
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.promises.broken import InvariantBroken
 from lab.simulator.scenario import SETTLE_MS, make
 from lab.simulator.world import World
+from lrmd.messages import inner_name
 
 CHECK_EVERY_MS = 500
 CLEANUP_EVERY_MS = 20_000
@@ -117,6 +120,15 @@ def _settle(cluster: SimulatedCluster) -> None:
     cluster.invariants.rest.fail(7, f"{SETTLE_MS // 1000} s after the last fault: {reason}")
 
 
+def _check_instances(cluster: SimulatedCluster, member: str, recorded: dict[str, set[str]]) -> None:
+    controller, names = cluster.machines[member].controller, {inner_name(name)[0] for name in bundles.ALL}
+    assert controller is not None
+    said = {(base_name(name), node) for name, nodes in recorded.items() for node in nodes if base_name(name) in names}
+    true = bundles.places(cluster.all_machines.values())
+    if wrong := {each for each in said - true if not controller.unsure(*each)} | (true - said):
+        cluster.invariants.rest.fail(6, f"the CIB of {member} is wrong about {sorted(wrong)}")
+
+
 def _check_end(cluster: SimulatedCluster) -> None:
     for machine in cluster.machines.values():
         controller = machine.controller
@@ -132,6 +144,8 @@ def _check_end(cluster: SimulatedCluster) -> None:
             controller.core.document.digest(),
         )
         recorded = controller.recorded_active()
+        if cluster.scenario.has_bundles:
+            _check_instances(cluster, machine.name, recorded)
         for name in cluster.clients.expected_resources():
             holders = {other.name for other in cluster.all_machines.values() if name in other.resources.active}
             said = recorded.get(name, set())

@@ -7,6 +7,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
+from lab.simulator import bundles
+
 FAULTS_BEGIN_MS = 15_000
 FAULTS_END_MS = 110_000
 """Then everything heals; the run ends when the cluster is idle, within a bound."""
@@ -90,7 +92,7 @@ OF_ROUGH_JOURNEYS = range(16 * FIRST_WITH_HABITS, 17 * FIRST_WITH_HABITS)
 """Seeds in which little else happens than migrations, and several mishaps to each. Drawn only on request."""
 
 WITH_REMOTES = range(17 * FIRST_WITH_HABITS, 18 * FIRST_WITH_HABITS)
-"""Seeds with two remote nodes, and some with a guest. Drawn only on request."""
+"""Seeds with two remote nodes, and some with a guest; every other thousand has bundles and clones. Drawn on request."""
 
 ON_COROSYNC = range(20 * FIRST_WITH_HABITS, 21 * FIRST_WITH_HABITS)
 """Seeds with the second engine. Drawn only on request."""
@@ -132,9 +134,17 @@ OF_OWNERS = (
     "owner_split_off",
     "connection_moves",
 )
-"""These and the next two are methods of `remote_faults.RemoteFaults`."""
+"""These and the next three are methods of `remote_faults.RemoteFaults`."""
 OF_LINKS = ("cut_from_owner", "cut_from_some", "cut_from_all", "split_off_with_owner")
 OF_REMOTES = ("remote_dies", "kill_remoted", "kill_remote_lrmd", "remote_stops", "remote_in_standby")
+OF_BUNDLES: tuple[tuple[str, int, int], ...] = (
+    ("container_dies", 0, 2),
+    ("instance_dies", 0, 1),
+    ("instance_fails", 0, 2),
+    ("bundle_moves", 0, 1),
+    ("promotion_moves", 0, 1),
+    ("host_is_hit", 0, 2),
+)
 SPARED_EVERY_MS = 24_000
 
 STANDSTILLS = (("short_pause", 2, 6), ("long_pause", 1, 3), ("controller_stalls", 1, 3))
@@ -260,6 +270,8 @@ class Scenario:
     """Remote and guest nodes."""
     spares_remotes: bool = False
     """One fault at a time, and none that leaves a remote node without a member that has quorum and reaches it."""
+    has_bundles: bool = False
+    """All that `lab.simulator.bundles` has."""
     corosync: CorosyncConf | None = None
     """None: the engine is heartbeat."""
     services: tuple[str, ...] = PRIMITIVES
@@ -383,7 +395,7 @@ def _with_remotes(seed: int) -> Scenario:
         chosen += [(min(at, FAULTS_END_MS), kind) for at, kind in soon]
     if maintenance:
         chosen.append((rng.randint(FAULTS_BEGIN_MS, FAULTS_END_MS - 30_000), "remote_updated"))
-    return Scenario(
+    scenario = Scenario(
         seed=seed,
         nodes=nodes,
         fencing=fencing,
@@ -393,7 +405,9 @@ def _with_remotes(seed: int) -> Scenario:
         maintenance=maintenance,
         remotes=(*REMOTES, *guests),
         spares_remotes=spared,
+        has_bundles=WITH_REMOTES.index(seed) // 1000 % 2 == 1,
     )
+    return _with_more(scenario, OF_BUNDLES) if scenario.has_bundles and not spared else scenario
 
 
 def _on_corosync(seed: int) -> Scenario:
@@ -502,7 +516,7 @@ def configuration(scenario: Scenario) -> bytes:
 <nvpair id="opt-quorum" name="no-quorum-policy" value="{scenario.no_quorum_policy}"/>
 <nvpair id="opt-recheck" name="cluster-recheck-interval" value="60s"/>{watchdog}
 </cluster_property_set></crm_config>
-<nodes>{"".join(f'<node id="{name}" uname="{name}"/>' for name in scenario.nodes)}</nodes>
+<nodes>{_nodes(scenario)}</nodes>
 <resources>{devices}<group id="service">{group}</group>{others}</resources>
 <constraints>
 <rsc_location id="prefer-service" rsc="service" node="{scenario.nodes[0]}" score="100"/>
@@ -528,6 +542,13 @@ def _ties(scenario: Scenario) -> str:
 <rsc_order id="index-then-report" first="index" then="report" kind="Optional"/>"""
 
 
+def _nodes(scenario: Scenario) -> str:
+    if not scenario.has_bundles:
+        return "".join(f'<node id="{name}" uname="{name}"/>' for name in scenario.nodes)
+    kinds = {**dict.fromkeys(scenario.nodes, "member"), **dict.fromkeys(REMOTES, "remote")}
+    return "".join(f'<node id="{n}" uname="{n}" type="{kind}">{bundles.scores(n)}</node>' for n, kind in kinds.items())
+
+
 def connection(name: str) -> str:
     """That of a remote node."""
     return (
@@ -540,6 +561,7 @@ def _of_remotes(scenario: Scenario) -> str:
     if not scenario.remotes:
         return ""
     found = "".join((*map(connection, REMOTES), *map(primitive, REMOTE_SERVICES)))
+    found += bundles.resources(primitive) if scenario.has_bundles else ""
     return found + launcher(live=scenario.seed % 8 == 5) if GUEST in scenario.remotes else found
 
 
@@ -553,7 +575,8 @@ def launcher(*, live: bool) -> str:
 
 
 def _places_of_remote_services(scenario: Scenario) -> str:
-    return "".join(
+    of_bundles = bundles.constraints((*scenario.nodes, *scenario.remotes[len(REMOTES) :])) * scenario.has_bundles
+    return of_bundles + "".join(
         f'<rsc_location id="{name}-{node}" rsc="{name}" node="{node}" score="{score}"/>'
         for name, home in zip(REMOTE_SERVICES, scenario.remotes * 2, strict=False)
         for node, score in ((home, "100"), *((member, "-INFINITY") for member in scenario.nodes))

@@ -16,8 +16,7 @@ from cib.values.attribute_names import base_name
 from lab.simulator.agents import AgentFault
 from lab.simulator.machine import SimulatedMachine
 from lab.simulator.stage import Stage
-from lrmd.events import ContainerDied
-from lrmd.messages import OcfExit, Operation, inner_name
+from lrmd.messages import Operation, inner_name
 from pengine.run.working import Cluster, Resource
 from pengine.scheduler import Outcome, schedule
 from pengine.unpack import unpack
@@ -36,15 +35,17 @@ Place = tuple[str, str, bool]
 def configuration(path: Path) -> etree._Element:
     """The case without its past, with one device that fences all nodes; what agents had said of nodes is configured."""
     root = in_present_form(etree.parse(path, etree.XMLParser(remove_comments=True)).getroot()).root
-    for name in ("dc-uuid", "have-quorum", "execution-date", "crm_feature_set"):
-        root.attrib.pop(name, None)
     cluster = schedule(unpack(Document.from_bytes(etree.tostring(root))), 0).cluster
-    nodes, resources, status = (
-        root.find("configuration/nodes"),
-        root.find("configuration/resources"),
-        root.find("status"),
-    )
-    for state in status.iterfind("node_state"):
+    with_one_device(root, cluster)
+    configure_what_agents_said(root, cluster)
+    root.find("status").clear()
+    return root
+
+
+def configure_what_agents_said(root: etree._Element, cluster: Cluster) -> None:
+    """Ours would not say it again after a boot."""
+    nodes = root.find("configuration/nodes")
+    for state in root.iterfind("status/node_state"):
         pairs = [each for each in state.iterfind("transient_attributes/*/nvpair") if _is_of_an_agent(each.get("name"))]
         name = state.get("uname") or ""
         if not pairs or name.lower() not in cluster.node_by_name:
@@ -53,31 +54,39 @@ def configuration(path: Path) -> etree._Element:
         if node is None:
             node = etree.SubElement(nodes, "node", id=name, uname=name, type="remote")
         _add_pairs(node, f"staged-{name}", {each.get("name"): each.get("value", "") for each in pairs})
-    status.clear()
+
+
+def with_one_device(root: etree._Element, cluster: Cluster) -> None:
+    """Without what it says of its own cluster. The device is placed last, and so changes no other place."""
+    for name in ("dc-uuid", "have-quorum", "execution-date", "crm_feature_set"):
+        root.attrib.pop(name, None)
+    resources = root.find("configuration/resources")
     foreign = " or ".join(f"@name='{name}'" for name in _OF_ITS_CLUSTER)
     for element in root.xpath(f"//fencing-topology | //alerts | //nvpair[{foreign}]"):
         element.getparent().remove(element)
     device = etree.SubElement(resources, "primitive", {"id": POWER, "class": "stonith"})
     _add_pairs(device, f"{POWER}-hosts", {"pcmk_host_list": " ".join(node.name for node in cluster.nodes)})
+    _add_pairs(device, f"{POWER}-meta", {"priority": "-INFINITY"}, "meta_attributes")
     for device in resources.iterfind(".//*[@class='stonith']"):
         device.set("type", "fence_sim")
         _add_pairs(device, f"staged-{device.get('id')}", {"outlet": "1"})
-    return root
 
 
 def _is_of_an_agent(name: str) -> bool:
     return not name.startswith(("fail-count-", "last-failure-", "#", "shutdown", "terminate", "probe_complete"))
 
 
-def _add_pairs(parent: etree._Element, identifier: str, values: dict[str, str]) -> None:
-    block = etree.SubElement(parent, "instance_attributes", id=identifier)
+def _add_pairs(
+    parent: etree._Element, identifier: str, values: dict[str, str], kind: str = "instance_attributes"
+) -> None:
+    block = etree.SubElement(parent, kind, id=identifier)
     for number, (name, value) in enumerate(values.items()):
         etree.SubElement(block, "nvpair", id=f"{identifier}-{number}", name=name, value=value)
 
 
-def primitives(cluster: Cluster) -> Iterator[Resource]:
+def primitives(cluster: Cluster, *, removed: bool = False) -> Iterator[Resource]:
     """All of them, with instances and what bundles are made of."""
-    return (each for each in cluster.by_id.values() if each.kind == PRIMITIVE and not each.removed)
+    return (each for each in cluster.by_id.values() if each.kind == PRIMITIVE and (removed or not each.removed))
 
 
 def placed(outcome: Outcome) -> set[Place]:
@@ -98,13 +107,15 @@ def _has_a_place(resource: Resource) -> bool:
 
 
 class StagedCase(Stage):
-    """Its agents have roles, and what runs in a container ends with it."""
+    """Counts for itself how often each resource is active."""
 
-    def __init__(self, root: etree._Element) -> None:
+    def __init__(self, root: etree._Element, removed: tuple[str, ...] = ()) -> None:
+        """`removed`: machines that the configuration has no more."""
         document = Document.from_bytes(etree.tostring(root))
         cluster = schedule(unpack(document, as_run=True), 0).cluster
-        members = [node.name for node in cluster.nodes if not node.is_remote_kind]
-        super().__init__(*members, cib=etree.tostring(root, encoding="unicode"), remotes=tuple(remote_nodes(document)))
+        members = [node.name for node in cluster.nodes if not node.is_remote_kind and node.name not in removed]
+        remotes = (*remote_nodes(document), *removed)
+        super().__init__(*members, cib=etree.tostring(root, encoding="unicode"), remotes=remotes)
         # The simulator's own promise knows no clones.
         self.invariants.resources.scenario = replace(self.scenario, fencing=False, remotes=())
         self.at_most = Counter(base_name(each.id) for each in primitives(cluster))
@@ -114,19 +125,11 @@ class StagedCase(Stage):
             for node in cluster.nodes
             if node.is_guest and node.name not in self.remotes
         }
-        self._promoted: set[tuple[str, str]] = set()
 
     def fault_of(self, node: str, operation: Operation) -> AgentFault | None:
-        one = (node, operation.resource)
         container = self._containers.get(inner_name(operation.resource)[1])
         if container and operation.action == "start" and container not in self.all_machines[node].resources.active:
             self.violations.append(f"{operation.resource} is started on {node}, where {container} is not")
-        if operation.action == "promote":
-            self._promoted.add(one)
-        elif operation.action in ("demote", "start", "stop"):
-            self._promoted.discard(one)
-        elif operation.action == "monitor" and one in self._promoted:
-            return AgentFault("fail", 1, OcfExit.RUNNING_PROMOTED)
         return super().fault_of(node, operation)
 
     def resource_changed(self, machine: SimulatedMachine, resource: str) -> None:
@@ -136,16 +139,6 @@ class StagedCase(Stage):
             nodes = [node for each, node, _ in self.active() if each == name]
             if len(nodes) > self.at_most[name]:
                 self.violations.append(f"{name} is active on {', '.join(sorted(nodes))}")
-            return
-        self._promoted.discard((machine.name, resource))
-        for inside in list(machine.resources.active) if machine.powered else ():
-            if self._containers.get(inner_name(inside)[1]) == resource:
-                machine.resources.crash(inside)
-
-    def process_dies(self, node: str, resource: str) -> None:
-        super().process_dies(node, resource)
-        if resource in self._containers.values():
-            self.all_machines[node].executor.post(ContainerDied(resource))
 
     def _look_for_violations(self) -> None:
         """They are looked for where something starts."""
@@ -157,7 +150,7 @@ class StagedCase(Stage):
             for resource in machine.resources.active:
                 name, node = inner_name(resource)
                 if base_name(name) not in self._devices:
-                    found.add((base_name(name), node or machine.name, (machine.name, resource) in self._promoted))
+                    found.add((base_name(name), node or machine.name, resource in machine.resources.promoted))
         return found
 
     def decision(self) -> Outcome:

@@ -56,7 +56,9 @@ def test_seeds_hold_all_promises_and_reach_everything() -> None:
 
 @pytest.mark.timeout(0)
 def test_seeds_with_remote_nodes_hold_all_promises_and_reach_everything() -> None:
-    seeds = fresh(FULL_SEEDS // 20, WITH_REMOTES) if FULL else [WITH_REMOTES[each] for each in (101, 105, 113)]
+    seeds = (
+        fresh(FULL_SEEDS // 20, WITH_REMOTES) if FULL else [WITH_REMOTES[each] for each in (101, 105, 113, 1992, 1993)]
+    )
     results = run_many(seeds, os.cpu_count() or 2, None)
     assert not failures(results), summary(failures(results))
     assert not unreached(results)

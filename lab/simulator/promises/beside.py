@@ -8,6 +8,7 @@ from cib.document import Document
 from crmd.recorded.orders import TransitionKey
 from lab.simulator.promises.broken import Watch
 from lab.simulator.promises.resources import is_ordered
+from lrmd.messages import inner_name
 from pengine.resting.components import Components
 from pengine.unpack import unpack
 
@@ -34,11 +35,11 @@ class BesideWatch(Watch):
 
     def began(self, node: str, operation: Operation, running: Iterable[tuple[str, Operation]]) -> None:
         """Nothing that is tied to it is in flight by an earlier decision."""
-        component = self._components.of(operation.resource)
+        component = self._components.of(inner_name(operation.resource)[0])
         if component is None or not _counts(operation):
             return
         for where, other in running:
-            if not _counts(other) or self._components.of(other.resource) is not component:
+            if not _counts(other) or self._components.of(inner_name(other.resource)[0]) is not component:
                 continue
             if where in self._members.get(operation.transition_key, (where,)) and _decision(other) != _decision(
                 operation

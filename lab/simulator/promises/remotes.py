@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from lab.simulator.bundles import ON_REMOTES
 from lab.simulator.promises.broken import Watch
 from lab.simulator.scenario import FAULTS_BEGIN_MS, REMOTE_SERVICES
 
@@ -73,7 +74,7 @@ class RemoteWatch(Watch):
     def began(self, node: str, operation: Operation) -> None:
         """An agent begins."""
         is_spared = self.scenario.spares_remotes and self.world.now > FAULTS_BEGIN_MS
-        if is_spared and operation.action == "stop" and operation.resource in REMOTE_SERVICES:
+        if is_spared and operation.action == "stop" and operation.resource in (*REMOTE_SERVICES, *ON_REMOTES):
             self.fail(18, f"{operation.resource} is stopped on {node}, which a member could reach all the time")
 
 

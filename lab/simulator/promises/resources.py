@@ -12,7 +12,9 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from crmd.recorded.orders import TransitionKey
+from lab.simulator.bundles import CLONED
 from lab.simulator.promises.broken import Watch
+from lrmd.messages import inner_name
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -95,6 +97,8 @@ class ResourceWatch(Watch):
 
     def activated(self, node: str, resource: str) -> None:
         """A start begins: nobody else may have the resource, nor be taken for having it."""
+        if resource in CLONED and self.scenario.has_bundles:
+            return
         holders = self._holders.setdefault(resource, [])
         claims = self._claims.setdefault(resource, [])
         if node not in holders:
@@ -211,6 +215,11 @@ class ResourceWatch(Watch):
         for claims in self._claims.values():
             if node in claims:
                 claims.remove(node)
+
+
+def promotion_of(resource: str) -> str:
+    """The name under which its promoted role is held and claimed, by one instance at a time."""
+    return f"the promoted {inner_name(resource)[0]}"
 
 
 def is_ordered(operation: Operation) -> bool:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from cib.configuration import node_id
-from cib.typed.status_view import HistoryEntryView, node_history, node_states
+from cib.typed.status_view import HistoryEntryView, node_history, node_states, remote_states
 from lab.simulator.promises.broken import Watch
-from lrmd.messages import OperationStatus
+from lrmd.messages import OperationStatus, outer_name
 
 if TYPE_CHECKING:
     from lab.simulator.cluster import SimulatedCluster
@@ -58,8 +58,11 @@ class RestWatch(Watch):
         if any(row.uname == node.name and row.join == "pending" for row in node_states(document)):
             return  # it is given nothing yet, probes included: what it is unsure of is looked at later
         recorded: dict[str, list[HistoryEntryView]] = {}
-        for entry in node_history(document, node_id(document, node.name)):
-            recorded.setdefault(entry.resource, []).append(entry)
+        entries = [(each.resource, each) for each in node_history(document, node_id(document, node.name))]
+        for inner in (each.name for each in remote_states(document) if each.host == node.name):
+            entries += ((outer_name(each.resource, inner), each) for each in node_history(document, inner))
+        for name, entry in entries:
+            recorded.setdefault(name, []).append(entry)
             if entry.status == OperationStatus.PENDING:
                 self.fail(
                     6,

@@ -1,0 +1,71 @@
+"""The scheduler's cases with remote nodes, guests and bundles, carried out by real controllers from their histories.
+
+All that a case decides is ordered. Nothing else is stopped, demoted or fenced than what the policy engine's next
+decisions name. Nothing is active too often, and at rest the CIB says what is true.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.conformance.resumed_case import ResumedCase, decided, recorded, with_containers_as_recorded
+from tests.conformance.test_remote_cases_carried_out import ALWAYS, CASES, others
+
+_JOIN = "a guest that has booted joins without a history, and the decision after that takes another node of equal score"
+_BACK = "the fenced machine comes back, and resources without stickiness are spread anew"
+OTHERWISE = {
+    "whitebox-move": ({"A"}, _JOIN),
+    "whitebox-ms-ordering-move": ({"lxc-ms"}, _JOIN),
+    "remote-fence-before-reconnect": ({"fake2", "fake3", "fake4", "fake5"}, _BACK),
+    "year-2038": ({"ip-172.17.1.14"}, _BACK),
+    "remote-orphaned": (
+        {""},
+        "a member that was lost while it left is fenced: its history may lack what was in flight",
+    ),
+    "bundle-order-stop-on-remote": (
+        {"galera-bundle-0", "galera-bundle-2"},
+        "containers on machines without a connection are probed, and found failed; the record takes them for stopped",
+    ),
+}
+"""Cases with the resources for which something else is done, and why."""
+HARMS = ("stop", "demote", "stonith")
+SHARES = 2
+
+pytestmark = [
+    pytest.mark.conformance,
+    pytest.mark.skipif(not CASES.is_dir(), reason="the records are not beside the project"),
+]
+
+
+def resume(path: Path) -> None:
+    root = recorded(path)
+    with with_containers_as_recorded():
+        stage = ResumedCase(root)
+        stage.resume()
+        stage.run(1500)
+        stage.come_to_rest()
+        done = stage.done()
+        differences = (decided(root) - done) | {each for each in done - stage.pretended() if each[0] in HARMS}
+        assert {resource for _, resource, _ in differences} == OTHERWISE.get(path.stem, (set(),))[0], differences
+        assert stage.violations == []
+        if stage.dc() is not None:
+            assert stage.recorded_active() == {(resource, node) for resource, node, _ in stage.active()}
+
+
+@pytest.mark.parametrize("name", ALWAYS)
+def test_a_case_of_each_kind(name: str) -> None:
+    resume(CASES / f"{name}.xml")
+
+
+@pytest.mark.long(seconds=20, watches=("crmd/dc/remote_", "crmd/dc/routes.py", "crmd/dc/containers.py"))
+@pytest.mark.parametrize("share", range(SHARES))
+def test_all_other_cases(share: int) -> None:
+    wrong = {}
+    for path in others()[share::SHARES]:
+        try:
+            resume(path)
+        except AssertionError as error:
+            wrong[path.stem] = str(error)[:500]
+    assert wrong == {}
