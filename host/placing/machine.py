@@ -17,7 +17,7 @@ from pathlib import Path
 
 from heartbeat import by_systemd
 from heartbeat.by_systemd import SYSTEMD
-from host.placing import grammars, names, node_unit, package_scripts, pages, stand_ins
+from host.placing import grammars, names, node_unit, package_scripts, pages, pcs_filter, stand_ins
 from host.placing.errors import PlacingError
 from host.placing.installation import OWN_GRAMMARS, SHARED, directory_of_programs, package_home
 from host.placing.system_files import CONSOLE, settings, units, write
@@ -67,6 +67,7 @@ def uninstall() -> None:
     """Undo it, except for the accounts, the configuration, the state and the logs. Raises PlacingError."""
     _give_units_back()
     package_scripts.take_back()
+    pcs_filter.take_back()
     names.withdraw()
     node_unit.withdraw()
     if package_home() is None:
@@ -113,6 +114,7 @@ def release() -> list[Path]:
     """It is none any more. Returns the places that are others' again. Raises PlacingError."""
     _give_units_back()
     package_scripts.take_back()
+    pcs_filter.take_back()
     restored = names.take_back()
     release_unit()
     return restored
@@ -185,6 +187,8 @@ def _keep_packages_off() -> None:
         package_scripts.place()
     else:
         package_scripts.take_back()
+    if names.is_placed():
+        pcs_filter.place()
 
 
 def _change_unit(change: Callable[[], object]) -> None:

@@ -11,17 +11,14 @@ asked whether a unit may be disabled.
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
-from host.placing.diversions import PACKAGE, Diversions
-from host.placing.names import MACHINE, begun, below, locked, restore
-from ipc.whole_files import replace_file
+from host.placing import filters
+from host.placing.names import MACHINE, below
 
 PROGRAMS = (Path("/usr/sbin/invoke-rc.d"), Path("/usr/bin/deb-systemd-invoke"), Path("/usr/bin/deb-systemd-helper"))
-_ASIDE = ".distrib"
-_OURS = "#!/bin/sh\n# Written by Pacekeeper: scripts of packages leave the units of its node alone.\n"
 _FILTER = """\
+scripts of packages leave the units of its node alone.
 # All else goes to the program that has this place otherwise; 'pacekeeper uninstall' puts that back.
 program='{program}'
 [ -n "$DPKG_MAINTSCRIPT_PACKAGE" ] || grep -qas /dpkg/info/ /proc/$PPID/cmdline || exec "$program" "$@"
@@ -53,35 +50,13 @@ _UNITS = Path("/etc/systemd/system")
 
 
 def place(root: Path = MACHINE) -> None:
-    """Put the filters in place, but not for a program that somebody else has diverted. Raises PlacingError.
-
-    May be called again at any time, as `take_back`; the program's name never stands for nothing.
-    """
-    diversions = Diversions(root)
-    with locked(root):
-        listed = diversions.listed()
-        for program in PROGRAMS:
-            path, aside = below(root, program), Path(f"{program}{_ASIDE}")
-            if not diversions.is_possible or not path.is_file():
-                continue
-            if program not in listed:
-                diversions.add(program, aside)
-            elif listed[program].package != PACKAGE:
-                continue
-            text = _OURS + _FILTER.format(program=below(root, aside), units=below(root, _UNITS))
-            if not os.path.lexists(below(root, aside)):
-                os.link(path, below(root, aside), follow_symlinks=False)
-            if path.read_bytes() != text.encode():
-                replace_file(begun(path), text.encode(), 0o755)
-                begun(path).replace(path)
+    """Put the filters in place, but not for a program that somebody else has diverted. Raises PlacingError."""
+    units = below(root, _UNITS)
+    filters.place(
+        root, {each: _FILTER.format(program=below(root, filters.aside(each)), units=units) for each in PROGRAMS}
+    )
 
 
 def take_back(root: Path = MACHINE) -> None:
     """Put the programs back. Raises PlacingError."""
-    diversions = Diversions(root)
-    with locked(root):
-        for program, diversion in diversions.listed().items():
-            if program in PROGRAMS and diversion.package == PACKAGE:
-                begun(below(root, program)).unlink(missing_ok=True)
-                restore(below(root, program), below(root, diversion.aside))
-                diversions.remove(program)
+    filters.take_back(root, PROGRAMS)

@@ -21,7 +21,7 @@ from tests.lab.conftest import KEYS, ha_cf
 from tests.lab.forked_client import ForkedClient, forked_client
 
 LISTS = Path(__file__).parent / "clients"
-PROGRAMS = {"crm": "/usr/sbin/crm.distrib", "pcs": "/usr/sbin/pcs"}
+PROGRAMS = {"crm": "/usr/sbin/crm.distrib", "pcs": "/usr/sbin/pcs.distrib"}
 """Where they are on a node of ours."""
 SAYS, FAILS = "says", "fails "
 SOON_S = 60.0

@@ -75,11 +75,15 @@ def test_a_machine_becomes_a_remote_node_by_one_line_on_each_side() -> None:
 
         site.do(f"systemctl reload {UNIT}", MACHINE)
         before = site.do("crm node attribute db7 show certificate")
+        site.do(block("security.md", "a new authority"))
         site.do(f"{invited(site, 'node2')} -y", MACHINE)
         assert site.do("crm node attribute db7 show certificate") != before
         wait_web(site, "db7")
         assert "Failed" not in site.do("crm_mon -1")
 
+        if site.ask("dpkg-query --show pcs").startswith("pcs"):
+            assert "Enter 'crm cluster remove db7'" in site.ask("pcs cluster node remove-remote db7")
+            assert "db7" in site.do("pcs status nodes")
         site.do("crm cluster remove -y db7")
         assert not site[MACHINE].runs("web")
         site.wait_running("web", but_on="db7")
