@@ -10,8 +10,8 @@ One node; both get the same image, which has pacemaker-remoted, and the same con
   This has all that an executor does before and after, and a pause: Pacemaker's lasts that 1 ms, ours until the next
   whole millisecond.
 
-Debian's pacemaker-remote can't be installed beside pacemaker. Unpack it (`apt-get download pacemaker-remote`,
-`dpkg -x`) and name its daemon with --peer-remoted. Without it ours is measured alone, in an image that lacks it.
+Debian's pacemaker-remote can't be installed beside pacemaker: it is fetched and unpacked for the run. Without it ours
+is measured alone, in an image that lacks it.
 """
 
 import argparse
@@ -28,7 +28,8 @@ from lxml import etree
 from bench import service
 from bench.figures import cell, clean_up_on_sigterm, machine, ratio, say, table
 from bench.ours import Ours
-from bench.peer import TOOLS, Peer, missing, versions
+from bench.peer import Peer, versions
+from bench.peer_remoted import peer_remoted
 from lab.namespaces import containers
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import LabError
@@ -63,17 +64,18 @@ def main() -> int:
     )
     parser.add_argument("--monitors", type=int, default=20)
     parser.add_argument("--only", choices=("ours", "peer"))
-    parser.add_argument("--peer-remoted", type=Path, default=Path(TOOLS, "pacemaker-remoted"), metavar="FILE")
+    parser.add_argument("--peer-remoted", type=Path, metavar="FILE", help="in the place of Debian's")
     options = parser.parse_args()
     clean_up_on_sigterm()
     if reason := available() or containers.missing():
         say(f"left out: {reason}")
         return 0
     say(f"{machine()}\n{options.monitors} monitors")
-    reason = missing() or ("" if options.peer_remoted.is_file() else f"{options.peer_remoted} not found (see --help)")
+    with peer_remoted(options.peer_remoted) as daemon:
+        reason = daemon if isinstance(daemon, str) else ""
+        image = _image(None if reason else Path(daemon))
     if options.only != "ours":
         say(f"left out: Pacemaker and Corosync: {reason}" if reason else versions())
-    image = _image(None if reason else options.peer_remoted)
     ours = peer = Figures([], [])
     try:
         if options.only != "peer":

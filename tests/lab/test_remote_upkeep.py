@@ -98,3 +98,18 @@ def test_with_a_new_authority_all_goes_on_and_the_old_certificate_opens_nothing(
     site.placed(web=tuple(site.members))
     site.machine.start()
     site.placed(web="db7")
+
+
+@pytest.mark.long(seconds=20, watches=ROTATION)
+def test_a_member_that_was_off_for_a_new_authority_is_named_and_gets_it_as_it_was_told(make_site):
+    site = make_site(3)
+    lab = site.lab
+    lab["node3"].stop()
+    site.placed(web="db7", db7=("node1", "node2"))
+    assert "node3: it is off" in lab["node1"].run(["crm", "cluster", "rotate-key", "--remote"], check=False).stderr
+    assert f"remove {FILES} there" in site.here("crm -F cluster rotate-key --remote 2>&1")
+
+    lab["node3"].run(["rm", "-r", FILES])
+    lab["node3"].start()
+    site.placed(web="db7", db7="node3")
+    assert (site.story(), site.fenced()) == (["db7 start"], [])

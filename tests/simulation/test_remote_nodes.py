@@ -7,12 +7,14 @@ import pytest
 from cib.requests import Request
 from cib.values.parameter_digests import FEATURE_SET, WITH_REMOTE_NODES
 from crmd.dc.execution import Execution
+from crmd.member.knocks import Knocks
 from crmd.messages import ApplyCib, Fence
 from crmd.peer_messages import RemoteState
 from heartbeat.supervision.supervisor import HANG_MS
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.earlier_members import earlier_members
-from lab.simulator.many_remotes import lose_a_member, started
+from lab.simulator.links import SimulatedLink
+from lab.simulator.many_remotes import DEADTIME_MS, lose_a_member, started
 from lab.simulator.scenario import GUEST, LAUNCHER, WITH_REMOTES, connection, launcher, make, primitive
 from lab.simulator.stage import DEVICE, Stage
 from lab.simulator.world import World
@@ -220,6 +222,23 @@ def test_the_connections_of_a_lost_member_are_taken_up_at_once(count):
 
     assert (loss.connections, loss.disturbed) == (count // 3, 0)
     assert loss.to_owned_ms < 2000
+
+
+def test_the_last_of_many_connections_that_a_busy_member_makes_are_not_given_up(monkeypatch):
+    cluster, free_at, knocks = started(60), {}, []
+    shaken_hands = SimulatedLink._shaken_hands  # noqa: SLF001
+
+    def in_turn(link):
+        member, now = link.member.process, cluster.world.now
+        free_at[member] = max(free_at.get(member, 0), now) + 1500
+        member.later(free_at[member] - now, lambda: shaken_hands(link))
+
+    monkeypatch.setattr(SimulatedLink, "_shaken_hands", in_turn)
+    monkeypatch.setattr(Knocks, "asked", lambda _self, question, _now: knocks.append(question))
+    loss = lose_a_member(cluster, dc=False)
+
+    assert loss.to_owned_ms > DEADTIME_MS
+    assert (loss.disturbed, knocks) == (0, [])
 
 
 def test_a_machine_that_no_member_could_connect_to_is_used_again_when_it_answers():

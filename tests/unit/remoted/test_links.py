@@ -11,11 +11,12 @@ from crmd.daemon import link_stream
 from crmd.daemon.machine_dialing import MachineDialing, Stranger
 from crmd.messages import Done, UpdateAttribute
 from crmd.remote_access.machines import DIRECTORY, machine_context
-from crmd.remote_messages import Here, Knock, Owned, ToolBytes
+from crmd.remote_messages import Here, Knock, Owned, ToolBytes, Trust
 from crmd.wire import decode_reply, encode
 from ipc import exit_codes, unix
 from manage.actions.remote_machines import issue_for, provide_authority
 from remoted import listener, tool_relay
+from remoted.trust import change_trust
 
 WAIT_S = 30
 GOODBYE = bytes((21, 3, 3, 0, 2, 1, 0))
@@ -86,6 +87,16 @@ def test_a_machine_that_floods_waits_and_one_that_talks_nonsense_loses_its_link(
                 assert "not understood" in await heard.get()
 
     run(scene())
+
+
+def test_what_is_no_authority_leaves_a_machine_with_the_one_that_it_has(tmp_path):
+    provide_authority(tmp_path)
+    file = tmp_path / DIRECTORY / "ca.pem"
+    before = file.read_bytes()
+    for text in ("", "words", "ü", before.decode()[:-100], before.decode() * 1000):
+        with pytest.raises(ValueError, match=r"no certificate|more than"):
+            change_trust(tmp_path, Trust(text, alone=True))
+    assert file.read_bytes() == before
 
 
 def test_whoever_is_not_the_node_is_named_with_what_to_do(tmp_path):
