@@ -177,15 +177,6 @@ DeviceState = Literal["", "stopped", "withholds", "votes"]
 """Of a quorum device: there is none; its daemon does not run on the node; it gives this node no vote; it does."""
 
 
-class RingLink(msgspec.Struct, frozen=True):
-    """One of Corosync's links."""
-
-    number: int
-    address: str
-    """This node's, as the list of nodes has it."""
-    connected: tuple[str, ...]
-
-
 class RingNow(msgspec.Struct, frozen=True):
     """What a node's Corosync goes by, and its files."""
 
@@ -199,12 +190,11 @@ class RingNow(msgspec.Struct, frozen=True):
     """The paths that the file has otherwise."""
     ring: tuple[str, ...] = ()
     """Where Corosync runs, with Pacekeeper or without."""
-    links: tuple[RingLink, ...] = ()
     is_encrypted: bool = True
     token_ms: int = 0
     """With what is added for each node beyond two."""
+    consensus_ms: int = 0
     votes: int = 0
-    expected: int = 0
     needed: int = 0
     device: DeviceState = ""
 

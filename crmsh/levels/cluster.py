@@ -37,6 +37,8 @@ if TYPE_CHECKING:
         node_removal,
     )
     from crmsh.shell import value_completion
+    from host.corosync import here as corosync_here
+    from host.corosync import processes as corosync_processes
 else:
     adoption = on_demand("crmsh.levels.adoption")
     cluster_backup = on_demand("crmsh.levels.cluster_backup")
@@ -49,6 +51,8 @@ else:
     cluster_remote_nodes = on_demand("crmsh.levels.cluster_remote_nodes")
     cluster_timing = on_demand("crmsh.levels.cluster_timing")
     cluster_fence_test = on_demand("crmsh.levels.cluster_fence_test")
+    corosync_here = on_demand("host.corosync.here")
+    corosync_processes = on_demand("host.corosync.processes")
     fencing_wizard = on_demand("crmsh.levels.fencing_wizard")
     key_rotation = on_demand("crmsh.levels.key_rotation")
     node_removal = on_demand("crmsh.levels.node_removal")
@@ -75,7 +79,9 @@ def _heartbeat(session: ShellSession, *arguments: str) -> None:
 
 def _service(action: str) -> Run:
     def run(session: ShellSession, arguments: list[str]) -> None:
-        if arguments:
+        if corosync_here.is_engine():
+            _with_corosync(session, action, _nodes(session, arguments))
+        elif arguments:
             _by_kind(session, _nodes(session, arguments), ["heartbeat", action], action, by_ssh=True)
         elif cluster_remote_nodes.is_this_machine():
             cluster_remote_nodes.serve(session, action)
@@ -83,6 +89,22 @@ def _service(action: str) -> Run:
             _heartbeat(session, action)
 
     return run
+
+
+def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None:
+    """Corosync stops last, and only when all these nodes have: what is still stopping elsewhere may need its vote."""
+    remotes = cluster_remote_nodes.among(session, nodes) if nodes else []
+    members = [node for node in nodes if node not in remotes]
+    if remotes:
+        _everywhere(session, remotes, ["crm", "cluster", action], by_ssh=True)
+    if action != "start" and len(members) > 1:
+        _everywhere(session, members, ["heartbeat", "stop"], by_ssh=True)
+    for step in ("stop", "start") if action == "restart" else (action,):
+        if members:
+            _everywhere(session, members, ["crm", "cluster", step], by_ssh=True)
+        elif not nodes:
+            _heartbeat(session, step)
+            (corosync_processes.stop if step == "stop" else corosync_processes.follow_device)()
 
 
 def _boot(action: str) -> Run:
@@ -246,7 +268,9 @@ reached. Make sure first that such a node is off, and remove ha.cf from its disk
 before it is switched on again.
 
 Of a remote or guest node the services move away; then its connection and its
-entry go, and its certificate is worthless. The resource of a guest stays."""
+entry go, and its certificate is worthless. The resource of a guest stays.
+
+--qdevice takes no node out, but the quorum device of a cluster on Corosync."""
 
 
 def _about_rotation() -> str:
@@ -260,7 +284,9 @@ on a member, and on that node the line that this prints.
 
 With --remote it is the authority by which remote nodes know the members that
 is replaced. All members have to run, and all machines to answer this node;
-with -F it is done without the others, which are named."""
+with -F it is done without the others, which are named.
+
+Where Corosync is the engine it gets a new key first, and encrypts from then on."""
 
 
 def _about_timing() -> str:
@@ -272,7 +298,10 @@ an hour a deadtime is proposed: four times the longest of these, 150ms at least.
 'set' writes it and its keepalive into ha.cf on all nodes, which go on with them
 at once; all have to be up. A shorter one than proposed takes 'crm -F'. With a
 watchdog, an arbiter or ping the times are changed while the cluster is stopped.
-'off' ends the measuring, and forgets it."""
+'off' ends the measuring, and forgets it.
+
+Where Corosync is the engine nothing is measured: it tells the token's time, and
+'set' writes another one into corosync.conf on all nodes."""
 
 
 def _about_fencing() -> str:
@@ -310,7 +339,15 @@ machine join. It asks for what it can't find out; with -y it asks nothing:
 -i names a network by its interface, address or network; a second one is a link
 of its own. Without -i, IPv6 is taken where there is no IPv4. A cluster that is
 there already is left alone; once it is stopped, -F puts its files away and
-begins anew."""
+begins anew.
+
+--engine corosync: the nodes hear each other through Corosync, which cluster
+filesystems need. Once they have joined, this gives such a cluster the vote of a
+third machine that has corosync-qnetd and lets root in by ssh:
+
+  crm cluster init qdevice --qnetd-hostname HOST [--qdevice-port PORT]
+      [--qdevice-algo ffsplit|lms] [--qdevice-tie-breaker lowest|highest|ID]
+      [--qdevice-tls on|off|required]"""
 
 
 def _about_add() -> str:
@@ -342,7 +379,10 @@ def _about_address() -> str:
     return """\
 For clusters whose ha.cf has 'ucast' lines, as 'crm cluster init' writes them.
 Change the address on the machine, then enter this on any node; the members hear
-each other meanwhile. With bcast and mcast links there is nothing to be entered."""
+each other meanwhile. With bcast and mcast links there is nothing to be entered.
+
+On Corosync that takes a second link. With one, stop the node first, and enter
+the line on a member and on that node."""
 
 
 def _about_health() -> str:
@@ -428,7 +468,7 @@ LEVEL = Level(
     name="cluster",
     summary="the service of this node",
     commands=commands(
-        Command("init", cluster_init.init, "init [-y] [-n NAME] [-i NETWORK]…",
+        Command("init", cluster_init.init, "init [-y] [-n NAME] [-i NETWORK]… [--engine ENGINE]",
                 "begin a cluster on this machine, and invite the next one", complete=value_completion.new_cluster,
                 example="init -y -n shop -i eth0", more=_about_init),
         Command("add", cluster_join.add, "add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]",

@@ -43,12 +43,13 @@ def check(session: ShellSession, arguments: list[str]) -> None:
     own = next((member.taken.now for member in told.members if member.node == here), None)
     refused = refused_nodes(told.members, told.off, addresses_of)
     off = [node for node in told.off if node not in refused]
+    on_corosync = own is not None and own.ring is not None
     subjects = [
         *compare(told.members, off, took_ms),
         Aspect("no node is refused", tuple(refused.values())),
         Aspect("whole packets get through from here", tuple(about_packets(_ways(own, others)))),
         Aspect("the nodes' names lead to them from here", tuple(_names(here, others))),
-        Aspect("no other cluster software is on this machine", tuple(other_software())),
+        Aspect("no other cluster software is on this machine", tuple(other_software(but_corosync=on_corosync))),
     ]
     if is_in_use(session.backend.parsed()):
         lacking = tuple(shared_authority.compare(config, [member.node for member in told.members]))

@@ -8,9 +8,12 @@ from collections.abc import Sequence
 
 from msgspec import Struct, field
 
+from crmsh.levels import cluster_qdevice
 from crmsh.levels.cluster_join import (
     VALID,
+    about_corosync,
     clear_up,
+    confirm_corosync_files,
     ending_in_order,
     finish,
     has_cluster,
@@ -21,9 +24,12 @@ from crmsh.levels.cluster_join import (
 )
 from crmsh.levels.confirmations import has_person, refuse_file, with_answers
 from crmsh.levels.framework import CommandError, ShellSession
-from heartbeat.addresses import on_device, plain
-from host.joining import new_cluster
-from host.joining.first_start import begin
+from heartbeat.addresses import is_link_local, on_device, plain
+from heartbeat.config.engine import ENGINES
+from heartbeat.messages import Engine
+from host.corosync import here
+from host.corosync.node_list import LINKS_MAX
+from host.joining.first_start import begin, first_files
 from host.joining.inviting import VALID_MIN
 from host.joining.join_checks import about_name
 from host.joining.links import networks
@@ -35,7 +41,7 @@ from manage.actions.fencing_choice import choices
 
 NAME_DEFAULT = "hacluster"
 _NAME = re.compile(r"\w[\w .-]{0,62}")
-_NAMED, _LINK = ("-n", "--name"), ("-i", "--interface")
+_NAMED, _LINK, _ENGINE = ("-n", "--name"), ("-i", "--interface"), "--engine"
 
 
 class _Wishes(Struct):
@@ -44,32 +50,51 @@ class _Wishes(Struct):
     name: str = ""
     links: list[str] = field(default_factory=list)
     minutes: int = VALID_MIN
+    engine: Engine = "heartbeat"
 
 
 @with_answers
 def init(session: ShellSession, arguments: list[str]) -> None:
     """Begin a cluster on this machine, and invite the next one."""
     refuse_file(session)
+    if cluster_qdevice.STAGE in arguments[:1] or any(
+        word.partition("=")[0] in cluster_qdevice.OPTIONS for word in arguments
+    ):
+        if cluster_qdevice.STAGE not in arguments:
+            raise CommandError(
+                "init: a quorum device comes when the nodes have joined, by 'crm cluster init qdevice …'"
+            )
+        cluster_qdevice.set_up(session, [word for word in arguments if word != cluster_qdevice.STAGE])
+        return
     wishes = _read(arguments)
+    on_corosync = wishes.engine == "corosync"
+    if on_corosync and not here.is_installed():
+        raise CommandError(f"Corosync is not installed: {here.INSTALL}")
     entrance = JoinFiles(NodeDirectories.from_environment())
     clear_up(session, entrance)
     refuse_running(session)
     if has_cluster() and not session.force:
         text = "this machine belongs to a cluster: 'crm cluster start' starts it"
         raise CommandError(f"{text}, -F puts its files away and begins anew")
-    refuse_findings(session, [*about_name(os.uname().nodename), *other_software()], "nothing was begun")
+    found = [*about_name(os.uname().nodename), *other_software(but_corosync=True), *about_corosync(wishes.engine)]
+    refuse_findings(session, found, "nothing was begun")
     links = _links(session, wishes.links)
+    if on_corosync and (len(links) > LINKS_MAX or any(is_link_local(link.address) for link in links)):
+        raise CommandError(f"Corosync has up to {LINKS_MAX} links, and none of them with a link-local address")
     name = wishes.name or _ask(session, "Name of the cluster", NAME_DEFAULT)
     if _NAME.fullmatch(name) is None:
         raise CommandError(
             f"'{name}' can't be the name of a cluster: expected letters, digits, blanks, dots and dashes"
         )
     if session.dry_run:
-        session.out(new_cluster.ha_cf(os.uname().nodename, links))
+        shown = [file for file in first_files(links, name, wishes.engine) if file.name.endswith((".cf", ".conf"))]
+        session.out("\n".join(file.content.decode() for file in shown))
         return
+    if on_corosync:
+        confirm_corosync_files(session)
     session.info("starting the cluster")
     with ending_in_order():
-        begin(session.backend, entrance, links, name)
+        begin(session.backend, entrance, links, name, wishes.engine)
     finish(session, entrance)
     session.info(f"the cluster '{name}' runs on {os.uname().nodename}")
     _tell_fencing(session)
@@ -80,7 +105,7 @@ def _read(arguments: list[str]) -> _Wishes:
     wishes, words = _Wishes(), iter(arguments)
     for word in words:
         option, equals, value = word.partition("=")
-        if option in (*_NAMED, *_LINK, VALID):
+        if option in (*_NAMED, *_LINK, VALID, _ENGINE):
             value = value if equals else next(words, "")
             if not value:
                 raise CommandError(f"init: {option} needs a value")
@@ -88,12 +113,21 @@ def _read(arguments: list[str]) -> _Wishes:
             wishes.name = value
         elif option in _LINK:
             wishes.links.append(value)
+        elif option == _ENGINE:
+            wishes.engine = _engine(value)
         elif option == VALID:
             wishes.minutes = minutes_of(value)
         else:
-            expected = "-n NAME, -i NETWORK, --valid MINUTES, -y or -F"
+            expected = "-n NAME, -i NETWORK, --engine ENGINE, --valid MINUTES, -y or -F"
             raise CommandError(f"init: unknown option '{word}': expected {expected}")
     return wishes
+
+
+def _engine(word: str) -> Engine:
+    for engine in ENGINES:
+        if word == engine:
+            return engine
+    raise CommandError(f"init: there is no engine '{word}': expected {' or '.join(ENGINES)}")
 
 
 def _ask(session: ShellSession, question: str, default: str) -> str:

@@ -16,7 +16,9 @@ from crmsh.levels.confirmations import has_person, refuse_file, with_answers
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.addresses import on_device
 from heartbeat.config.ha_cf_values import BadValue, host_anywhere, node_name, whole_number
-from host.joining import remote_service, service, shared_authority
+from heartbeat.corosync import ring_files
+from heartbeat.messages import Engine
+from host.joining import on_corosync, remote_service, service, shared_authority
 from host.joining.cluster_side import ClusterSide
 from host.joining.connection import PORT_DEFAULT, Host, NotTrusted, RefusedThere, connect
 from host.joining.invitation import Kind
@@ -149,7 +151,8 @@ def finish(session: ShellSession, entrance: JoinFiles) -> None:
     """What remains to be done once a machine is a node."""
     is_remote = is_remote_machine(NodeDirectories.from_environment().config)
     for kept in entrance.keep():
-        session.info(f"what {'was' if is_remote else 'another cluster had left'} here is in {kept} now")
+        is_of_cluster = not (is_remote or kept.startswith(str(ring_files.DIRECTORY)))
+        session.info(f"what {'another cluster had left' if is_of_cluster else 'was'} here is in {kept} now")
     try:
         if aside := claim():
             names = f"{len(aside)} names, as {aside[0].name}, stand for Pacekeeper's tools now"
@@ -182,13 +185,17 @@ def join(session: ShellSession, arguments: list[str]) -> None:
     if not is_remote_machine(NodeDirectories.from_environment().config):
         refuse_running(session)
     nothing = f"{here} has not joined, and nothing was changed"
-    refuse_findings(session, [*about_name(here), *other_software()], nothing)
+    refuse_findings(session, [*about_name(here), *other_software(but_corosync=True)], nothing)
     try:
         with ending_in_order(), connect(*where, token) as inviting:
             session.info("comparing this machine with the cluster's nodes, and trying the network between them")
             examined = examine(inviting, token)
             offer = examined.welcome.remote
-            refuse_findings(session, [*examined.findings, *_about_role(offer, nothing)], nothing)
+            refuse_findings(
+                session,
+                [*examined.findings, *_about_role(offer, nothing), *about_corosync(examined.welcome.engine)],
+                nothing,
+            )
             if session.dry_run:
                 return
             if offer is None:
@@ -208,6 +215,26 @@ def join(session: ShellSession, arguments: list[str]) -> None:
     finish(session, entrance)
     if offer is not None:
         tell_joined(session, offer, examined.welcome.cluster or "the cluster")
+
+
+def about_corosync(engine: Engine) -> list[Finding]:
+    """What Corosync on this machine means for a node of that engine. As its package comes, it runs, and for nobody."""
+    if engine == "corosync" and on_corosync.strangers_conf() is None:
+        return []
+    others = set(other_software(but_corosync=True))
+    found = [each for each in other_software() if each not in others]
+    return [each for each in found if engine != "corosync" or " runs " in each.text]
+
+
+def confirm_corosync_files(session: ShellSession) -> None:
+    """Raise CommandError where this machine has somebody's corosync.conf, and nobody agrees to its being replaced."""
+    path = on_corosync.strangers_conf()
+    has_person(session)
+    if path is not None and not session.confirm(f"{path} is that of another cluster. Put it away, with its key?"):
+        raise CommandError(
+            f"{path} is that of another cluster, and nothing was changed: say yes or use -y to put it away",
+            ("  'crm cluster adopt --keep-corosync' takes a running cluster over as it is",),
+        )
 
 
 def _about_role(offer: RemoteOffer | None, nothing: str) -> list[Finding]:
@@ -244,6 +271,8 @@ def _join(session: ShellSession, inviting: Host, examined: JoinFindings, entranc
     text = "This machine has the files of a cluster already. Put them away, and take those of this one?"
     if has_cluster() and not session.confirm(text):
         raise CommandError("this machine has the files of a cluster already: say yes or use -y to put them away")
+    if welcome.engine == "corosync":
+        confirm_corosync_files(session)
     join_as_member(inviting, examined, entrance, session.info, replaces=welcome.replaceable)
     members = ", ".join(member.name for member in welcome.members)
     session.info(f"{here} is a member of {welcome.cluster or 'the cluster'}, with {members}")

@@ -7,14 +7,15 @@ from functools import partial
 from cib.configuration import voters
 from crmd.client import ClientError
 from crmd.remote_access.machines import is_remote_machine
-from crmsh.levels import cluster_remote_nodes
+from crmsh.levels import cluster_on_corosync, cluster_remote_nodes
 from crmsh.levels.confirmations import has_person, with_answers
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import wait_until_idle
 from heartbeat.config.ha_cf_values import BadValue, host
 from heartbeat.file_changes import FileChange, MoveAddress, RemoveNode
-from host.joining import service
-from host.joining.node_removal import put_away
+from host.corosync import here
+from host.corosync.rollout import Rollout
+from host.joining.node_removal import leave_for_good
 from ipc.directories import NodeDirectories
 from manage.actions.editing import edit
 from manage.actions.nodes import change_attribute, remove_node
@@ -45,12 +46,19 @@ def leave(session: ShellSession, arguments: list[str]) -> None:
     has_person(session)
     if not session.confirm(f"Move away what runs on {name}, and take it out of the cluster for good?"):
         raise CommandError("nothing was done: say yes, or use -y")
+    on_corosync = here.is_engine()
+    if on_corosync:
+        Rollout(session.backend.client()).remove(name, trial=True)
     if name in known:
         empty(session, name, session.force)
         edit(session.backend, partial(remove_node, name=name), session.force)
-    change_files(session, RemoveNode(name))
-    service.stop()
-    put_away(NodeDirectories.from_environment())
+    if on_corosync:
+        rollout = Rollout(session.backend.client())
+        rollout.remove(name)
+        cluster_on_corosync.tell_off(session, rollout.off)
+    else:
+        change_files(session, RemoveNode(name))
+    leave_for_good(NodeDirectories.from_environment())
     session.info(f"{name} belongs to no cluster any more")
 
 
@@ -73,5 +81,8 @@ def address(session: ShellSession, arguments: list[str]) -> None:
         old, new = map(host, arguments)
     except BadValue as error:
         raise CommandError(f"address: '{error.value}': expected {error.expected}") from None
+    if here.is_engine():
+        cluster_on_corosync.address(session, old, new)
+        return
     change_files(session, MoveAddress(old, new))
     session.info(f"all members have {new} in the place of {old}")

@@ -7,9 +7,11 @@ from collections.abc import Mapping
 
 from crmd.client import Client
 from crmd.client_errors import ClientError
+from crmsh.levels import cluster_on_corosync
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.config.ha_cf_values import BadValue, duration
 from heartbeat.file_changes import TimesNow
+from host.corosync import here
 from ipc import exit_codes
 from manage.actions.timing import keepalive_for, measure, missing_ms, propose, set_times, times_of, worst_of
 from manage.ground.durations import in_words
@@ -19,6 +21,9 @@ DEADTIME_MS_LEAST = 50
 
 def timing(session: ShellSession, arguments: list[str]) -> None:
     """Tell and go on measuring; `set [DEADTIME]`; `off`."""
+    if session.backend.live and here.is_engine():
+        cluster_on_corosync.timing(session, arguments)
+        return
     try:
         match arguments:
             case []:

@@ -254,7 +254,6 @@ def leave_all(session: ShellSession) -> None:
 
 
 OTHER_WAYS = {
-    "corosync": "links and nodes stand in ha.cf: 'crm cluster copy FILE' gives all nodes the same one",
     "cluster.geo_init": "tickets are granted with 'crm site ticket grant TICKET', by a person or by booth",
 }
 _SAME = {"cluster.geo_join": "cluster.geo_init"}

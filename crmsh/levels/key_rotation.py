@@ -9,6 +9,8 @@ from crmd.remote_access.machines import DIRECTORY
 from crmsh.levels.cluster_remote_nodes import refuse_here
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.config.ha_cf import read_ha_cf
+from host.corosync import here
+from host.corosync.rollout import Rollout
 from host.joining.authority_rotation import rotate_authority
 from ipc.directories import NodeDirectories
 from manage.actions.key_rotation import rotate_key
@@ -22,6 +24,10 @@ def rotate(session: ShellSession, arguments: list[str]) -> None:
     if session.dry_run:
         session.info("a new key would be made, and the old ones dropped, on all members")
         return
+    if session.backend.live and here.is_engine():
+        # First: ours go through it.
+        Rollout(session.backend.client()).rotate_key()
+        session.info("Corosync has a new key")
     try:
         off = rotate_key(session.backend.client(), session.info)
     except ClientError as error:

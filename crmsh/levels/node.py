@@ -201,9 +201,11 @@ def add(session: ShellSession, arguments: list[str]) -> None:
     """Give a new node a vote."""
     _check_new(session, arguments)
 
+    of_ring = dict(session.backend.client().state().node_ids) if session.backend.live else {}
+
     def change(copy: WorkingCopy) -> None:
         for name in arguments:
-            add_node(copy, name)
+            add_node(copy, name, str(of_ring.get(name, "")))
 
     edit(session.backend, change, session.force)
     session.info(f"{', '.join(arguments)}: in the list of nodes, with a vote")
@@ -219,7 +221,7 @@ def _check_new(session: ShellSession, names: list[str]) -> None:
     if not absent:
         return
     text = (
-        f"{absent} is not in the cluster yet: start heartbeat there first (same authkeys, 'node' lines for all); "
+        f"{absent} is not in the cluster yet: start heartbeat there first (same authkeys, all nodes listed); "
         "it joins without a vote, and 'crm node add' then gives it one"
     )
     risk = "Before that it would count as lost: with fencing on it is fenced at once, and changes may need --force"

@@ -15,13 +15,16 @@ from functools import partial
 from cib.configuration import voters
 from crmd.client import ClientError
 from crmd.remote_access.machines import DIRECTORY
-from crmsh.levels import cluster_remote_nodes
+from crmsh.levels import cluster_on_corosync, cluster_qdevice, cluster_remote_nodes
 from crmsh.levels.cluster_leave import change_files, empty
 from crmsh.levels.confirmations import has_person
 from crmsh.levels.framework import YES, CommandError, ShellSession
 from heartbeat.addresses import is_loopback
 from heartbeat.config.ha_cf_editing import without_node
+from heartbeat.corosync.ring_files import CONF, KEY
 from heartbeat.file_changes import RemoveNode
+from host.corosync import here
+from host.corosync.rollout import Rollout
 from host.health.members_alike import unclaimed
 from host.joining.machine import addresses_of
 from host.joining.node_removal import REMOVED
@@ -37,12 +40,14 @@ from manage.status.activity import node_is_online, running_on
 FORCE = ("-F", "--force")
 _NAMES_FOLLOW = ("-c", "--cluster-node")
 """How crmsh's scripts say which node is meant."""
+_DEVICE = "--qdevice"
 STOP_S_MAX, FILE_S_MAX = 3600.0, 60.0
 _PUT_AWAY = (
     f'rm -rf -- "${{1%/*}}/{DIRECTORY}"; '
     'mv "$1" "$1$2" && ! command -v pacekeeper >/dev/null || pacekeeper take-back >/dev/null'
 )
 """As `host.joining.node_removal` does it there."""
+_PUT_AWAY_COROSYNC = f'for file in {CONF} {KEY}; do [ ! -e "$file" ] || mv "$file" "$file$2"; done; '
 GOODBYE_S_MAX = 60.0
 """A node that has stopped is seen to be gone long before."""
 
@@ -52,10 +57,15 @@ def remove(session: ShellSession, arguments: list[str]) -> None:
     cluster_remote_nodes.refuse_here("remove")
     options = [word for word in arguments if word.startswith("-")]
     for option in options:
-        if option not in (*FORCE, *YES, *_NAMES_FOLLOW):
-            raise CommandError(f"remove: unknown option '{option}': expected -F or -y")
+        if option not in (*FORCE, *YES, *_NAMES_FOLLOW, _DEVICE):
+            raise CommandError(f"remove: unknown option '{option}': expected -F, -y or --qdevice")
     force = session.force or any(option in FORCE for option in options)
     names = list(dict.fromkeys(word for word in arguments if word not in options))
+    if _DEVICE in options:
+        if names:
+            raise CommandError(f"remove: {_DEVICE} takes no node")
+        cluster_qdevice.remove(session, agreed=force or any(option in YES for option in options))
+        return
     if not names:
         raise CommandError("remove: which node? usage: remove [-F] [-y] NODE…")
     remotes = [name for name in names if name in remote_names(session.backend.parsed())]
@@ -106,6 +116,9 @@ def _check(session: ShellSession, names: list[str], force: bool) -> None:
 
 def _remove(session: ShellSession, name: str, force: bool) -> None:
     ha_cf = str(NodeDirectories.from_environment().config / "ha.cf")
+    on_corosync = session.backend.live and here.is_engine()
+    if on_corosync:
+        Rollout(session.backend.client()).remove(name, trial=True)
     is_member = not session.dry_run and _can_be_told(session, name)
     if is_member:
         _dismiss(session, name, force)
@@ -117,6 +130,12 @@ def _remove(session: ShellSession, name: str, force: bool) -> None:
     if session.dry_run:
         return
     session.info(f"{name} is stopped and has no vote any more")
+    if on_corosync:
+        rollout = Rollout(session.backend.client())
+        rollout.remove(name)
+        rollout.wait_until_in_force()
+        cluster_on_corosync.tell_off(session, rollout.off)
+        return
     problems = _forget(session, name, ha_cf)
     for node, problem in problems.items():
         session.error(f"{node}: {problem}")
@@ -173,13 +192,17 @@ def _addresses(session: ShellSession, name: str) -> tuple[str, ...]:
 
 def _stop(session: ShellSession, name: str, ha_cf: str, force: bool) -> None:
     """Stop a node and keep it from starting again. Raises CommandError where it may still be running."""
-    stopped = run_on([name], ["heartbeat", "stop"], STOP_S_MAX, by_ssh=True)[0]
+    on_corosync = here.is_engine()
+    stopped = run_on(
+        [name], ["crm", "cluster", "stop"] if on_corosync else ["heartbeat", "stop"], STOP_S_MAX, by_ssh=True
+    )[0]
     if stopped.code:
         _accept_unstopped(session, stopped, ha_cf, force)
         return
     _wait_until_gone(session, name, GOODBYE_S_MAX)
     # Without the file it can't start: it would join again at its next boot.
-    aside = run_on([name], ["sh", "-c", _PUT_AWAY, "sh", ha_cf, REMOVED], FILE_S_MAX)[0]
+    script = _PUT_AWAY_COROSYNC + _PUT_AWAY if on_corosync else _PUT_AWAY
+    aside = run_on([name], ["sh", "-c", script, "sh", ha_cf, REMOVED], FILE_S_MAX)[0]
     if aside.code:
         session.warning(f"{name}: {why(aside)}; with {ha_cf} it comes back into the cluster at its next start")
 

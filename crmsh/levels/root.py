@@ -69,6 +69,7 @@ LEVEL = Level(
         "cib": "crmsh.levels.cib",
         "cibstatus": "crmsh.levels.cibstatus",
         "cluster": "crmsh.levels.cluster",
+        "corosync": "crmsh.levels.corosync",
         "history": "crmsh.levels.history",
         "ra": "crmsh.levels.ra",
         "maintenance": "crmsh.levels.maintenance",

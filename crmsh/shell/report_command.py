@@ -127,7 +127,7 @@ def _analysis(top: Path, request: ReportRequest, problems: list[str]) -> list[st
 def _differing(top: Path, nodes: list[str]) -> list[str]:
     """Files that should be the same on all nodes and are not."""
     lines = []
-    for name in ("ha.cf", "haresources", "configuration.txt", "versions.txt"):
+    for name in ("ha.cf", "haresources", "corosync.conf", "configuration.txt", "versions.txt"):
         contents = {path.read_bytes() for node in nodes if (path := top / node / name).is_file()}
         if len(contents) > 1:
             lines.append(f"{name} is not the same on all nodes.")

@@ -150,9 +150,16 @@ def new_cluster(_session: ShellSession, before: list[str], _text: str) -> list[C
     """Completes the options of `cluster init`, and the networks of this machine."""
     if before and before[-1] in ("-i", "--interface"):
         return [Completion(each.device, f"{each.address}/{each.prefix}") for each in networks(list(interfaces()))]
+    if before[-1:] == ["--engine"]:
+        return [Completion("heartbeat", "needs nothing else"), Completion("corosync", "for cluster filesystems")]
+    if "qdevice" in before:
+        options = ("--qnetd-hostname", "--qdevice-port", "--qdevice-algo", "--qdevice-tie-breaker", "--qdevice-tls")
+        return [] if before[-1] in options else [Completion(option) for option in options]
     return [
         Completion("-y", "ask nothing"),
         Completion("-n", "name"),
         Completion("-i", "network"),
         Completion("--valid"),
+        Completion("--engine", "what the nodes hear each other by"),
+        *([] if before else [Completion("qdevice", "a third machine's vote, on Corosync")]),
     ]

@@ -9,12 +9,16 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.tools.messaging import ask_heartbeat
 from heartbeat.config.ha_cf import HaConfig, read_ha_cf
+from heartbeat.config.ha_cf_directives import OF_THE_RING
 from heartbeat.messages import Status
+from host.corosync.here import read_root
+from host.corosync.node_list import listed
 from ipc.directories import NodeDirectories
 from ipc.on_demand import on_demand
 from ipc.problems import lines_of
@@ -101,6 +105,7 @@ class HeartbeatFacts:
         found: dict[str, str] = {}
         for link in self.status.links:
             kind, name, *_ = link.name.split()
+            name = kind if self.config.engine == "corosync" else name
             if (name == node) if is_ping else (kind != "ping"):
                 hears = bool(link.peers_heard) if is_ping else node in (self.status.node, *link.peers_heard)
                 found[name] = "up" if hears or found.get(name) == "up" else "dead"
@@ -131,6 +136,8 @@ def _cluster() -> HeartbeatFacts:
     config = read_ha_cf(path, status.node).config
     if config is None:
         raise Failure(NO, f"{path} can't be used: 'heartbeat check' says why")
+    if config.engine == "corosync":
+        config = replace(config, nodes=tuple(node.name for node in listed(read_root())))
     return HeartbeatFacts(config, status)
 
 
@@ -220,6 +227,8 @@ def _parameter(call: ToolCall, cluster: HeartbeatFacts, words: Sequence[str]) ->
             directive, _, value = line.partition("#")[0].strip().partition(" ")
             if directive not in ("node", "stonith", "stonith_host"):  # of which there are many, and some are secret
                 known[directive] = value.strip()
+    if config.engine == "corosync" and name in OF_THE_RING:
+        raise Failure(NO, f"Corosync is the engine: {OF_THE_RING[name]}")
     if not known.get(name):
         raise Failure(NO, f"ha.cf has no value of '{name}'")
     return _say(call, known[name], f"{name} is")

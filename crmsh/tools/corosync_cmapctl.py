@@ -7,6 +7,7 @@ import sys
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.tools.corosync_quorumtool import node_ids
 from crmsh.tools.messaging import ask_heartbeat
+from crmsh.tools.real_corosync import hand_over
 from heartbeat.messages import Status
 from ipc import exit_codes
 from manage.ground.failure import Failure
@@ -45,6 +46,7 @@ TOOL = Tool(
 
 def main(argv: list[str] | None = None) -> int:
     """Run the tool; returns the exit code."""
+    hand_over(TOOL.name, argv)
     return run(TOOL, argv, _answer)
 
 

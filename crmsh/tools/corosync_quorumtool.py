@@ -10,6 +10,7 @@ from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import acting_user
 from crmsh.tools.live_elements import elements_at
 from crmsh.tools.messaging import ask_heartbeat
+from crmsh.tools.real_corosync import hand_over
 from heartbeat.messages import Status
 from host.health.links import votes_needed
 from ipc import exit_codes
@@ -51,6 +52,7 @@ _NO_QUORUM, _NO_QUORUM_PARSABLE = 2, 1
 
 def main(argv: list[str] | None = None) -> int:
     """Run the tool; returns the exit code."""
+    hand_over(TOOL.name, argv)
     return run(TOOL, argv, _answer)
 
 

@@ -9,6 +9,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
@@ -16,6 +17,8 @@ import msgspec
 from cib.disk.archive_listing import archived
 from crmd.incidents.files import DIRECTORY, IncidentFiles
 from crmsh.tools.crm_mon import status_text
+from heartbeat.config.corosync_conf import readable
+from host.corosync import here
 from ipc.directories import NodeDirectories
 from ipc.version import VERSION
 from manage.backend import Backend, BackendError
@@ -32,6 +35,7 @@ from pengine.local_zone import zone_here
 SYSTEM_LOGS = ("/var/log/syslog", "/var/log/messages")
 COMMANDS = ("uptime", "ip -brief address", "df -h", "free -m", "ps -eo pid,ppid,etime,rss,comm")
 """What the machine says of itself, in system.txt."""
+OF_COROSYNC = ("corosync -v", "corosync-cfgtool -n", "corosync-quorumtool -s", "corosync-cmapctl runtime.config.")
 COMMAND_S_MAX = 20
 
 
@@ -59,6 +63,8 @@ class NodePart:
         self._cib()
         self._earlier_versions()
         self._configuration_files()
+        if here.is_engine():
+            self._corosync()
         self._write("versions.txt", _versions())
         self._write("system.txt", "".join(self._masking.text(_said(command)) for command in COMMANDS))
         if self._request.messages:
@@ -154,6 +160,14 @@ class NodePart:
                     self._write(name, masked(path.read_text(encoding="utf-8", errors="replace")))
                 except PermissionError:
                     self.problems.append(f"{path} can't be read by this user")
+
+    def _corosync(self) -> None:
+        """Its file, what it says of links and votes, and its log; its key never."""
+        self._tell("corosync.conf", lambda: self._masking.corosync_conf(readable(here.read_text())))
+        self._write("corosync.txt", "".join(map(_said, OF_COROSYNC)))
+        with suppress(Failure):  # it is told above
+            if log := here.read_root().get("logging.logfile"):
+                self._log(Path(log), "corosync.log")
 
     def _system_log(self) -> None:
         since, until = self._request.since, self._request.until

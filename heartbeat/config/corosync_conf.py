@@ -84,6 +84,11 @@ def encoded(text: str) -> bytes:
     return text.encode(errors="surrogateescape")
 
 
+def readable(text: str) -> str:
+    """For people: with a mark for each byte that is no character."""
+    return encoded(text).decode(errors="replace")
+
+
 def parse(text: str) -> Section:
     """Raises BadConf."""
     if len(text) > BYTES_MAX:

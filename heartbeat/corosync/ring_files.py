@@ -16,12 +16,13 @@ import msgspec
 
 from heartbeat.config.corosync_conf import BYTES_MAX, BadConf, Section, decoded, mark_of, parse
 from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, Value, VoteFlag, Votequorum, within
+from heartbeat.corosync.running import CONFIGURATION, is_encrypted
 from heartbeat.crypto.key_box import BadBox, KeyLock
-from heartbeat.file_changes import DeviceState, PutRingFiles, RingLink, RingNow
+from heartbeat.file_changes import DeviceState, PutRingFiles, RingNow
 from ipc.whole_files import replace_file
 
-DIRECTORY = Path("/etc/corosync")
-CONF, KEY = DIRECTORY / "corosync.conf", DIRECTORY / "authkey"
+CONF = Path(CONFIGURATION)
+DIRECTORY, KEY = CONF.parent, CONF.with_name("authkey")
 PROGRAM = Path("/usr/sbin/corosync")
 _TEST_S = 30.0
 _LEAVES_S_MAX = 3600.0
@@ -135,29 +136,20 @@ def _key_mark(root: Section) -> bytes:
 
 
 def _asked(root: Section | None) -> RingNow:
-    with Cmap() as cmap, Cfg() as cfg, Votequorum() as votequorum:
+    with Cmap() as cmap, Votequorum() as votequorum:
         keys = cmap.below("totem.") | cmap.below("quorum.") | cmap.below(_NODES)
         places = {int(str(value)): key.removesuffix("nodeid") for key, value in keys.items() if _is_id(key)}
         names = {
             node: str(keys.get(f"{place}name") or keys.get(f"{place}ring0_addr")) for node, place in places.items()
         }
-        own, ring, votes = cfg.local_node(), _ring(cmap), votequorum.votes()
-        is_knet = keys.get("totem.transport", "knet") == "knet"
-        connected: dict[int, list[str]] = {}
-        for node in (node for node in ring if node != own and node in names and is_knet):
-            for link in cfg.links_to(node):
-                connected.setdefault(link.number, []).extend([names[node]] if link.connected else [])
+        ring, votes = _ring(cmap), votequorum.votes()
         return RingNow(
             not_in_force=tuple(not_in_force(root, keys)) if root is not None else (),
             ring=tuple(sorted(names.get(node, f"node {node}") for node in ring)),
-            links=tuple(
-                RingLink(number, str(keys.get(f"{places.get(own)}ring{number}_addr", "")), tuple(sorted(peers)))
-                for number, peers in sorted(connected.items())
-            ),
-            is_encrypted=is_knet and _is_encrypted(keys),
+            is_encrypted=is_encrypted(keys),
             token_ms=int(str(cmap.get("runtime.config.totem.token") or 0)),
+            consensus_ms=int(str(cmap.get("runtime.config.totem.consensus") or 0)),
             votes=votes.total,
-            expected=votes.expected,
             needed=votes.needed,
             device=_device(votes.flags) if "quorum.device.model" in keys else "",
         )
@@ -165,10 +157,6 @@ def _asked(root: Section | None) -> RingNow:
 
 def _is_id(key: str) -> bool:
     return key.startswith(_NODES) and key.endswith(".nodeid")
-
-
-def _is_encrypted(keys: Mapping[str, Value]) -> bool:
-    return keys.get("totem.crypto_cipher", "aes256" if keys.get("totem.secauth") == "on" else "none") != "none"
 
 
 def _device(flags: VoteFlag) -> DeviceState:

@@ -5,10 +5,11 @@ from __future__ import annotations
 import os
 import subprocess
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from heartbeat.config.corosync_conf import BadConf, Section, encoded, parse
+from heartbeat.config.engine import kept_engine
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.corosync import ring_files
 from ipc import exit_codes
@@ -22,9 +23,14 @@ _TOOL_S = 120.0
 
 
 def is_engine() -> bool:
-    """Whether ha.cf says that this node runs on Corosync."""
-    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
-    return config is not None and config.engine == "corosync"
+    """Whether this machine is a node on Corosync: by ha.cf, and where that has errors by what it last ran on."""
+    directories = NodeDirectories.from_environment()
+    path = directories.config / "ha.cf"
+    if (config := read_ha_cf(path, os.uname().nodename).config) is not None:
+        return config.engine == "corosync"
+    with suppress(OSError, ValueError):
+        return path.exists() and kept_engine(directories.state) == "corosync"
+    return False
 
 
 def is_installed() -> bool:

@@ -7,11 +7,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
-from ipaddress import ip_address
 
 from msgspec import Struct
 
+from heartbeat.addresses import parsed
 from heartbeat.config.corosync_conf import (
     BadConf,
     Section,
@@ -138,6 +137,12 @@ def without_node(text: str, name: str) -> str:
     return text
 
 
+def hiding_node(text: str, name: str) -> str:
+    """Without a node's entry and otherwise the same, for the moment before it is listed with other addresses."""
+    root = parse(text)
+    return without_section(text, root.below("nodelist.node")[[node.name for node in listed(root)].index(name)])
+
+
 def _counted(text: str, more: int) -> str:
     """Let what depends on the number of nodes follow it."""
     root = parse(text)
@@ -197,11 +202,14 @@ def votes_needed(root: Section) -> int:
     return number(root, "quorum.expected_votes", sum(node.votes for node in nodes) + device) // 2 + 1
 
 
+def is_address(word: str) -> bool:
+    """Whether it is no name."""
+    return parsed(word) is not None
+
+
 def is_same(one: str, other: str) -> bool:
     """Whether two words are one address or name."""
-    with suppress(ValueError):
-        return ip_address(one) == ip_address(other)
-    return one == other
+    return (parsed(one) or one) == (parsed(other) or other)
 
 
 def encrypting(text: str) -> str:

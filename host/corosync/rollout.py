@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
+from functools import reduce
 
 from crmd.client import Client, ClientError
 from crmd.messages import FilesChanged
@@ -19,8 +20,7 @@ from host.corosync import here, node_list
 from ipc import exit_codes
 from manage.ground.failure import Failure
 
-CATCH_UP = "'crm corosync pull {here}' there, or 'crm cluster add {node}' here and there the line that this prints"
-"""What brings back a node that was off during a change."""
+_KNET = ("", "knet")
 _IN_FORCE_S = 30.0
 _LOOK_S = 0.2
 
@@ -47,6 +47,11 @@ class Rollout:
         with here.about_conf():
             return [node.name for node in node_list.listed(self.root) if node.name not in self.rings]
 
+    @property
+    def unlike(self) -> list[str]:
+        """The members whose file says something else."""
+        return [node for node, ring in self.rings.items() if ring.conf != mark_of(self.root)]
+
     def change(self, edit: Callable[[str], str], *, trial: bool = False) -> None:
         """Have all go on with what `edit` makes of the file."""
         with here.about_conf():
@@ -57,6 +62,42 @@ class Rollout:
             self._put(text, trial=trial)
             if not trial:
                 self._reload()
+
+    def move(self, name: str, addresses: Mapping[int, str], *, trial: bool = False) -> None:
+        """A node has other addresses on these links.
+
+        Corosync changes none while it runs. So for a moment the list is without the node, if that is off; or without
+        the link, if another one is left.
+        """
+        with here.about_conf():
+            before = text = self.text
+            for link, address in addresses.items():
+                text = node_list.with_address(text, name, link, address)
+            text = node_list.newer(text)
+            if name in self.off:
+                between = node_list.hiding_node(before, name)
+            else:
+                between = reduce(node_list.without_link, addresses, before)
+                self._refuse_last_link(name, addresses)
+        self._refuse_strangers()
+        self._put(text, trial=True)
+        if trial:
+            return
+        try:
+            self._put(between)
+            self._reload()
+        finally:
+            self._put(text)
+        self._reload()
+
+    def _refuse_last_link(self, name: str, gone: Collection[int]) -> None:
+        told = {each.node: each.taken.now for each in self._seen.members if each.taken.now is not None}
+        prefixes = tuple(f"ring{link} " for link in gone)
+        for node, now in told.items():
+            heard = {peer for link in now.all_links if not link.name.startswith(prefixes) for peer in link.heard}
+            if len(now.all_links) <= len(gone) or not heard >= told.keys() - {node}:
+                text = f"Corosync changes no address of the last link that works: 'crm cluster stop' on {name} first"
+                raise Failure(exit_codes.UNAVAILABLE, text, (f"  then this line on {name}, and on a member if any",))
 
     def remove(self, name: str, *, trial: bool = False) -> None:
         """Take a node out of the list. It counts as soon as that node's Corosync has stopped."""
@@ -101,8 +142,8 @@ class Rollout:
 
     def _without_quorum(self, when: str) -> Failure:
         text = f"the members would have no quorum {when}, and would stop all services"
-        way = f"start {', '.join(self.off)} first, or remove what is gone" if self.off else "the quorum device has"
-        return Failure(exit_codes.QUORUM, f"{text}: {way}{'' if self.off else ' to vote first'}")
+        way = f"start {', '.join(self.off)} first, or remove what is gone" if self.off else "see 'crm cluster check'"
+        return Failure(exit_codes.QUORUM, f"{text}: {way}")
 
     def _put(self, text: str, *, boxes: tuple[KeyBox, ...] = (), leaving: int = 0, trial: bool = False) -> None:
         answer = self._order(PutRingFiles(encoded(text), mark_of(self.root), boxes, leaving), trial=trial)
@@ -112,12 +153,16 @@ class Rollout:
         if not trial:
             self.text, self.root = text, self._parsed(text)
 
+    def wait_until_in_force(self) -> None:
+        """After `remove`, once that node has stopped."""
+        self._wait(self.rings)
+
     def _reload(self) -> None:
         before = self.rings
         here.reload()
-        self.wait_until_in_force(before)
+        self._wait(before)
 
-    def wait_until_in_force(self, before: Mapping[str, RingNow]) -> None:
+    def _wait(self, before: Mapping[str, RingNow]) -> None:
         """`before`: what was not in force then may wait for a restart, as the name of the cluster does."""
         waited = {path for ring in before.values() for path in ring.not_in_force} - {"nodelist"}
         until = time.monotonic() + _IN_FORCE_S
@@ -142,6 +187,3 @@ class Rollout:
     def _parsed(text: str) -> Section:
         with here.about_conf():
             return parse(text)
-
-
-_KNET = ("", "knet")

@@ -22,7 +22,7 @@ def rings(status: Status) -> list[Ring]:
     heard: dict[str, set[str]] = {}
     for link in status.links:
         kind, device, *_ = link.name.split()
-        if not kind.startswith("ping"):
+        if not kind.startswith("ping"):  # in the place of the device, a link of Corosync has its address
             heard.setdefault(device, set()).update(link.peers_heard)
     addresses = {each.device: each.address for each in reversed(list(interfaces()))}  # the first of each
     return [

@@ -11,6 +11,7 @@ from crmd.messages import NodeFiles
 from heartbeat.addresses import is_ipv6
 from heartbeat.config.alike import OF_STARTS, differences
 from heartbeat.file_changes import LinkNow, NodeNow
+from host.health import ring_alike
 from host.joining.join_checks import CLOCKS_MS_MAX
 from host.joining.messages import Finding
 from manage.ground.durations import in_words
@@ -39,20 +40,30 @@ def compare(members: Sequence[NodeFiles], off: Sequence[str], took_ms: int) -> l
     in_files = dict(
         differences({each.node: {one.name: one.in_file for one in each.taken.settings} for each in members})
     )
+    rings = {node: told.ring for node, told in now.items() if told.ring is not None}
     return [
         Aspect("all nodes were looked at", tuple(_absent(members, off))),
         Aspect("ha.cf and authkeys have no fault, and are in force", tuple(_files(members, in_files))),
         Aspect(_alike(members), tuple(_unlike(members, in_files))),
         Aspect(
             "all nodes know the same nodes and keys",
-            (*_nodes(now), *_addresses(now), *_left_over(now), *_keys(members)),
+            (*(() if rings else (*_nodes(now), *_addresses(now), *_left_over(now))), *_keys(members)),
         ),
+        *(_of_corosync(rings, {member.node for member in members}) if rings else ()),
         Aspect("on every link each node hears all others", (*_links(now), *_narrow(now), *_without_ipv6(now))),
         Aspect("all nodes can write to their disks", tuple(_disks(now)), urgent=True),
         Aspect("the clocks agree", tuple(_clocks(now, took_ms))),
         Aspect("the daemons have run since they were started", tuple(_deaths(now))),
         Aspect("all nodes have the same version", tuple(_versions(now))),
     ]
+
+
+def _of_corosync(rings: ring_alike.Rings, members: set[str]) -> Iterator[Aspect]:
+    yield Aspect("corosync.conf and its key are alike, and in force", tuple(ring_alike.about_files(rings)))
+    yield Aspect("Corosync encrypts", tuple(ring_alike.about_encryption(rings)))
+    yield Aspect("Pacekeeper runs wherever Corosync does", tuple(ring_alike.about_members(rings, members)))
+    if any(ring.device for ring in rings.values()):
+        yield Aspect("the quorum device votes", tuple(ring_alike.about_device(rings)))
 
 
 def _absent(members: Sequence[NodeFiles], off: Sequence[str]) -> Iterator[Finding]:
@@ -175,7 +186,7 @@ def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
     for node, told in now.items():
         for link in told.all_links:
             deaf = [name for name in _others_on(link, node, now) if name not in link.heard]
-            silent.setdefault(link.name, set()).update((node, name) for name in deaf)
+            silent.setdefault(_shared_name(link, told), set()).update((node, name) for name in deaf)
     cut_off = {name: _cut_off(pairs) for name, pairs in silent.items()}
     for name, nodes in cut_off.items():
         if nodes:
@@ -183,16 +194,24 @@ def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
     for node, told in now.items():
         for link in told.all_links:
             others = _others_on(link, node, now)
-            if cut_off[link.name]:
+            if cut_off[_shared_name(link, told)]:
                 continue
             deaf = [name for name in others if name not in link.heard]
             if deaf:
-                text = f"{node} does not hear {', '.join(deaf)} on its link {link.name} ({link.address})"
+                text = f"{node} does not hear {', '.join(deaf)} on its link {_shared_name(link, told)} ({link.address})"
                 yield Finding(text, "look at cable and switch, and whether a firewall lets its UDP port pass")
             alone = [name for name in others if name in link.heard and name not in link.connected and node < name]
             if alone:
-                text = f"{node} and {', '.join(alone)} hear each other on {link.name}, but have no TCP connection"
-                yield Finding(text, "let the TCP port of the same number pass in the firewalls of both")
+                text = f"{node} and {', '.join(alone)} hear each other on {_shared_name(link, told)}"
+                port = "of the same number" if told.ring is None else "of the streams (694, or streamport in ha.cf)"
+                yield Finding(
+                    f"{text}, but have no TCP connection", f"let the TCP port {port} pass in the firewalls of both"
+                )
+
+
+def _shared_name(link: LinkNow, told: NodeNow) -> str:
+    """Corosync's have each node's own address behind their number."""
+    return link.name if told.ring is None else link.name.split()[0]
 
 
 def _others_on(link: LinkNow, node: str, now: dict[str, NodeNow]) -> list[str]:

@@ -7,6 +7,7 @@
 - `join_checks`: what must be right between two machines, as findings with their remedies
 - `links`: which address of a new node belongs to which link, and its ha.cf
 - `new_cluster`: ha.cf and authkeys of a cluster that begins
+- `on_corosync`: links, files and the list of nodes where that is the engine
 - `machine`, `probes`, `connection`, `node_files`, `service`: what touches this machine and the network for them
 - `listener`: the process that waits for a new node; `joining_node`: the new node's side
 - `remote_visit`, `remote_side`, `joining_remote`, `remote_service`: the same for a machine that only runs services

@@ -9,6 +9,7 @@ from functools import partial
 
 import msgspec
 
+from cib.configuration import highest_node_number
 from cib.tree.xml import descendants
 from crmd.client import ClientError
 from heartbeat.addresses import is_ipv6, is_loopback
@@ -16,6 +17,9 @@ from heartbeat.config.ha_cf import HaConfig, read_ha_cf
 from heartbeat.file_changes import AddNode, FileChange, RemoveNode
 from heartbeat.messages import Status, StatusQuery
 from heartbeat.network.links import LinkError, own_ipv6_addresses
+from host.corosync import here as corosync_here
+from host.corosync.rollout import Rollout
+from host.joining import on_corosync
 from host.joining.join_checks import about_resolving, same_but_for_case
 from host.joining.links import offers
 from host.joining.machine import addresses_of, this_machine
@@ -51,6 +55,10 @@ class ClusterSide:
                 f"a node called {new.name} is in the cluster: give this machine another name (hostnamectl set-hostname)"
             )
             raise Failure(exit_codes.EXISTS, text)
+        engine = self._config().engine
+        if engine == "corosync" and "corosync" not in (new.of_corosync or ()):
+            way = "install the version of the cluster's nodes" if new.of_corosync is None else corosync_here.INSTALL
+            raise Failure(exit_codes.NOT_INSTALLED, f"the cluster's engine is Corosync, and {new.name} has none: {way}")
         links = tuple(self.links())
         if not new.knows_ipv6 and any(is_ipv6(link.address) for link in links):
             text = f"the cluster has a link of IPv6, and the version on {new.name} knows only IPv4"
@@ -70,6 +78,7 @@ class ClusterSide:
             marker,
             tuple(self._about(new, known)),
             new.name in known,
+            engine=engine,
         )
 
     def _about(self, new: Machine, known: Sequence[str]) -> Iterator[Finding]:
@@ -79,6 +88,10 @@ class ClusterSide:
             yield Finding(text, "hostnamectl set-hostname NAME, with another name")
         own = [interface.address for interface in new.interfaces]
         yield from about_resolving(os.uname().nodename, new.name, addresses_of(new.name), own)
+        if self._is_on_corosync:
+            has_device = "corosync-qdevice" in (new.of_corosync or ())
+            yield from on_corosync.about_cluster(corosync_here.read_root(), new.name, has_device=has_device)
+            return  # there it is its own Corosync that is heard, which it stops
         heard = [link.name for link in ask_status(self._directories).links if new.name in link.peers_heard]
         if heard:
             text = f"another machine called {new.name} is heard ({', '.join(heard)})"
@@ -87,10 +100,17 @@ class ClusterSide:
     def links(self) -> list[LinkOffer]:
         """The cluster's links, as this node has them."""
         config = self._config()
+        if config.engine == "corosync":
+            port = config.streamport or config.udpport
+            return on_corosync.offers(corosync_here.read_root(), this_machine().interfaces, port)
         try:
             return offers(config, this_machine().interfaces, own_ipv6_addresses(config.links))
         except LinkError as error:
             raise Failure(exit_codes.CONFIG, f"{self._directories.config / HA_CF}: {error}") from None
+
+    @property
+    def _is_on_corosync(self) -> bool:
+        return self._config().engine == "corosync"
 
     def _config(self) -> HaConfig:
         result = read_ha_cf(self._directories.config / HA_CF, os.uname().nodename)
@@ -103,7 +123,7 @@ class ClusterSide:
     def files(self) -> tuple[File, ...]:
         """What a new node starts with; its ha.cf still has this node's names of interfaces."""
         ha_cf = File("config", HA_CF, (self._directories.config / HA_CF).read_bytes(), 0o644)
-        return (*shared_files(self._directories), ha_cf)
+        return (*shared_files(self._directories), ha_cf, *(on_corosync.shared_files() if self._is_on_corosync else ()))
 
     def bury(self, name: str) -> None:
         """Somebody has said that the old machine of this name is off for good: nothing waits for its fencing then."""
@@ -115,6 +135,10 @@ class ClusterSide:
 
     def enlist(self, name: str, addresses: Sequence[tuple[LinkOffer, str]]) -> None:
         """All members learn of the node, and where it is."""
+        if self._is_on_corosync:
+            least_id = highest_node_number(self._backend.parsed()) + 1
+            on_corosync.enlist(Rollout(self._backend.client()), name, [address for _, address in addresses], least_id)
+            return
         single = tuple((link.device, address) for link, address in addresses if link.kind == "ucast")
         self._enlisted[name] = tuple(address for _, address in single)
         self._change(AddNode(name, single))
@@ -124,7 +148,10 @@ class ClusterSide:
         until = time.monotonic() + GONE_S_MAX
         while True:
             try:
-                self._change(RemoveNode(name, addresses=self._enlisted.get(name, ())))
+                if self._is_on_corosync:
+                    Rollout(self._backend.client()).remove(name)
+                else:
+                    self._change(RemoveNode(name, addresses=self._enlisted.get(name, ())))
                 return
             except Failure:
                 if time.monotonic() > until:
@@ -144,7 +171,8 @@ class ClusterSide:
     def give_vote(self, name: str) -> None:
         """From now on the node counts, and may run something."""
         if name not in read_copy(self._backend).node_names():
-            edit(self._backend, partial(add_node, name=name))
+            wanted_id = dict(self._backend.client().state().node_ids).get(name, "")
+            edit(self._backend, partial(add_node, name=name, wanted_id=str(wanted_id)))
 
 
 def _addresses(name: str, here: Machine) -> tuple[str, ...]:

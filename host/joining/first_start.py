@@ -6,7 +6,9 @@ import os
 import time
 from collections.abc import Sequence
 
-from host.joining import new_cluster, service
+from heartbeat.messages import Engine
+from host.corosync import processes
+from host.joining import new_cluster, on_corosync, service
 from host.joining.joining_node import leave_no_trace
 from host.joining.messages import File, Interface
 from host.joining.node_files import AUTHKEYS, HA_CF, JoinFiles
@@ -22,22 +24,30 @@ RUNS_S_MAX = 120.0
 _LOOK_S = 0.1
 
 
-def begin(backend: Backend, entrance: JoinFiles, links: Sequence[Interface], name: str) -> None:
+def begin(backend: Backend, entrance: JoinFiles, links: Sequence[Interface], name: str, engine: Engine) -> None:
     """Let a cluster run here, with this node alone. Where that fails, this machine is as before. Raises Failure."""
-    ha_cf = new_cluster.ha_cf(os.uname().nodename, links)
+    files = first_files(links, name, engine)
+    if engine == "corosync":
+        processes.stop()
     try:
-        entrance.put(
-            [
-                File("config", AUTHKEYS, new_cluster.authkeys(os.urandom(SECRET_BYTES)).encode(), 0o600),
-                File("config", HA_CF, ha_cf.encode(), 0o644),
-            ]
-        )
+        entrance.put(files)
         service.start()
         _wait_until_it_runs(backend)
         edit(backend, lambda copy: load_objects(copy, [parse_line(line) for line in _settings(name)], "update"))
     except BaseException:
         leave_no_trace(entrance)
         raise
+
+
+def first_files(links: Sequence[Interface], name: str, engine: Engine) -> list[File]:
+    """With new keys."""
+    is_own = engine == "heartbeat"
+    ha_cf = new_cluster.ha_cf(os.uname().nodename, links) if is_own else new_cluster.ha_cf_on_corosync()
+    return [
+        File("config", AUTHKEYS, new_cluster.authkeys(os.urandom(SECRET_BYTES)).encode(), 0o600),
+        File("config", HA_CF, ha_cf.encode(), 0o644),
+        *(() if is_own else on_corosync.first_files(name, links)),
+    ]
 
 
 def _settings(name: str) -> tuple[str, ...]:

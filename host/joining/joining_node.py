@@ -11,6 +11,7 @@ from crmd.client import ClientError
 from crmd.remote_access.machines import is_remote_machine
 from heartbeat.addresses import is_link_local, without_zone, zone_of
 from heartbeat.network.interfaces import own_address_to
+from host.corosync import processes
 from host.joining import remote_service, service
 from host.joining.connection import Host
 from host.joining.join_checks import about_clocks, about_paths, about_resolving, about_versions
@@ -111,10 +112,15 @@ def join_as_member(
     interfaces = examined.interfaces
     devices = {link.device: own.device for link, own in zip(examined.welcome.links, interfaces, strict=True)}
     admitted = host.ask(LetIn(tuple(own.address for own in interfaces), replaces), Admitted)
+    on_corosync = examined.welcome.engine == "corosync"
+    if on_corosync:
+        processes.stop()
     try:
         entrance.put([_own(file, devices) for file in admitted.files])
         tell("starting this node")
         service.start()
+        if on_corosync:
+            processes.follow_device()
         host.ask(Running(), Joined, MEMBER_S + _GRACE_S)
     except BaseException:
         leave_no_trace(entrance)
@@ -136,6 +142,8 @@ def leave_no_trace(entrance: JoinFiles) -> None:
         remote_service.stop(directories)
     else:
         service.stop()
+        if entrance.is_of_corosync:
+            processes.stop()
     entrance.take_back()
     release_unit()
 

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from heartbeat.addresses import is_link_local
 from heartbeat.network.interfaces import ipv6_addresses, look_up, mtu_of
+from host.corosync.here import real_program
 from host.joining.messages import Finding, Interface, Machine
 from host.placing.other_stack import is_call_of_ours
 from ipc.version import VERSION
@@ -27,7 +28,9 @@ _OTHERS = {"corosync": "corosync", "pacemakerd": "pacemaker", "heartbeat": "hear
 def this_machine() -> Machine:
     """What is told to the other side."""
     now_ms = time.time_ns() // 1_000_000
-    return Machine(os.uname().nodename, VERSION, now_ms, tuple(interfaces()), knows_ipv6=True, knows_remote=True)
+    of_corosync = tuple(filter(real_program, ("corosync", "corosync-qdevice")))
+    here = (os.uname().nodename, VERSION, now_ms, tuple(interfaces()))
+    return Machine(*here, knows_ipv6=True, knows_remote=True, of_corosync=of_corosync)
 
 
 def interfaces() -> Iterator[Interface]:
@@ -73,12 +76,13 @@ def addresses_of(name: str) -> tuple[str, ...]:
         return ()
 
 
-def other_software(root: Path = Path("/")) -> Iterator[Finding]:
+def other_software(root: Path = Path("/"), *, but_corosync: bool = False) -> Iterator[Finding]:
     """Other cluster software on this machine, which would fight for the same resources."""
     running = sorted({_OTHERS[name] for name in _processes(root) if name in _OTHERS})
+    running = [service for service in running if not (but_corosync and service == "corosync")]
     for service in running:
         yield Finding(f"{service} runs on this machine: two clusters would start the same things", _stop(service))
-    for service in ("corosync", "pacemaker"):
+    for service in ("pacemaker",) if but_corosync else ("corosync", "pacemaker"):
         if service not in running and _is_enabled(service, root):
             yield Finding(f"{service} will start with this machine", _stop(service))
 

@@ -11,6 +11,8 @@ from typing import Literal
 
 from msgspec import Struct
 
+from heartbeat.messages import Engine
+
 PROTOCOL = 1
 """Later versions only add fields with defaults; another number is for what can't be said in this way."""
 KNOCK_BYTES_MAX = 64 * 1024
@@ -45,6 +47,8 @@ class Machine(Struct, frozen=True):
     """Whether its version does."""
     knows_remote: bool = False
     """Whether its version can be a remote node."""
+    of_corosync: tuple[str, ...] | None = None
+    """Which of `corosync` and `corosync-qdevice` it has; None: its version knows one engine."""
 
 
 class LinkOffer(Struct, frozen=True):
@@ -60,6 +64,8 @@ class LinkOffer(Struct, frozen=True):
     stream_port: int
     group: str = ""
     ttl: int = 0
+    trial_port: int = 0
+    """The inviting node's port for the test of the way, where Corosync shares `port` with nobody."""
 
 
 class Member(Struct, frozen=True):
@@ -146,6 +152,7 @@ class Welcome(Struct, frozen=True, tag=True):
     """A node of this name is known, and is not there. It can be replaced."""
     remote: RemoteOffer | None = None
     """Then no paths are tried, and the files are its certificates."""
+    engine: Engine = "heartbeat"
 
 
 class Heard(Struct, frozen=True):
@@ -164,9 +171,9 @@ class PathsTried(Struct, frozen=True, tag=True):
 
 
 class File(Struct, frozen=True):
-    """A file that all nodes have. `place` is below the directory of the configuration, or of the state."""
+    """A file that all nodes have. `place` is the directory of the configuration, of the state, or Corosync's."""
 
-    place: Literal["config", "state"]
+    place: Literal["config", "state", "corosync"]
     name: str
     content: bytes
     mode: int

@@ -18,6 +18,12 @@ initdead {initdead}
 # and of two nodes one that starts serves only once it has met the other.
 wait_for_all two
 """
+_ON_COROSYNC = """\
+# Nodes, links, times and quorum stand in /etc/corosync/corosync.conf.
+engine corosync
+# How long a node is waited for on which only Corosync runs yet.
+initdead 30
+"""
 
 
 def ha_cf(
@@ -41,6 +47,11 @@ def ha_cf(
         lines.append(f"udpport {port}")
     lines += [f"ucast {link.device} {link.address}" for link in links]
     return "\n".join([*lines, "auto_failback on", f"node {node}", ""])
+
+
+def ha_cf_on_corosync() -> str:
+    """The file of all nodes where Corosync is the engine."""
+    return f"# Written by 'crm cluster init'. 'heartbeat check' says what is wrong in it.\n{_ON_COROSYNC}"
 
 
 def authkeys(secret: bytes) -> str:

@@ -16,6 +16,8 @@ from typing import Literal
 import msgspec
 
 from crmd.remote_access.machines import DIRECTORY
+from heartbeat.config.engine import FILE_NAME as ENGINE
+from heartbeat.corosync import ring_files
 from heartbeat.daemon.state_file import StateUnreadable, read_state, write_state
 from heartbeat.events import DurableState
 from host.joining.messages import FILES_BYTES_MAX, File
@@ -31,12 +33,13 @@ FROM_PACEMAKER, FROM_HEARTBEAT = "adopted.json", "adopted-heartbeat.json"
 _NOTES = "joining.json"
 PUT_AWAY = "before-"
 """How the directories begin, each beside what it holds, that keep what another cluster left on this machine."""
-Place = Literal["config", "state"]
+Place = Literal["config", "state", "corosync"]
 _SHARED: tuple[tuple[Place, str], ...] = (("config", "remote"), ("config", DIRECTORY), ("state", "secrets"))
 """Directories that are alike on all nodes."""
 _OWN: tuple[tuple[Place, str], ...] = (
     ("config", HA_CF), ("config", AUTHKEYS), ("config", "haresources"),
-    ("state", "cib"), ("state", "pengine"), ("state", FROM_PACEMAKER), ("state", FROM_HEARTBEAT), *_SHARED,
+    ("state", "cib"), ("state", "pengine"), ("state", FROM_PACEMAKER), ("state", FROM_HEARTBEAT), ("state", ENGINE),
+    *_SHARED,
 )  # fmt: skip
 """All that belongs to one cluster."""
 
@@ -48,6 +51,13 @@ class _Notes(msgspec.Struct):
     """Where something was -> where it is to be kept meanwhile."""
     voters: tuple[str, ...] = ()
     """Who had a vote in this machine's former cluster."""
+    of_corosync: tuple[str, ...] = ()
+    """What is written into Corosync's directory; nothing else there is touched."""
+
+    @property
+    def own(self) -> tuple[tuple[Place, str], ...]:
+        """All that is put away, and taken back."""
+        return (*_OWN, *(("corosync", name) for name in self.of_corosync))
 
 
 def belongs_to_one_cluster(place: Place, name: str) -> bool:
@@ -89,23 +99,29 @@ class JoinFiles:
         """Whether something was begun and neither kept nor taken back, as by a join that was killed."""
         return self._path.exists()
 
+    @property
+    def is_of_corosync(self) -> bool:
+        """Whether Corosync's files are among what was begun. Raises Failure."""
+        return self.is_open and bool(self._read().of_corosync)
+
     def put(self, files: Sequence[File]) -> None:
         """Put another cluster's files away, and these in their places. Raises Failure."""
         for place in ("state", "config"):
             make_directory(getattr(self._directories, place), 0o750 if place == "state" else 0o755)
         try:
-            self._put_away()
+            self._put_away(tuple({_inside(file.name).partition("/")[0] for file in files if file.place == "corosync"}))
             for file in files:
                 path = self._directory(file.place) / _inside(file.name)
-                make_directory(path.parent, 0o755 if file.place == "config" else 0o700)
+                make_directory(path.parent, 0o700 if file.place == "state" else 0o755)
                 write_whole(path, file.content, file.mode & 0o777)
         except OSError as error:
             raise Failure(exit_codes.CANNOT_CREATE, f"cannot write {error.filename}: {error.strerror}") from None
 
-    def _put_away(self) -> None:
+    def _put_away(self, of_corosync: tuple[str, ...]) -> None:
         """A configuration that was made elsewhere must not be taken for the newer one of this cluster."""
-        now, notes = time.strftime("%Y-%m-%d-%H%M%S"), _Notes(voters=_known(self._directories.state).nodes)
-        for place, name in _OWN:
+        now = time.strftime("%Y-%m-%d-%H%M%S")
+        notes = _Notes(voters=_known(self._directories.state).nodes, of_corosync=of_corosync)
+        for place, name in notes.own:
             directory = self._directory(place)
             if (directory / name).exists():
                 notes.moved[str(directory / name)] = str(directory / f"{PUT_AWAY}{now}" / name)
@@ -121,7 +137,7 @@ class JoinFiles:
             return
         notes = self._read()
         try:
-            for place, name in _OWN:
+            for place, name in notes.own:
                 path = self._directory(place) / name
                 kept = notes.moved.get(str(path))
                 if kept is None or Path(kept).exists():
@@ -149,6 +165,8 @@ class JoinFiles:
             raise Failure(exit_codes.CONFIG, text) from None
 
     def _directory(self, place: Place) -> Path:
+        if place == "corosync":
+            return ring_files.DIRECTORY
         return self._directories.config if place == "config" else self._directories.state
 
 

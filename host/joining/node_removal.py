@@ -5,6 +5,8 @@ from __future__ import annotations
 import shutil
 
 from crmd.remote_access.machines import DIRECTORY
+from heartbeat.corosync.ring_files import CONF, KEY
+from host.corosync import here, processes
 from host.joining import remote_service, service
 from host.joining.node_files import HA_CF
 from host.placing.machine import release
@@ -23,6 +25,20 @@ def put_away(directories: NodeDirectories) -> None:
         shutil.rmtree(directories.config / DIRECTORY)
     service.enable(wanted=False)
     release()
+
+
+def leave_for_good(directories: NodeDirectories) -> None:
+    """Stop this node, and put it away; its Corosync too, which would knock at the others'. Raises Failure, OSError."""
+    on_corosync = here.is_engine()
+    service.stop()
+    if on_corosync:
+        processes.stop()
+        for path in (CONF, KEY):
+            if path.exists():
+                path.rename(path.with_name(path.name + REMOVED))
+    put_away(directories)
+    if on_corosync:
+        processes.retire()
 
 
 def put_away_remote(directories: NodeDirectories) -> None:

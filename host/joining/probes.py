@@ -39,6 +39,8 @@ class PathEnds(Struct, frozen=True):
     stream_port: int
     group: str = ""
     ttl: int = 1
+    other_port: int = 0
+    """Where it is not `port`."""
 
 
 class _Way(Struct, frozen=True):
@@ -66,7 +68,7 @@ class Probes:
         if end.kind == "ucast":
             connected = self._open.enter_context(udp_socket(end.device, family_of(end.own)))
             connected.bind(socket_address(end.own, end.port, end.device))
-            connected.connect(socket_address(end.other, end.port, end.device))
+            connected.connect(socket_address(end.other, end.other_port or end.port, end.device))
             way = _Way(connected, None)
         else:
             config = (

@@ -95,4 +95,6 @@ class Visit:
 
 def ends_of(link: LinkOffer, device: str, own: str, other: str) -> PathEnds:
     """A link as one side sees it, whose device and address these are."""
-    return PathEnds(link.kind, device, own, other, link.port, link.stream_port, link.group, link.ttl)
+    of_inviting = link.trial_port or link.port
+    port, other_port = (of_inviting, link.port) if own == link.address else (link.port, of_inviting)
+    return PathEnds(link.kind, device, own, other, port, link.stream_port, link.group, link.ttl, other_port)

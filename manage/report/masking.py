@@ -40,6 +40,10 @@ class Masking:
         """Text without what stands behind `password=` and the like."""
         return self._said.sub(rf"\g<1>{MASK}", text)
 
+    def corosync_conf(self, text: str) -> str:
+        """corosync.conf without the key, which may stand in it."""
+        return self.text(re.sub(r"(?m)^([ \t#]*key[ \t]*:[ \t]*).+", rf"\g<1>{MASK}", text))
+
     def ha_cf(self, text: str) -> str:
         """ha.cf without the parameters of fencing devices: which of them are secret depends on the device."""
         lines = [re.sub(r"^(\s*stonith_host\s+\S+\s+\S+\s+).+", rf"\g<1>{MASK}", line) for line in text.splitlines()]

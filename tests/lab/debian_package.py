@@ -3,6 +3,7 @@
 import fcntl
 import hashlib
 import platform
+import re
 import shutil
 import subprocess
 import sys
@@ -36,6 +37,31 @@ def of_release() -> Path:
         return kept(RELEASED, _build_release)
     except released.NotInHistory as error:
         pytest.skip(f"the released version is not in this checkout's history: {error}")
+
+
+def following() -> Path:
+    """Today's code as a later version, which has a folder of its own: for what no release has yet."""
+    package = current()
+    return kept(f"{_digest()}-following", lambda directory: _repack(package, directory))
+
+
+def _repack(package: Path, directory: Path) -> None:
+    with tempfile.TemporaryDirectory() as name:
+        root = Path(name, "root")
+        subprocess.run(["dpkg-deb", "--raw-extract", package, root], check=True)
+        (folder,) = root.glob("usr/lib/pacekeeper/versions/*")
+        old, new = folder.name, f"{folder.name[:-4]}next"
+        folder.rename(folder.with_name(new))
+        for path in root.rglob("*"):
+            if path.is_symlink() and old in (target := str(path.readlink())):
+                path.unlink()
+                path.symlink_to(target.replace(old, new))
+            elif not path.is_symlink() and path.is_file() and old.encode() in (data := path.read_bytes()):
+                path.write_bytes(data.replace(old.encode(), new.encode()))
+        control = root / "DEBIAN/control"
+        control.write_text(re.sub(r"(?m)^Version: .*", r"\g<0>+next", control.read_text()))
+        directory.mkdir()
+        subprocess.run(["dpkg-deb", "-Znone", "--build", root, directory], check=True, capture_output=True)
 
 
 def _build_release(directory: Path) -> None:

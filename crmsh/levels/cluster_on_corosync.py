@@ -1,0 +1,114 @@
+"""Where Corosync is the engine, what is other about the cluster level's `address` and `timing`."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+from crmsh.levels.framework import CommandError, ShellSession
+from heartbeat.config.corosync_conf import BadConf, with_value
+from heartbeat.config.ha_cf import read_ha_cf
+from heartbeat.config.ha_cf_values import BadValue, duration
+from heartbeat.corosync import service
+from host.corosync import here, node_list
+from host.corosync.rollout import Rollout
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
+from manage.backend import BackendError
+
+TOKEN_MS_LEAST, TOKEN_MS_MOST = 200, 600_000
+_MORE_A_NODE_MS = 650
+"""token_coefficient in corosync.conf(5)."""
+
+
+def tell_off(session: ShellSession, off: Sequence[str]) -> None:
+    """Say what those need that were off while the list was changed."""
+    for name in off:
+        ways = f"'crm corosync pull {os.uname().nodename}' there, or 'crm cluster add {name}' here"
+        session.warning(f"{name} is off, and can't come back with its old corosync.conf: {ways}")
+
+
+def address(session: ShellSession, old: str, new: str) -> None:
+    """All members know the new one; on a node that is stopped, its own file does."""
+    root = here.read_root()
+    with here.about_conf():
+        holder = node_list.holder_of(root, old)
+        if holder is None:
+            raise BadConf(f"no node has the address {old}")
+        name, link = holder[0].name, holder[1]
+        own = node_list.newer(node_list.with_address(here.read_text(), name, link, new))
+    try:
+        client = session.backend.client()
+    except BackendError:
+        if service.is_running():
+            raise CommandError("Corosync runs here without Pacekeeper: 'crm cluster stop' comes first") from None
+        if not session.dry_run:
+            here.write_text(own)
+            session.info(f"this node has {new} in the place of {old}; the same line on a member tells the others")
+        return
+    rollout = Rollout(client)
+    rollout.move(name, {link: new}, trial=session.dry_run)
+    if not session.dry_run:
+        session.info(f"all members have {new} in the place of {old}")
+        for each in rollout.off:
+            session.warning(f"{each} is off: enter the same line there before it is started")
+
+
+def timing(session: ShellSession, arguments: list[str]) -> None:
+    """Tell the token's time, or set it on all nodes."""
+    match arguments:
+        case []:
+            _tell_times(session, Rollout(session.backend.client()))
+        case ["set", word]:
+            _set_token(session, _token(word))
+        case _:
+            text = "Corosync is the engine, so nothing is measured or proposed: expected set TOKEN, as in 'set 5s'"
+            raise CommandError(f"timing: '{' '.join(arguments)}': {text}", rc=exit_codes.USAGE)
+
+
+def _token(word: str) -> int:
+    try:
+        token_ms: int = duration(word)
+    except BadValue:
+        token_ms = 0
+    if not TOKEN_MS_LEAST <= token_ms <= TOKEN_MS_MOST:
+        expected = f"a time such as 1500ms or 5s, from {TOKEN_MS_LEAST}ms to {TOKEN_MS_MOST // 1000}s"
+        raise CommandError(f"timing: '{word}': expected {expected}", rc=exit_codes.USAGE)
+    return token_ms
+
+
+def _tell_times(session: ShellSession, rollout: Rollout) -> None:
+    for node, ring in rollout.rings.items():
+        lost = f"a silent node is lost after {ring.token_ms + ring.consensus_ms}ms"
+        session.out(f"{node}: token {ring.token_ms}ms, consensus {ring.consensus_ms}ms: {lost}")
+    with here.about_conf():
+        more_ms = node_list.number(rollout.root, "totem.token_coefficient", _MORE_A_NODE_MS)
+        if more_ms and len(node_list.listed(rollout.root)) > 2:
+            session.info(f"Corosync adds {more_ms}ms to the token of its file for each node beyond two")
+    session.info("'crm cluster timing set TOKEN' changes it; Corosync logs each pause that comes near it")
+
+
+def _set_token(session: ShellSession, token_ms: int) -> None:
+    rollout = Rollout(session.backend.client())
+    if rollout.off:
+        text = f"timing: {', '.join(rollout.off)} would come back with another token"
+        raise CommandError(text, ("start all nodes first, or remove those that are gone",), rc=exit_codes.UNAVAILABLE)
+    config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
+    if config is not None and config.watchdog:
+        text = "timing: what watchdog promises rests on the times: stop the cluster, and change them on each node"
+        raise CommandError(text, (f"  crm corosync set totem.token {token_ms}",))
+    with here.about_conf():
+        before_ms = node_list.number(rollout.root, "totem.token", node_list.TOKEN_MS_DEFAULT)
+        consensus_ms = node_list.number(rollout.root, "totem.consensus", 0)
+    if token_ms < min(before_ms, node_list.TOKEN_MS_DEFAULT) and not session.force:
+        text = f"timing: a node that stands still for {token_ms}ms would be lost, and with fencing it is reset"
+        raise CommandError(text, ("'crm -F' sets it all the same",))
+
+    def changed(text: str) -> str:
+        text = with_value(text, "totem.token", str(token_ms))
+        # One that is given has to stay above the token, by as much as before.
+        return with_value(text, "totem.consensus", str(consensus_ms * token_ms // before_ms)) if consensus_ms else text
+
+    rollout.change(changed, trial=session.dry_run)
+    verb = "would go on with" if session.dry_run else "go on with"
+    session.info(f"{', '.join(rollout.rings)} {verb} token {token_ms}ms in corosync.conf")

@@ -1,0 +1,123 @@
+"""`crm cluster init qdevice` and `crm cluster remove --qdevice`: a third machine's vote for a cluster on Corosync."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from crmsh.levels.confirmations import has_person
+from crmsh.levels.framework import CommandError, ShellSession
+from heartbeat.config.ha_cf_values import BadValue, host, whole_number
+from host.corosync import here, quorum_device
+from host.corosync.quorum_device import Device
+from host.corosync.rollout import Rollout
+from manage.actions.other_nodes import run_on, why
+
+STAGE = "qdevice"
+_HOST, _PORT, _TIE_BREAKER = "--qnetd-hostname", "--qdevice-port", "--qdevice-tie-breaker"
+_CHOICES = {"--qdevice-algo": ("algorithm", "ffsplit", "lms"), "--qdevice-tls": ("tls", "on", "off", "required")}
+OPTIONS = (_HOST, _PORT, _TIE_BREAKER, *_CHOICES)
+_START_S, _VOTES_S, _LOOK_S = 120.0, 60.0, 0.3
+_START = ("crm", "cluster", "start")
+"""On a node that runs, it lets the device's daemon follow corosync.conf."""
+
+
+def set_up(session: ShellSession, arguments: list[str]) -> None:
+    """Let a running cluster count the vote of a third machine."""
+    device = _read(arguments)
+    rollout = _whole_cluster(session)
+    members = list(rollout.rings)
+    if rollout.root.below("quorum.device") and quorum_device.with_device(rollout.text, device) != rollout.text:
+        raise CommandError("the cluster has another quorum device: 'crm cluster remove --qdevice' comes first")
+    if reason := quorum_device.why_unreachable(device):
+        way = f"  there: apt-get install corosync-qnetd, and open TCP port {device.port}"
+        raise CommandError(f"{device.host} does not answer at port {device.port}: {reason}", (way,))
+    missing = "command -v corosync-qdevice >/dev/null || { echo apt-get install corosync-qdevice >&2; exit 1; }"
+    _on_all(members, ("sh", "-c", missing), "nothing was changed: not every node can have a quorum device")
+    rollout.change(lambda text: quorum_device.with_device(text, device), trial=True)
+    if session.dry_run:
+        session.info(f"{', '.join(members)} would count the vote of {device.host}")
+        return
+    if device.tls != "off":
+        if session.force or not quorum_device.has_certificate():
+            session.info(f"having {device.host} sign the cluster's certificate")
+            quorum_device.fetch_certificate(device.host, rollout.root.get("totem.cluster_name"))
+        quorum_device.share_certificate(members)
+    rollout.change(lambda text: quorum_device.with_device(text, device))
+    _on_all(members, _START, "corosync.conf has the device, but its daemon does not run everywhere")
+    _wait_for_votes(session, device)
+    session.info(f"{device.host} votes for {', '.join(members)}")
+
+
+def remove(session: ShellSession, *, agreed: bool) -> None:
+    """Go on without it."""
+    rollout = _whole_cluster(session)
+    if not rollout.root.below("quorum.device"):
+        raise CommandError("the cluster has no quorum device")
+    has_person(session)
+    if not (session.dry_run or agreed or session.confirm("Go on without the quorum device?")):
+        raise CommandError("nothing was removed: say yes, or use -y")
+    rollout.change(quorum_device.without_device, trial=session.dry_run)
+    if not session.dry_run:
+        _on_all(list(rollout.rings), _START, "corosync.conf has no device any more, but its daemon still runs")
+        session.info("the cluster has no quorum device any more")
+
+
+def _whole_cluster(session: ShellSession) -> Rollout:
+    if not here.is_engine():
+        text = "a quorum device is Corosync's, and that is not this cluster's engine: 'arbiter' in ha.cf stands for it"
+        raise CommandError(text, ("  docs/user/two-nodes.md says how",))
+    rollout = Rollout(session.backend.client())
+    if rollout.off:
+        raise CommandError(f"{', '.join(rollout.off)} would count votes in another way: start all nodes first")
+    return rollout
+
+
+def _on_all(members: Sequence[str], command: Sequence[str], otherwise: str) -> None:
+    if failed := [f"  {ran.node}: {why(ran)}" for ran in run_on(members, command, _START_S) if ran.code]:
+        raise CommandError(otherwise, tuple(failed))
+
+
+def _wait_for_votes(session: ShellSession, device: Device) -> None:
+    until = time.monotonic() + _VOTES_S
+    while without := [node for node, ring in Rollout(session.backend.client()).rings.items() if ring.device != "votes"]:
+        if time.monotonic() > until:
+            ways = (
+                "  'journalctl -u corosync-qdevice' says why; -F with this line makes a new certificate",
+                "  until it votes, the loss of a node may stop all services: 'crm cluster remove --qdevice' undoes it",
+            )
+            raise CommandError(f"{device.host} does not vote for {', '.join(without)}", ways)
+        time.sleep(_LOOK_S)
+
+
+def _read(arguments: list[str]) -> Device:
+    device, words = Device(""), iter(arguments)
+    for word in words:
+        option, equals, value = word.partition("=")
+        if option not in OPTIONS:
+            raise CommandError(f"init qdevice: unknown option '{word}': expected {', '.join(OPTIONS)}")
+        value = value if equals else next(words, "")
+        try:
+            device = _with_option(device, option, value)
+        except BadValue as error:
+            raise CommandError(f"init qdevice: {option} '{value}': expected {error.expected}") from None
+    if not device.host:
+        raise CommandError(f"init qdevice: which machine is to vote? {_HOST} HOST")
+    return device
+
+
+def _with_option(device: Device, option: str, value: str) -> Device:
+    if option == _HOST:
+        return replace(device, host=host(value))
+    if option == _PORT:
+        return replace(device, port=whole_number(value, 1, 65535))
+    if option == _TIE_BREAKER:
+        if value not in ("lowest", "highest") and not (value.isascii() and value.isdecimal()):
+            raise BadValue(value, "lowest, highest or the id of a node")
+        return replace(device, tie_breaker=value)
+    name, *choices = _CHOICES[option]
+    if value not in choices:
+        raise BadValue(value, " or ".join(choices))
+    return replace(device, **{name: value})

@@ -1,0 +1,296 @@
+"""The corosync level: corosync.conf of this node, and what Corosync's own tools tell. Source: crm(8)."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+from collections.abc import Callable
+from contextlib import suppress
+from functools import wraps
+from pathlib import Path
+
+from crmsh.levels import cluster
+from crmsh.levels.confirmations import refuse_file
+from crmsh.levels.framework import Command, CommandError, Completion, Level, Run, ShellSession, commands
+from crmsh.shell import programs
+from heartbeat.config.corosync_conf import BadConf, encoded, parse, readable, with_value, without_value
+from heartbeat.config.ha_cf_values import BadValue, host, node_name
+from heartbeat.corosync import ring_files
+from host.corosync import here, node_list
+from host.corosync.rollout import Rollout
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
+from manage.actions.other_nodes import is_here, run_on, why
+from manage.comparison import differences
+from manage.ground.errors import did_you_mean
+from manage.ground.failure import Failure
+
+_SECTIONS = ("totem", "logging", "quorum", "nodelist", "system", "resources", "nozzle", "uidgid")
+_USUAL = (
+    "totem.token", "totem.consensus", "totem.cluster_name", "totem.link_mode", "quorum.two_node",
+    "quorum.wait_for_all", "quorum.last_man_standing", "quorum.auto_tie_breaker", "logging.debug",
+)  # fmt: skip
+_STATUS = {
+    "ring": ("corosync-cfgtool", "-s"),
+    "quorum": ("corosync-quorumtool", "-s"),
+    "qdevice": ("corosync-qdevice-tool", "-sv"),
+}
+_NO_QUORUM = 2
+"""With this corosync-quorumtool has told all the same."""
+_LOG_BYTES_MAX = 4 << 20
+_FILE_S = 60.0
+_NEXT = "this is the file of this node: 'crm corosync push', then 'crm corosync reload', puts it in force"
+
+
+def _on_corosync(run: Run) -> Run:
+    """Refuse it on a node whose corosync.conf only is there for programs to read."""
+
+    @wraps(run)
+    def checked(session: ShellSession, arguments: list[str]) -> None:
+        refuse_file(session)
+        if (NodeDirectories.from_environment().config / "ha.cf").exists() and not here.is_engine():
+            text = "Corosync is not this cluster's engine: links and nodes stand in ha.cf, and 'crm cluster copy FILE'"
+            raise CommandError(f"{text} gives all nodes the same one")
+        run(session, arguments)
+
+    return checked
+
+
+def show(session: ShellSession, arguments: list[str]) -> None:
+    """The file as it is."""
+    session.out(readable(here.read_text()))
+
+
+def get(session: ShellSession, arguments: list[str]) -> None:
+    """All values of a path; nothing where it has none."""
+    session.out(readable("\n".join(here.read_root().all(arguments[0]))))
+
+
+def set_value(session: ShellSession, arguments: list[str]) -> None:
+    """Set a value, or with an empty one take it out."""
+    path, value, *rest = arguments
+    if (top := path.partition(".")[0]) not in _SECTIONS:
+        near = did_you_mean(top, _SECTIONS) or f"; there are {', '.join(_SECTIONS)}"
+        raise CommandError(f"set: corosync.conf has no section '{top}'{near}")
+    if rest and not (value and rest[0].isascii() and rest[0].isdecimal() and len(rest[0]) < 9):
+        raise CommandError(f"set: '{rest[0]}': expected a value, and behind it the number of a section, from 0")
+    index = int(rest[0]) if rest else None
+    _change(session, lambda text: with_value(text, path, value, index) if value else without_value(text, path))
+
+
+def add_node(session: ShellSession, arguments: list[str]) -> None:
+    """One more node in the list."""
+    try:
+        addresses = [host(word) for word in arguments[0].split(",")]
+        name = node_name(arguments[1]) if arguments[1:] else ""
+    except BadValue as error:
+        raise CommandError(f"add-node: '{error.value}': expected {error.expected}") from None
+    if not name and node_list.is_address(addresses[0]):
+        raise CommandError(f"add-node: say behind {addresses[0]} what 'uname -n' prints there")
+
+    def added(text: str) -> str:
+        nodes = node_list.listed(parse(text))
+        links = list(nodes[0].addresses) if nodes and len(nodes[0].addresses) == len(addresses) else range(8)
+        return node_list.newer(node_list.with_node(text, name, dict(zip(links, addresses, strict=False))))
+
+    _change(session, added)
+
+
+def del_node(session: ShellSession, arguments: list[str]) -> None:
+    """One node less in the list."""
+
+    def removed(text: str) -> str:
+        root, word = parse(text), arguments[0]
+        names = [node.name for node in node_list.listed(root)]
+        holder = node_list.holder_of(root, word)
+        if holder is None and word not in names:
+            raise BadConf(f"no node has the address or name '{word}'; there are {', '.join(names) or 'none'}")
+        return node_list.newer(node_list.without_node(text, word if holder is None else holder[0].name))
+
+    _change(session, removed)
+
+
+def edit(session: ShellSession, arguments: list[str]) -> None:
+    """Change a copy in the editor; it takes the file's place if Corosync takes it."""
+    before = here.read_text()
+    with tempfile.NamedTemporaryFile(prefix="corosync-", suffix=".conf", delete=False) as copy:
+        copy.write(encoded(before))
+    programs.edit_file(copy.name, session.preference("editor"))
+    try:
+        if here.read_text() != before:
+            raise CommandError(f"{here.conf_path()} was changed by somebody else meanwhile")
+        _take(session, before, ring_files.read_conf(Path(copy.name)))
+    except Failure as error:
+        raise CommandError(error.text, (*error.details, f"  what you wrote is in {copy.name}"), error.rc) from None
+    os.unlink(copy.name)
+
+
+def _change(session: ShellSession, change: Callable[[str], str]) -> None:
+    before = here.read_text()
+    with here.about_conf():
+        after = change(before)
+    _take(session, before, after)
+
+
+def _take(session: ShellSession, before: str, after: str, told: str = _NEXT) -> None:
+    """A file with which Corosync would not start again is refused, unless it is so already."""
+    if after == before:
+        return
+    with here.about_conf():
+        parse(after)
+    if said := ring_files.objections(encoded(after)):
+        if not (session.force or ring_files.objections(encoded(before))):
+            text = "Corosync would not take the file, so nothing was changed ('crm -F' writes it all the same)"
+            raise CommandError(text, tuple(f"  {line}" for line in said), exit_codes.CONFIG)
+        session.warning(f"Corosync does not take the file as it is: {'; '.join(said)}")
+    if session.dry_run:
+        session.out("\n".join(differences(readable(before), readable(after), ("now", "then"), context=1)))
+        return
+    here.write_text(after)
+    if here.is_engine():
+        session.info(told)
+
+
+def status(session: ShellSession, arguments: list[str]) -> None:
+    """What Corosync's own tools tell."""
+    kind = arguments[0] if arguments else "ring"
+    if kind not in (*_STATUS, "qnetd"):
+        raise CommandError(f"status: '{kind}': expected {', '.join(_STATUS)} or qnetd")
+    root = here.read_root()
+    if kind in ("qdevice", "qnetd") and not root.below("quorum.device"):
+        raise CommandError("there is no quorum device: 'crm cluster init qdevice --qnetd-hostname HOST' sets one up")
+    if kind == "qnetd":
+        command = ["corosync-qnetd-tool", "-lv", "-c", root.get("totem.cluster_name")]
+        (ran,) = run_on([root.get("quorum.device.net.host")], command, _FILE_S, by_ssh=True)
+        session.out(ran.out)
+        if ran.code:
+            raise CommandError(f"{ran.node}{'' if ran.reached else ' is not reached over ssh'}: {why(ran)}")
+        return
+    name, *options = _STATUS[kind]
+    done = here.run_tool(name, options)
+    session.out(done.stdout)
+    if done.returncode and not (kind == "quorum" and done.returncode == _NO_QUORUM):
+        raise CommandError(f"{name}: {' '.join(done.stderr.split()) or 'not all is well'}")
+
+
+def reload(session: ShellSession, arguments: list[str]) -> None:
+    """Have all nodes of the ring read their files again."""
+    if not session.force and (unlike := _unlike(session)):
+        text = f"corosync.conf is another one on {', '.join(unlike)}: 'crm corosync push' comes first"
+        raise CommandError(f"{text} ('crm -F' does it all the same)")
+    if not session.dry_run:
+        here.reload()
+        session.info("Corosync has read its file again on all nodes")
+
+
+def _unlike(session: ShellSession) -> list[str]:
+    """The members whose file says something else than this node's, as far as the cluster can be asked."""
+    with suppress(Failure):
+        return Rollout(session.backend.client()).unlike
+    return []
+
+
+def log(session: ShellSession, arguments: list[str]) -> None:
+    """The end of the file that Corosync logs into."""
+    name = here.read_root().get("logging.logfile")
+    if not name:
+        raise CommandError("corosync.conf names no logging.logfile: 'journalctl -u corosync' has what it logs")
+    try:
+        with open(name, "rb") as file:
+            begin = file.seek(max(0, os.fstat(file.fileno()).st_size - _LOG_BYTES_MAX))
+            data = file.read(_LOG_BYTES_MAX)
+    except OSError as error:
+        raise CommandError(f"cannot read {name}: {error.strerror}") from None
+    session.out((data.partition(b"\n")[2] if begin else data).decode(errors="replace"))
+
+
+def diff(session: ShellSession, arguments: list[str]) -> None:
+    """Say where the file differs from this node's."""
+    options = [word for word in arguments if word == "--checksum"]
+    if nodes := _others([word for word in arguments if word not in options], session):
+        cluster.compare_file(session, [str(here.conf_path()), *options, *nodes])
+
+
+def push(session: ShellSession, arguments: list[str]) -> None:
+    """Give other nodes this node's file."""
+    here.read_root()
+    if (nodes := _others(arguments, session)) and not session.dry_run:
+        cluster.copy_file(session, [str(here.conf_path()), *nodes])
+
+
+def pull(session: ShellSession, arguments: list[str]) -> None:
+    """Take another node's file."""
+    (ran,) = run_on(arguments, ["cat", str(here.conf_path())], _FILE_S)
+    if ran.code:
+        raise CommandError(f"{ran.node}: {why(ran)}")
+    before = here.read_text() if here.conf_path().exists() else ""
+    _take(session, before, ran.out, f"this node has the file of {ran.node} now")
+
+
+def _others(named: list[str], session: ShellSession) -> list[str]:
+    with here.about_conf():
+        nodes = [
+            name for name in named or [node.name for node in node_list.listed(here.read_root())] if not is_here(name)
+        ]
+    if not nodes:
+        session.info("there is no other node")
+    return nodes
+
+
+def _paths(session: ShellSession, before: list[str], begun: str) -> list[Completion]:
+    values: dict[str, str] = dict.fromkeys(_USUAL, "")
+    with suppress(Failure):
+        values |= {path: "" if path == "totem.key" else value for path, value in here.read_root().paths()}
+    return [] if before else [Completion(path, value) for path, value in values.items() if path.startswith(begun)]
+
+
+def _addresses(session: ShellSession, before: list[str], begun: str) -> list[Completion]:
+    with suppress(Failure, BadConf):
+        known = [(word, node.name) for node in node_list.listed(here.read_root()) for word in node.addresses.values()]
+        return [] if before else [Completion(word, name) for word, name in known if word.startswith(begun)]
+    return []
+
+
+def _about_set() -> str:
+    return """\
+Comments and layout stay, and sections that lead to the value are made. An empty
+value ('') takes it out. Where several sections have the path, as the nodes do,
+INDEX says which one, counted from 0. What Corosync would not start with is
+refused. It is this node's file alone: 'push' and 'reload' put it in force."""
+
+
+def _about_nodes() -> str:
+    return """\
+It changes this node's file alone; two_node follows the number of nodes. With
+several links, a node's addresses have commas between them. 'crm cluster add' and
+'crm cluster remove' do all that it takes, on all nodes."""
+
+
+LEVEL = Level(
+    name="corosync",
+    summary="Corosync's configuration, where it is the engine",
+    commands=commands(
+        Command("show", _on_corosync(show), "show", "this node's corosync.conf", maximum=0),
+        Command("get", _on_corosync(get), "get PATH", "all values of a path in the file", minimum=1, maximum=1,
+                complete=_paths, example="get nodelist.node.ring0_addr"),
+        Command("set", _on_corosync(set_value), "set PATH VALUE [INDEX]", "set a value in the file", minimum=2,
+                maximum=3, complete=_paths, example="set totem.token 5000", more=_about_set),
+        Command("edit", _on_corosync(edit), "edit", "change the file in an editor", maximum=0),
+        Command("add-node", _on_corosync(add_node), "add-node ADDRESS [NAME]", "add a node to the file's list",
+                aliases=("add_node",), minimum=1, maximum=2, example="add-node 10.0.0.3 n3", more=_about_nodes),
+        Command("del-node", _on_corosync(del_node), "del-node ADDRESS", "take a node out of the file's list",
+                aliases=("del_node",), minimum=1, maximum=1, complete=_addresses, example="del-node 10.0.0.3",
+                more=_about_nodes),
+        Command("diff", _on_corosync(diff), "diff [--checksum] [NODE…]", "say where the file differs from this node's",
+                arguments=("node",), repeat=True, example="diff n2"),
+        Command("push", _on_corosync(push), "push [NODE…]", "give the other nodes this node's file",
+                arguments=("node",), repeat=True, example="push n2"),
+        Command("pull", _on_corosync(pull), "pull NODE", "take the file of another node", minimum=1, maximum=1,
+                arguments=("node",), example="pull n1"),
+        Command("reload", _on_corosync(reload), "reload", "have Corosync read its file again on all nodes", maximum=0),
+        Command("status", _on_corosync(status), "status [ring|quorum|qdevice|qnetd]",
+                "links, votes, or the quorum device", maximum=1, arguments=("ring|quorum|qdevice|qnetd",),
+                example="status quorum"),
+        Command("log", _on_corosync(log), "log", "the end of Corosync's log file", maximum=0),
+    ),
+)  # fmt: skip

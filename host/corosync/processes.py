@@ -1,0 +1,66 @@
+"""Corosync, and the daemon of its quorum device, started and stopped on this machine."""
+
+from __future__ import annotations
+
+import os
+import signal
+from contextlib import suppress
+from pathlib import Path
+
+from heartbeat import by_systemd
+from heartbeat.corosync import service
+from heartbeat.corosync.library import CorosyncError
+from host.corosync import here
+from ipc import exit_codes
+from manage.ground.failure import Failure
+
+DEVICE = "corosync-qdevice"
+_DEVICE_UNIT = f"{DEVICE}.service"
+_DEVICE_RUN = Path("/run/corosync-qdevice")
+_WANTED = Path("/etc/systemd/system", f"{service.UNIT}.wants", _DEVICE_UNIT)
+
+
+def stop() -> None:
+    """Both, once the node has stopped. Raises Failure."""
+    try:
+        if here.is_installed() and service.is_running():
+            service.stop()  # the other one ends with it
+    except CorosyncError as error:
+        raise Failure(exit_codes.ERROR, str(error)) from None
+
+
+def retire() -> None:
+    """Neither starts with this machine, whose files are those of a cluster that it has left."""
+    for unit in filter(by_systemd.has_unit, (service.UNIT, _DEVICE_UNIT)):
+        by_systemd.order("disable", unit)
+
+
+def follow_device() -> None:
+    """Let the device's daemon run where corosync.conf has a device, and with every start of Corosync; else not.
+
+    Raises Failure.
+    """
+    is_wanted = bool(here.read_root().below("quorum.device"))
+    if not by_systemd.has_unit(_DEVICE_UNIT):
+        _follow_by_hand(is_wanted=is_wanted)
+        return
+    orders = [("start", _DEVICE_UNIT)] if is_wanted else []
+    if is_wanted != _WANTED.is_symlink():
+        first = ("add-wants", service.UNIT, _DEVICE_UNIT) if is_wanted else ("disable", "--now", _DEVICE_UNIT)
+        orders.insert(0, first)
+    for order in orders:
+        if reason := by_systemd.order(*order):
+            raise Failure(exit_codes.ERROR, f"'systemctl {' '.join(order)}' failed: {reason}")
+
+
+def _follow_by_hand(*, is_wanted: bool) -> None:
+    process = 0
+    with suppress(OSError, ValueError):
+        number = int((_DEVICE_RUN / f"{DEVICE}.pid").read_text(encoding="ascii"))
+        process = number if Path(f"/proc/{number}/comm").read_bytes().strip() == DEVICE[:15].encode() else 0
+    if process and not is_wanted:
+        os.kill(process, signal.SIGTERM)
+    elif is_wanted and not process:
+        done = here.run_tool(DEVICE, [])
+        if done.returncode:
+            raise Failure(exit_codes.ERROR, f"{DEVICE} does not start", tuple(done.stderr.splitlines()))

@@ -1,0 +1,126 @@
+"""A quorum device: corosync-qnetd on a third machine, which gives its vote to one side of a split.
+
+Source: corosync-qdevice(8), corosync-qdevice-net-certutil(8), corosync-qnetd-certutil(8).
+"""
+
+from __future__ import annotations
+
+import base64
+import shutil
+import socket
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+
+from msgspec import Struct
+
+from heartbeat.config.corosync_conf import parse, with_value, without_section
+from heartbeat.corosync.ring_files import DIRECTORY
+from host.corosync import here, node_list
+from ipc import exit_codes
+from manage.actions.other_nodes import is_here, put_file, run_on, why
+from manage.ground.failure import Failure
+
+DATABASE = DIRECTORY / "qdevice/net/nssdb"
+"""The cluster's certificate; one for all nodes."""
+PORT_DEFAULT = 5403
+_IMPORTED = "qdevice-net-node.p12"
+"""Is among its files once the signed certificate is."""
+_CERTUTIL = "corosync-qdevice-net-certutil"
+_THERE = "/etc/corosync/qnetd/nssdb"
+_AUTHORITY = f"""\
+set -e
+command -v corosync-qnetd-certutil >/dev/null || {{ echo 'the package corosync-qnetd is not installed' >&2; exit 1; }}
+[ -e {_THERE}/qnetd-cacert.crt ] || corosync-qnetd-certutil -i >/dev/null
+cat {_THERE}/qnetd-cacert.crt
+"""
+_SIGNING = f"""\
+set -e
+request=$(mktemp); trap 'rm -f "$request"' EXIT; cat >"$request"
+corosync-qnetd-certutil -s -c "$request" -n "$1" >/dev/null
+base64 "{_THERE}/cluster-$1.crt"
+"""
+_STEP_S, _CONNECT_S = 120.0, 5.0
+
+
+class Device(Struct, frozen=True):
+    """What corosync.conf says of it."""
+
+    host: str
+    port: int = PORT_DEFAULT
+    algorithm: str = "ffsplit"
+    tie_breaker: str = "lowest"
+    tls: str = "on"
+
+
+def with_device(text: str, device: Device) -> str:
+    """corosync.conf with it, and without what else would decide between two halves. Raises BadConf."""
+    values = {"model": "net"} | ({"votes": "1"} if device.algorithm == "ffsplit" else {})
+    values |= {f"net.{name}": str(getattr(device, name)) for name in device.__struct_fields__}
+    text = _without_sections(text)
+    for path, value in values.items():
+        text = with_value(text, f"quorum.device.{path}", value)
+    return node_list.with_two_node(text)
+
+
+def without_device(text: str) -> str:
+    """corosync.conf without it. Raises BadConf."""
+    return node_list.with_two_node(_without_sections(text))
+
+
+def _without_sections(text: str) -> str:
+    for section in reversed(parse(text).below("quorum.device")):
+        text = without_section(text, section)
+    return text
+
+
+def why_unreachable(device: Device) -> str:
+    """Empty where its port can be reached from here."""
+    try:
+        socket.create_connection((device.host, device.port), _CONNECT_S).close()
+    except (OSError, UnicodeError) as error:
+        return getattr(error, "strerror", "") or str(error)
+    return ""
+
+
+def has_certificate() -> bool:
+    """Whether this node has one that was signed."""
+    return (DATABASE / _IMPORTED).exists()
+
+
+def fetch_certificate(host: str, cluster: str) -> None:
+    """Have the third machine, which root reaches by ssh, sign one for this cluster. Raises Failure."""
+    authority = _there(host, _AUTHORITY)
+    shutil.rmtree(DATABASE, ignore_errors=True)  # of an attempt that was broken off
+    with tempfile.TemporaryDirectory() as directory:
+        given = Path(directory, "given.crt")
+        given.write_text(authority, encoding="ascii")
+        _certutil("-i", "-c", str(given))
+        _certutil("-r", "-n", cluster)
+        signed = _there(host, _SIGNING, cluster, given=(DATABASE / "qdevice-net-node.crq").read_bytes())
+        given.write_bytes(base64.b64decode(signed))
+        _certutil("-M", "-c", str(given))
+
+
+def share_certificate(members: Sequence[str]) -> None:
+    """Give the other members this node's. Raises Failure."""
+    others = [node for node in members if not is_here(node)]
+    for path in sorted(DATABASE.iterdir()):
+        for ran in put_file(others, str(path), path.read_bytes(), 0o600, _STEP_S):
+            if ran.code:
+                raise Failure(exit_codes.ERROR, f"{ran.node} did not get {path}: {why(ran)}")
+
+
+def _there(host: str, script: str, *arguments: str, given: bytes = b"") -> str:
+    (ran,) = run_on([host], ["sh", "-c", script, "sh", *arguments], _STEP_S, given, by_ssh=True)
+    if ran.code:
+        text = f"{host} {'signs no certificate' if ran.reached else 'is not reached over ssh'}: {why(ran)}"
+        raise Failure(exit_codes.ERROR, text, ("  docs/user/corosync.md says how it is done by hand",))
+    return ran.out
+
+
+def _certutil(*arguments: str) -> None:
+    done = here.run_tool(_CERTUTIL, arguments)
+    if done.returncode:
+        said = tuple((done.stdout + done.stderr).splitlines())
+        raise Failure(exit_codes.ERROR, f"'{_CERTUTIL} {' '.join(arguments)}' failed", said)

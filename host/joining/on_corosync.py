@@ -1,0 +1,109 @@
+"""What is other about a new node where Corosync is the engine: links, files, and the list that all members get."""
+
+from __future__ import annotations
+
+import os
+import socket
+from collections.abc import Iterator, Sequence
+from ipaddress import ip_address
+from pathlib import Path
+
+from crmd.corosync_conf import runs_no_cluster
+from heartbeat.config.corosync_conf import Section, encoded
+from heartbeat.config.engine import FILE_NAME as ENGINE
+from heartbeat.corosync import ring_files
+from heartbeat.network.interfaces import family_of
+from host.corosync import here, node_list
+from host.corosync.quorum_device import DATABASE
+from host.corosync.rollout import Rollout
+from host.joining.machine import addresses_of
+from host.joining.messages import File, Finding, Interface, LinkOffer
+from ipc import exit_codes
+from manage.ground.failure import Failure
+
+_ENGINE = File("state", ENGINE, b"corosync\n", 0o644)
+
+
+def first_files(cluster: str, links: Sequence[Interface]) -> list[File]:
+    """Of a cluster that begins here, beside ha.cf and authkeys."""
+    conf = node_list.new_conf(cluster, os.uname().nodename, [link.address for link in links])
+    return [
+        File("corosync", ring_files.CONF.name, encoded(conf), 0o644),
+        File("corosync", ring_files.KEY.name, os.urandom(node_list.KEY_BYTES), 0o400),
+        _ENGINE,
+    ]
+
+
+def shared_files() -> Iterator[File]:
+    """What a new node needs of Corosync's: list, key, and the certificate for the quorum device. Raises Failure."""
+    root = here.read_root()
+    paths = [ring_files.CONF, ring_files.key_file(root)]
+    paths += sorted(DATABASE.glob("*")) if root.below("quorum.device") else ()
+    try:
+        for path in paths:
+            if path.is_file() and path.is_relative_to(ring_files.DIRECTORY):
+                name = str(path.relative_to(ring_files.DIRECTORY))
+                yield File("corosync", name, path.read_bytes(), path.stat().st_mode & 0o777)
+    except OSError as error:
+        raise Failure(exit_codes.IO_ERROR, f"cannot read {error.filename}: {error.strerror}") from None
+    yield _ENGINE
+
+
+def about_cluster(root: Section, name: str, *, has_device: bool) -> Iterator[Finding]:
+    """What a machine of this name needs and does not get. `has_device`: its daemon is installed there."""
+    if not (key := ring_files.key_file(root)).is_relative_to(ring_files.DIRECTORY):
+        yield Finding(f"Corosync's key is {key}, which does not come along", f"copy it to {name}", refuses=False)
+    if root.below("quorum.device") and not has_device:
+        text = f"the cluster has a quorum device, and {name} has not its daemon"
+        yield Finding(text, "apt-get install corosync-qdevice")
+
+
+def offers(root: Section, interfaces: Sequence[Interface], stream_port: int) -> list[LinkOffer]:
+    """Corosync's links as this node has them, in their order. Raises Failure: a new node needs each."""
+    with here.about_conf():
+        own = next((node for node in node_list.listed(root) if node.name == os.uname().nodename), None)
+        if own is None:
+            raise Failure(exit_codes.CONFIG, f"{here.conf_path()} does not list {os.uname().nodename}")
+        ports = {link: node_list.port_of(root, link) for link in own.addresses}
+    found = []
+    for link, word in own.addresses.items():
+        there = [(address, each) for address in addresses_of(word) for each in interfaces]
+        fitting = [pair for pair in there if pair[0] == pair[1].address]
+        fitting += [pair for pair in there if ip_address(pair[0]) in pair[1].network]
+        if not fitting:
+            raise Failure(exit_codes.CONFIG, f"link {link} of Corosync is down: no interface here has {word}")
+        address, interface = fitting[0]
+        place = (interface.device, address, interface.prefix, interface.mtu)
+        found.append(LinkOffer("ucast", *place, ports[link], stream_port, trial_port=_free(address, ports[link])))
+    return found
+
+
+def _free(address: str, port: int) -> int:
+    """Corosync opens its port once it has a peer, who then shows that datagrams arrive there. Raises OSError."""
+    with socket.socket(family_of(address), socket.SOCK_DGRAM) as trying:
+        try:
+            trying.bind((address, port))
+        except OSError:
+            trying.bind((address, 0))
+        return int(trying.getsockname()[1])
+
+
+def enlist(rollout: Rollout, name: str, addresses: Sequence[str], least_id: int) -> None:
+    """All members have the node in their list. One that is there already keeps its id. Raises Failure."""
+    with here.about_conf():
+        nodes = node_list.listed(rollout.root)
+    wanted = dict(zip(nodes[0].addresses, addresses, strict=True))
+    known = next((node for node in nodes if node.name == name), None)
+    if known is None:
+        rollout.change(lambda text: node_list.newer(node_list.with_node(text, name, wanted, least_id)))
+    elif moved := {link: new for link, new in wanted.items() if new not in addresses_of(known.addresses[link])}:
+        rollout.move(name, moved)
+
+
+def strangers_conf() -> Path | None:
+    """This machine's corosync.conf, if somebody's cluster may run by it and that is not this node's."""
+    try:
+        text = ring_files.read_conf(ring_files.CONF)
+    except OSError:
+        return None
+    return None if runs_no_cluster(text) or here.is_engine() else ring_files.CONF
