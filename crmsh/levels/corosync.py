@@ -139,7 +139,7 @@ def _take(session: ShellSession, before: str, after: str, told: str = _NEXT) -> 
     with here.about_conf():
         parse(after)
     if said := ring_files.objections(encoded(after)):
-        if not (session.force or ring_files.objections(encoded(before))):
+        if not session.force and said != ring_files.objections(encoded(before)):
             text = "Corosync would not take the file, so nothing was changed ('crm -F' writes it all the same)"
             raise CommandError(text, tuple(f"  {line}" for line in said), exit_codes.CONFIG)
         session.warning(f"Corosync does not take the file as it is: {'; '.join(said)}")

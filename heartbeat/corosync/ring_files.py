@@ -27,6 +27,8 @@ PROGRAM = Path("/usr/sbin/corosync")
 _TEST_S = 30.0
 _LEAVES_S_MAX = 3600.0
 """A node that is to go stops its services first."""
+_ONLY_TO_US = b"\nlogging {\nto_stderr: yes\nto_syslog: no\nto_logfile: no\n}\n"
+"""Else each test would say in Corosync's log that it has ended."""
 _LOOK_S = 0.2
 _NODES = "nodelist.node."
 
@@ -45,7 +47,7 @@ def key_file(root: Section) -> Path:
 def objections(conf: bytes) -> list[str]:
     """What Corosync says against such a file on this machine; nothing where it takes it, or is not installed."""
     with tempfile.NamedTemporaryFile(prefix="corosync.conf.") as file:
-        file.write(conf)
+        file.write(conf + _ONLY_TO_US)
         file.flush()
         command = [str(PROGRAM), "-t", "-c", file.name]
         try:

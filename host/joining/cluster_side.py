@@ -55,14 +55,14 @@ class ClusterSide:
                 f"a node called {new.name} is in the cluster: give this machine another name (hostnamectl set-hostname)"
             )
             raise Failure(exit_codes.EXISTS, text)
-        engine = self._config().engine
-        if engine == "corosync" and "corosync" not in (new.of_corosync or ()):
-            way = "install the version of the cluster's nodes" if new.of_corosync is None else corosync_here.INSTALL
-            raise Failure(exit_codes.NOT_INSTALLED, f"the cluster's engine is Corosync, and {new.name} has none: {way}")
         links = tuple(self.links())
         if not new.knows_ipv6 and any(is_ipv6(link.address) for link in links):
             text = f"the cluster has a link of IPv6, and the version on {new.name} knows only IPv4"
             raise Failure(exit_codes.CONFIG, f"{text}: install that of the cluster's nodes")
+        engine = self._config().engine
+        if engine == "corosync" and "corosync" not in (new.of_corosync or ()):
+            way = "install the version of the cluster's nodes" if new.of_corosync is None else corosync_here.INSTALL
+            raise Failure(exit_codes.NOT_INSTALLED, f"the cluster's engine is Corosync, and {new.name} has none: {way}")
         if new.name in remote_names(self._backend.parsed()):
             text = (
                 f"{new.name} is a remote node of the cluster: 'crm cluster remove {new.name}' on a member comes first"

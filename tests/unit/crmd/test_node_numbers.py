@@ -9,6 +9,7 @@ from cib.requests import Request
 from cib.settings import add_node, remove_node
 from crmd import peer_messages
 from crmd.messages import ApplyCib, Done, UpdateAttribute
+from crmd.recorded.node_numbers import NodeNumbers
 from lab.simulator.stage import Stage
 from manage.actions.nodes import add_node as enter_node
 from manage.configuration.working_copy import WorkingCopy
@@ -52,6 +53,18 @@ def test_a_node_that_is_entered_under_another_id_keeps_its_state() -> None:
     assert ids(cluster)["n3"] == "n3"
     states = cluster.controller("n1").document.to_bytes().count(b"<node_state ")
     assert (states, cluster.fence_log, cluster.violations) == (3, [], [])
+
+
+def test_on_corosync_a_new_node_has_its_id_unless_another_one_is_known_by_that() -> None:
+    document = running_cluster("n1", "n2", cib=cib(*STACK)).controller("n1").document
+    numbers = NodeNumbers()
+    numbers.of_ring = {"n1": 7, "n3": 30, "n4": 2}
+    numbers.give(document, ["n1", "n3", "n4"])
+    assert [numbers.id_of(document, name) for name in ("n1", "n3", "n4")] == ["1", "30", "31"]
+    copy = WorkingCopy.from_bytes(document.to_bytes())
+    enter_node(copy, "n3", "30")
+    enter_node(copy, "n4", "2")
+    assert [element.get("id") for element in copy.objects() if element.tag == "node"] == ["1", "2", "30", "31"]
 
 
 def test_a_node_may_be_called_by_its_id() -> None:

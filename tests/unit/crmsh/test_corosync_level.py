@@ -1,0 +1,100 @@
+"""`crm corosync` on a file of its own."""
+
+import io
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from crmsh.levels.dispatch import run_line
+from crmsh.levels.framework import ShellSession
+from crmsh.levels.root import LEVEL
+from heartbeat.corosync import ring_files
+from host.corosync.node_list import new_conf
+from manage.backend import LiveBackend
+from manage.report.masking import Masking
+
+CONF = new_conf("shop", os.uname().nodename, ["127.0.0.1"]).replace("aes256", "none").replace("sha256", "none")
+DEBIANS = next((path for path in map(Path, ("/usr/sbin/crm.distrib", "/usr/sbin/crm")) if path.is_file()), None)
+HAS_CRMSH = Path("/var/lib/dpkg/info/crmsh.list").exists()
+
+
+@pytest.fixture
+def file(tmp_path, monkeypatch):
+    for name in ("CONFIG", "STATE", "RUN", "LOG"):
+        monkeypatch.setenv(f"PACEKEEPER_{name}_DIR", str(tmp_path))
+    monkeypatch.setenv("COROSYNC_MAIN_CONFIG_FILE", str(tmp_path / "corosync.conf"))
+    (tmp_path / "corosync.conf").write_text(CONF)
+    return tmp_path / "corosync.conf"
+
+
+def crm(line, **options):
+    said = io.StringIO()
+    session = ShellSession(LiveBackend(), display="plain", out_stream=said, err_stream=said, path=[LEVEL], **options)
+    run_line(session, f"corosync {line}")
+    return said.getvalue()
+
+
+def test_values_and_nodes_come_and_go(file):
+    assert (crm("show"), crm("get totem.token"), crm("get no.such")) == (CONF, "3000\n", "")
+    assert crm("set totem.token 5000") + crm("add-node 127.0.0.2 n2") == ""
+    assert crm("get nodelist.node.ring0_addr") + crm("get quorum.two_node") == "127.0.0.1\n127.0.0.2\n1\n"
+    assert crm("del-node 127.0.0.2") + crm("set quorum.two_node ''") + crm("set totem.config_version 1") == ""
+    assert file.read_text() == CONF.replace("3000", "5000")
+
+
+@pytest.mark.parametrize(
+    ("line", "told"),
+    [
+        ("set totme.token 1", "totem"),
+        ("set nodelist.node.name a first", "the number of a section"),
+        ("add-node 127.0.0.1 n2", "127.0.0.1 is the address of"),
+        ("add-node 127.0.0.2", "what 'uname -n' prints"),
+        ("del-node 127.0.0.9", "no node has the address or name"),
+        ("status qdevice", "there is no quorum device"),
+        ("status all", "expected ring"),
+    ],
+)
+def test_what_is_refused_changes_nothing(file, line, told):
+    assert told in crm(line)
+    assert file.read_text() == CONF
+
+
+@pytest.mark.skipif(not ring_files.PROGRAM.exists(), reason="needs Corosync")
+def test_a_file_that_corosync_would_not_start_with_takes_force(file):
+    assert "Corosync would not take the file" in crm("set totem.token soon")
+    said = crm("edit", preferences={"editor": "sed -i s/none/rot13/"})
+    assert file.read_text() == CONF
+    kept = Path(said.split()[-1])
+    assert "rot13" in kept.read_text()
+    kept.unlink()
+    assert crm("set totem.token soon", force=True).startswith("WARNING")
+    assert crm("edit", preferences={"editor": "sed -i s/soon/3000/"}) == ""
+    assert file.read_text() == CONF
+
+
+def test_a_dry_run_shows_the_change(file):
+    assert "+    token: 5000" in crm("set totem.token 5000", dry_run=True)
+    assert file.read_text() == CONF
+
+
+def test_the_other_engine_is_told_its_own_way(file):
+    file.with_name("ha.cf").write_text(f"node {os.uname().nodename}\nucast lo 127.0.0.1\n")
+    assert "links and nodes stand in ha.cf" in crm("show")
+
+
+def test_a_report_has_no_key():
+    assert "c2VjcmV0" not in Masking().corosync_conf("totem {\n\tkey: c2VjcmV0\n#key:c2VjcmV0\n}\n")
+
+
+@pytest.mark.skipif(not HAS_CRMSH, reason="needs Debian's crmsh")
+@pytest.mark.long(seconds=8, watches=("crmsh/levels/corosync.py",))
+def test_debians_crmsh_reads_and_sets_the_same(file):
+    def theirs(line):
+        return subprocess.run([DEBIANS, "corosync", *line.split()], capture_output=True, text=True, check=True).stdout
+
+    crm("add-node 127.0.0.2 n2")
+    theirs("set totem.token 4000")
+    for path in ("nodelist.node.name", "totem.token", "totem", "no.such"):
+        assert crm(f"get {path}") == theirs(f"get {path}")

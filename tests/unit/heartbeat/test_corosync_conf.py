@@ -1,0 +1,87 @@
+"""corosync.conf is read as Corosync does, and a change leaves every other line as it is."""
+
+import pytest
+
+from heartbeat.config.corosync_conf import BadConf, decoded, encoded, mark_of, parse, with_value, without_value
+from heartbeat.corosync.ring_files import not_in_force
+
+CONF = """\
+# by J\udcfcrgen
+totem {
+\tversion: 2
+\t# token: 1000
+\ttoken:   3000
+
+}
+nodelist {
+\tnode {
+\t\tring0_addr: fd00::1
+\t\tnodeid: 1
+\t}
+\tnode {
+\t\tring0_addr: b
+\t\tnodeid: 2
+\t}
+}"""
+
+
+@pytest.mark.parametrize("end", ["\n", "\r\n"])
+def test_only_the_line_of_a_value_changes(end):
+    text = CONF.replace("\n", end)
+    assert decoded(encoded(text)) == text
+    assert with_value(text, "totem.token", "5") == text.replace("token:   3000", "token: 5")
+    assert with_value(text, "totem.join", "5") == text.replace(f"3000{end}", f"3000{end}\tjoin: 5{end}")
+    assert without_value(text, "totem.token") == text.replace(f"\ttoken:   3000{end}", "")
+    made = "\n\nquorum {\n\tdevice {\n\t\tmodel: net\n\t}\n}\n".replace("\n", end)
+    assert with_value(text, "quorum.device.model", "net") == text + made
+
+
+def test_of_several_nodes_one_has_to_be_named():
+    with pytest.raises(BadConf, match="there are 2 sections"):
+        with_value(CONF, "nodelist.node.name", "x")
+    assert parse(with_value(CONF, "nodelist.node.ring0_addr", "c", 1)).all("nodelist.node.ring0_addr") == [
+        "fd00::1",
+        "c",
+    ]
+    with pytest.raises(BadConf, match="number 2: there are 2"):
+        with_value(CONF, "nodelist.node.name", "x", 2)
+
+
+def test_a_value_that_stands_twice_is_changed_where_it_counts():
+    assert (
+        parse(with_value(f"{CONF}\ntotem {{\ntoken: 1\ntoken: 2\n}}\n", "totem.token", "9")).get("totem.token") == "9"
+    )
+
+
+@pytest.mark.parametrize(
+    ("path", "value"), [("token", "1"), ("totem..a", "1"), ("totem.a b", "1"), ("totem.a", "1\n}"), ("totem.a", "{"),
+                        ("totem.a", " "), ("totem.a", "x" * 500)],
+)  # fmt: skip
+def test_what_would_be_read_as_something_else_is_not_written(path, value):
+    with pytest.raises(BadConf):
+        with_value(CONF, path, value)
+
+
+@pytest.mark.parametrize(
+    ("text", "line"),
+    [("a {\n}\n}", 3), ("\na {\n", 2), ("a { b: 1 }", 1), ("a\n{\n}", 1), ("a {\n} # end", 2), ("a {\n" * 99, 17),
+     ("a {\n}\n".encode("utf-16-le").decode(), 1)],
+)  # fmt: skip
+def test_an_error_has_its_line(text, line):
+    with pytest.raises(BadConf) as raised:
+        parse(text)
+    assert raised.value.line == line
+
+
+def test_files_that_say_the_same_have_one_mark():
+    other = "\ufeff" + CONF.replace("\t", "  ").replace("# by", "# from").replace("version: 2", "token: 1\nversion:2")
+    assert mark_of(parse(other)) == mark_of(parse(CONF)) != mark_of(parse(CONF.replace("3000", "3001")))
+
+
+def test_what_the_running_corosync_has_otherwise_is_named():
+    keys = {"totem.version": 2, "totem.token": 3000, "totem.interface.0.bindnetaddr": "its own"}
+    for number, address in enumerate(("fd00::1", "b")):
+        keys |= {f"nodelist.node.{number}.ring0_addr": address, f"nodelist.node.{number}.nodeid": number + 1}
+    assert list(not_in_force(parse(CONF), keys)) == []
+    keys |= {"totem.token": 1000, "nodelist.node.2.nodeid": 3, "quorum.two_node": 1}
+    assert list(not_in_force(parse(CONF), keys)) == ["totem.token", "nodelist", "quorum.two_node"]

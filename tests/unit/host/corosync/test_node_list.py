@@ -1,0 +1,61 @@
+"""The list of nodes in corosync.conf, and what follows their number."""
+
+import pytest
+
+from heartbeat.config.corosync_conf import BadConf, parse, with_value
+from host.corosync import node_list
+from host.corosync.quorum_device import Device, with_device, without_device
+
+ONE = node_list.new_conf("my shop", "n1", ["10.0.0.1", "fd00::1"])
+
+
+def added(text, number, least_id=1):
+    return node_list.with_node(text, f"n{number}", {0: f"10.0.0.{number}", 1: f"fd00::{number}"}, least_id)
+
+
+def votes(text):
+    return parse(text).get("quorum.two_node"), node_list.votes_needed(parse(text))
+
+
+def test_two_node_follows_the_number_of_nodes():
+    two = added(ONE, 2)
+    three = added(two, 3)
+    assert [votes(text) for text in (ONE, two, three, node_list.without_node(three, "n1"))] == [
+        ("", 1), ("1", 1), ("0", 2), ("1", 1),
+    ]  # fmt: skip
+    assert node_list.without_node(three, "n3") == two == node_list.without_node(two, "n3")
+    assert parse(ONE).get("totem.cluster_name") == "my_shop"
+
+
+def test_what_else_decides_between_two_keeps_two_node_off():
+    with_third = with_device(added(ONE, 2), Device("q"))
+    assert (votes(with_third), votes(added(with_device(ONE, Device("q")), 2))) == (("0", 2), ("", 2))
+    assert without_device(with_third) == added(ONE, 2)
+    assert votes(added(with_value(ONE, "quorum.auto_tie_breaker", "1"), 2)) == ("", 2)
+
+
+def test_expected_votes_that_are_given_follow_too():
+    text = added(added(with_value(ONE, "quorum.expected_votes", "1"), 2), 3)
+    assert parse(node_list.without_node(text, "n1")).get("quorum.expected_votes") == "2"
+
+
+def test_an_id_is_above_all_that_were_given():
+    assert [node.id for node in node_list.listed(parse(added(added(ONE, 2, least_id=7), 3)))] == [1, 7, 8]
+
+
+@pytest.mark.parametrize(
+    ("name", "addresses", "told"),
+    [
+        ("n1", {0: "a", 1: "b"}, "already"),
+        ("n2", {0: "a", 1: "fd00:0::1"}, "address of n1"),
+        ("n2", {0: "a"}, "2 links"),
+    ],
+)
+def test_a_node_that_does_not_fit_is_refused(name, addresses, told):
+    with pytest.raises(BadConf, match=told):
+        node_list.with_node(ONE, name, addresses)
+
+
+def test_only_a_file_that_counts_versions_gets_the_next():
+    assert parse(node_list.newer(ONE)).get("totem.config_version") == "2"
+    assert node_list.newer("totem {\n}\n") == "totem {\n}\n"

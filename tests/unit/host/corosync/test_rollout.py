@@ -1,0 +1,124 @@
+"""What is ordered of the members for a change of corosync.conf, and when nothing is."""
+
+from functools import reduce
+
+import pytest
+
+from crmd.messages import FilesChanged, NodeFiles
+from heartbeat.config.corosync_conf import decoded, mark_of, parse
+from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow, RingNow
+from host.corosync import here, node_list
+from host.corosync.rollout import Rollout
+from host.health.members_alike import compare
+from manage.ground.failure import Failure
+
+
+def added(text, number):
+    return node_list.with_node(text, f"n{number}", {0: f"10.0.0.{number}"})
+
+
+class Members:
+    """Of a list of so many nodes the first ones run."""
+
+    def __init__(self, path, listed, running):
+        text = reduce(added, range(2, listed + 1), node_list.new_conf("shop", "n1", ["10.0.0.1"]))
+        path.write_text(text)
+        names = tuple(f"n{number}" for number in range(1, running + 1))
+        ring = RingNow(conf=mark_of(parse(text)), ring=names, votes=running, needed=node_list.votes_needed(parse(text)))
+        self.rings = dict.fromkeys(names, ring)
+        self.done, self.problem = [], ""
+
+    def change_files(self, change, *, trial):
+        if not trial:
+            self.done.append(
+                [(node.name, *node.addresses.values()) for node in node_list.listed(parse(decoded(change.conf)))]
+            )
+        problems = (self.problem,) if self.problem and change is not None else ()
+        return FilesChanged(0, tuple(NodeFiles(name, self.taken(name, problems)) for name in self.rings), ())
+
+    def taken(self, name, problems):
+        peers = tuple(other for other in self.rings if other != name)
+        link = LinkNow(f"ring0 10.0.0.{name[1]}", f"10.0.0.{name[1]}", peers, peers)
+        return FilesTaken(0, not problems, problems=problems, now=NodeNow("1", 0, (), (link,), ring=self.rings[name]))
+
+    def tell(self, name, **values):
+        self.rings[name] = RingNow(
+            **{key: getattr(self.rings[name], key) for key in RingNow.__struct_fields__} | values
+        )
+
+
+@pytest.fixture
+def members(tmp_path, monkeypatch):
+    def make(listed, running):
+        made = Members(tmp_path / "corosync.conf", listed, running)
+        monkeypatch.setenv("COROSYNC_MAIN_CONFIG_FILE", str(tmp_path / "corosync.conf"))
+        monkeypatch.setattr(here, "reload", lambda: made.done.append("reload"))
+        return made
+
+    return make
+
+
+@pytest.mark.parametrize(("listed", "running"), [(2, 1), (3, 2)])
+def test_no_node_is_added_where_the_members_would_lose_quorum_by_it(members, listed, running):
+    cluster = members(listed, running)
+    with pytest.raises(Failure, match=f"no quorum with the new list.*start n{listed} first"):
+        Rollout(cluster).change(lambda text: added(text, 9))
+    assert cluster.done == []
+
+
+def test_a_member_goes_only_where_the_others_keep_quorum(members):
+    with pytest.raises(Failure, match="no quorum when n2 has stopped"):
+        Rollout(members(3, 2)).remove("n2")
+    for listed, running, name in ((3, 2, "n3"), (2, 2, "n2")):
+        cluster = members(listed, running)
+        Rollout(cluster).remove(name)
+        assert [len(step) for step in cluster.done] == [listed - 1], "the daemons order the reload"
+
+
+def test_corosync_is_not_told_unless_all_have_written(members):
+    cluster = members(2, 2)
+    cluster.problem = "its disk is full"
+    with pytest.raises(Failure, match="not every member"):
+        Rollout(cluster).change(lambda text: added(text, 3))
+    assert "reload" not in cluster.done
+
+
+def test_a_corosync_that_would_keep_its_files_stops_a_change(members):
+    cluster = members(3, 2)
+    cluster.tell("n1", ring=("n1", "n2", "n3"))
+    with pytest.raises(Failure, match="on n3 Corosync runs without Pacekeeper"):
+        Rollout(cluster).rotate_key()
+
+
+def test_a_node_moves_by_being_unlisted_for_a_moment(members):
+    cluster = members(2, 1)
+    Rollout(cluster).move("n2", {0: "10.0.0.7"})
+    first = ("n1", "10.0.0.1")
+    assert cluster.done == [[first], "reload", [first, ("n2", "10.0.0.7")], "reload"]
+    with pytest.raises(Failure, match="'crm cluster stop' on n2 first"):
+        Rollout(members(2, 2)).move("n2", {0: "10.0.0.7"})
+
+
+@pytest.mark.parametrize(
+    ("values", "told"),
+    [
+        ({}, ""),
+        ({"conf": b"other"}, "corosync.conf differs between n1, n2 and n3"),
+        ({"key": b"other"}, "key file differs between n1, n2 and n3"),
+        ({"not_in_force": ("totem.token",)}, "on n3 goes on without that: totem.token"),
+        ({"is_encrypted": False}, "does not encrypt"),
+        ({"ring": ("n4",)}, "on n4 Corosync runs without Pacekeeper"),
+        ({"device": "stopped"}, "does not run on n3"),
+        ({"device": "withholds"}, "is not reached from n3"),
+        ({"trouble": "it stands still", "conf": b""}, "n3: it stands still"),
+    ],
+)
+def test_health_has_one_finding_for_each_cause(members, values, told):
+    cluster = members(4, 3)
+    cluster.tell("n3", **values)
+    found = [
+        each.text
+        for aspect in compare(cluster.change_files(None, trial=True).members, (), 0)
+        for each in aspect.findings
+    ]
+    assert [told in text for text in found] == [True] * bool(told)
