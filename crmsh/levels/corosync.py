@@ -175,19 +175,23 @@ def status(session: ShellSession, arguments: list[str]) -> None:
 
 def reload(session: ShellSession, arguments: list[str]) -> None:
     """Have all nodes of the ring read their files again."""
-    if not session.force and (unlike := _unlike(session)):
-        text = f"corosync.conf is another one on {', '.join(unlike)}: 'crm corosync push' comes first"
-        raise CommandError(f"{text} ('crm -F' does it all the same)")
+    if not session.force:
+        _refuse_harm(session)
     if not session.dry_run:
         here.reload()
         session.info("Corosync has read its file again on all nodes")
 
 
-def _unlike(session: ShellSession) -> list[str]:
-    """The members whose file says something else than this node's, as far as the cluster can be asked."""
-    with suppress(Failure):
-        return Rollout(session.backend.client()).unlike
-    return []
+def _refuse_harm(session: ShellSession) -> None:
+    """As far as the cluster can be asked."""
+    try:
+        rollout = Rollout(session.backend.client())
+    except Failure:
+        return
+    if rollout.unlike:
+        text = f"corosync.conf is another one on {', '.join(rollout.unlike)}: 'crm corosync push' comes first"
+        raise CommandError(f"{text} ('crm -F' does it all the same)")
+    rollout.refuse_other_encryption()
 
 
 def log(session: ShellSession, arguments: list[str]) -> None:

@@ -13,13 +13,14 @@ from functools import reduce
 
 from crmd.client import Client, ClientError
 from crmd.messages import FilesChanged
-from heartbeat.config.corosync_conf import Section, encoded, mark_of, parse
+from heartbeat.config.corosync_conf import Section, encoded, mark_of, parse, with_value
 from heartbeat.crypto.key_box import close_box
 from heartbeat.file_changes import FileChange, KeyBox, PutRingFiles, RingNow
 from host.corosync import here, node_list
 from ipc import exit_codes
 from manage.ground.failure import Failure
 
+_OF_ENCRYPTION = ("totem.crypto_", "totem.secauth")
 _KNET = ("", "knet")
 _IN_FORCE_S = 30.0
 _LOOK_S = 0.2
@@ -113,20 +114,34 @@ class Rollout:
         self._put(text, leaving=gone.id, trial=trial)
 
     def rotate_key(self) -> None:
-        """A new one. Corosync takes it on all nodes together, without a pause."""
+        """A new one, with which Corosync encrypts from then on.
+
+        Each node uses it as soon as it has read it, and drops the old one a round of the token later. One that reads it
+        a moment after the others loses a message, and can't use it before it has that. So for this while it asks for
+        what it has missed at once: after the usual five rounds nobody would understand it any more.
+        """
         if self.root.all("totem.key"):
             text = "Corosync's key stands in corosync.conf itself: take totem.key out, and put it into a file of"
             raise Failure(exit_codes.CONFIG, f"{text} its own on all nodes (corosync-keygen)")
         self._refuse_strangers()
-        key = os.urandom(node_list.KEY_BYTES)
-        locks = {each.node: each.taken.keys.lock for each in self._seen.members if each.taken.keys is not None}
-        boxes = tuple(KeyBox(node, close_box(key, lock)) for node, lock in locks.items())
-        text = self.text
-        if not all(ring.is_encrypted for ring in self.rings.values()) and self.root.get("totem.transport") in _KNET:
+        text, is_encrypted = self.text, all(ring.is_encrypted for ring in self.rings.values())
+        if not is_encrypted and self.root.get("totem.transport") in _KNET:
             with here.about_conf():
                 text = node_list.encrypting(text)
-        self._put(text, boxes=boxes)
+        with here.about_conf():
+            meanwhile = with_value(text, "totem.miss_count_const", "1")
+        key = os.urandom(node_list.KEY_BYTES)
+        locks = {each.node: each.taken.keys.lock for each in self._seen.members if each.taken.keys is not None}
+        self._put(meanwhile, boxes=tuple(KeyBox(node, close_box(key, lock)) for node, lock in locks.items()))
         self._reload()
+        self._put(text)
+        self._reload()
+
+    def refuse_other_encryption(self) -> None:
+        """See `rotate_key`."""
+        if any(path.startswith(_OF_ENCRYPTION) for ring in self.rings.values() for path in ring.not_in_force):
+            text = "corosync.conf encrypts in another way than Corosync does, which may lose a node when it reads that"
+            raise Failure(exit_codes.UNSAFE, text, ("  'crm cluster restart --all' puts it in force",))
 
     def _refuse_strangers(self, but: str = "") -> None:
         """Their Corosync would read its old files at the same order, and fall out of the ring."""
@@ -146,6 +161,8 @@ class Rollout:
         return Failure(exit_codes.QUORUM, f"{text}: {way}")
 
     def _put(self, text: str, *, boxes: tuple[KeyBox, ...] = (), leaving: int = 0, trial: bool = False) -> None:
+        if not boxes and not trial:
+            self.refuse_other_encryption()
         answer = self._order(PutRingFiles(encoded(text), mark_of(self.root), boxes, leaving), trial=trial)
         if answer.problems:
             way = "Corosync goes on as it was; enter it again when that is mended"

@@ -99,7 +99,8 @@ def test_nodes_come_and_go_while_the_service_runs() -> None:
         is_well(site, "node3")
 
         before, key = ring(site), site.do("sha256sum /etc/corosync/authkey")
-        site.do("crm cluster rotate-key", "node2")
+        for name in site.names:
+            site.do("crm cluster rotate-key", name)
         (new_key,) = set(site.everywhere("sha256sum /etc/corosync/authkey"))
         site.do("crm cluster timing set 7", "node3")
         assert "node1: token 7650ms" in site.do("crm cluster timing")
@@ -162,7 +163,10 @@ def test_health_names_its_causes_and_a_second_link_lets_a_node_move() -> None:
         assert "+    crypto_cipher: none" in refused(site, "crm corosync diff")
         site.do("crm corosync push", "node2")
         assert "goes on without that: totem.crypto_cipher" in site.ask("crm cluster health")
-        site.do("crm corosync reload")
+        assert "may lose a node" in refused(site, "crm corosync reload")
+        site.do("crm maintenance on; crm cluster restart --all")
+        site.wait_online()
+        site.do("crm cluster wait_for_startup 300; crm maintenance off")
         site.says("crm cluster health", "Corosync does not encrypt")
         site.do("crm cluster rotate-key")
         is_well(site)

@@ -26,10 +26,11 @@ class Members:
         names = tuple(f"n{number}" for number in range(1, running + 1))
         ring = RingNow(conf=mark_of(parse(text)), ring=names, votes=running, needed=node_list.votes_needed(parse(text)))
         self.rings = dict.fromkeys(names, ring)
-        self.done, self.problem = [], ""
+        self.done, self.texts, self.problem = [], [], ""
 
     def change_files(self, change, *, trial):
         if not trial:
+            self.texts.append(decoded(change.conf))
             self.done.append(
                 [(node.name, *node.addresses.values()) for node in node_list.listed(parse(decoded(change.conf)))]
             )
@@ -88,6 +89,22 @@ def test_a_corosync_that_would_keep_its_files_stops_a_change(members):
     cluster.tell("n1", ring=("n1", "n2", "n3"))
     with pytest.raises(Failure, match="on n3 Corosync runs without Pacekeeper"):
         Rollout(cluster).rotate_key()
+
+
+def test_while_the_key_changes_a_node_asks_at_once_for_what_it_has_missed(members):
+    cluster = members(2, 2)
+    rollout = Rollout(cluster)
+    before = rollout.text
+    rollout.rotate_key()
+    assert [parse(text).get("totem.miss_count_const") for text in cluster.texts] == ["1", ""]
+    assert (cluster.done[1::2], cluster.texts[-1]) == (["reload"] * 2, before)
+
+
+def test_another_cipher_is_not_put_in_force_along_with_something_else(members):
+    cluster = members(2, 2)
+    cluster.tell("n1", not_in_force=("totem.crypto_cipher",))
+    with pytest.raises(Failure, match="may lose a node"):
+        Rollout(cluster).change(lambda text: added(text, 3))
 
 
 def test_a_node_moves_by_being_unlisted_for_a_moment(members):
