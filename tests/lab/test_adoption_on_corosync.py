@@ -29,7 +29,7 @@ DLM = f'<clone id="locks">{primitive("dlm", "ocf:pacemaker:controld")}{STOPPED}<
 TEMPTED_S = 10
 """Enough for either manager to decide and to begin."""
 OPTION = "crm_attribute --type crm_config --name {} --update {}"
-MAINTENANCE = f"{OPTION.format('maintenance-mode', '{0}')} || {OPTION.format('maintenance-mode', '{0}')} --force"
+MAINTENANCE = OPTION.format("maintenance-mode", "{0}") + " || crm -F configure property maintenance-mode={0}"
 """Ours has to be forced where it is no majority."""
 
 
