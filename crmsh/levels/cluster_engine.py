@@ -145,7 +145,7 @@ def _against_heartbeat(document: Document) -> Iterator[Finding]:
     if model := told(engine_change.ring).quorum_device:
         yield Finding(f"there is a quorum device ({model})", "remove it first; an arbiter can do its work afterwards")
     # sbd has a group whatever it watches, and starts again with the node.
-    if others := sorted(name for name in told(ring_groups.look) if name != GROUP and not name.startswith("sbd:")):
+    if others := sorted(name for name in told(ring_groups.look) if not name.startswith((GROUP, "sbd:"))):
         yield Finding(
             f"other programs use Corosync, in the groups {', '.join(others)}", "'corosync-cpgtool' says where"
         )

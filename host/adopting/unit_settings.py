@@ -32,6 +32,8 @@ _PACEMAKER = "pacemaker.service"
 _OF_PACEMAKER = ("corosync.service", _PACEMAKER)
 _HEAD = "# Written by 'crm cluster adopt' of what the former cluster manager's units had; '--back' removes it.\n"
 _OURS = "# Written by 'pacekeeper"
+_OF_INSTALLATION = "pacekeeper.conf"
+"""Keeps Pacemaker from starting on a node of ours."""
 _DEPENDENCIES = ("After", "Before", "Wants", "Requires", "Requisite", "BindsTo")
 _OF_UNIT = re.compile(r"RequiresMountsFor|(Condition|Assert)\w+")
 _OF_SERVICE = re.compile(r"Environment|EnvironmentFile|ExecStartPre|Limit[A-Z]+")
@@ -137,7 +139,7 @@ def leave_units(to_pacemaker: Document | None = None) -> None:
 
 def _in_drop_ins(starters: Starters, unit: str) -> Iterator[tuple[Path, str, str]]:
     for path in starters.drop_ins(unit):
-        if not read_text(path).startswith(_OURS):
+        if path.name != _OF_INSTALLATION and not read_text(path).startswith(_OURS):
             yield from ((path, key, value) for key, value in settings_in(path))
 
 
