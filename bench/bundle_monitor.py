@@ -123,7 +123,7 @@ def _measure(cluster: Ours | Peer, image: bytes, count: int) -> Figures:
 
 
 def _rounds(runs: int) -> list[float]:
-    moments = []
+    moments: list[float] = []
     while len(moments) <= ROUNDS + ROUNDS // 4:
         if not select.select([runs], [], [], LIMIT_S)[0]:
             raise LabError("the monitor in the bundle does not recur")

@@ -11,7 +11,7 @@ from cib.access.lists import EXEMPT
 from cib.configuration import known_node_id, node_name
 from cib.document import Document
 from cib.requests import Request
-from cib.tree.xml import Element, add_element, finder, new_element, parse_input, serialise
+from cib.tree.xml import Element, add_element, elements, finder, new_element, parse_input, serialise, tag_of
 from crmd.messages import (
     ApplyCib,
     AskClusterState,
@@ -92,7 +92,7 @@ class _Asker:
         name, number = _REPLICA.sub("", self.bundle), self.bundle.rpartition("-")[2]
         known, section = self._known_there(), self.document.section("resources")
         for each in _BUNDLES(section) if section is not None else ():
-            if each.get("id") == name and any(f"{name}-{part.tag}-{number}" in known for part in each):
+            if each.get("id") == name and any(f"{name}-{tag_of(part)}-{number}" in known for part in elements(each)):
                 return each
         raise _Forbidden(f"change anything: {self.machine} has no such container")
 

@@ -56,6 +56,7 @@ class HostedContainers:
         self._send = send
         self._died = died
         self._calls: dict[str, ToolCalls] = {}
+        self._nodes: dict[str, str] = {}
         self._active: list[str] = []
         self._watched: dict[str, FirstProcess] = {}
         self._answers: dict[int, asyncio.Future[ToolAnswer]] = {}
@@ -90,6 +91,7 @@ class HostedContainers:
         resource, node = inner_name(operation.resource)
         if node and container in self._calls and self._node(container) != node:
             (self._root / container / directory.NODE).write_text(node)
+            self._nodes[container] = node
         identity = self._watched[container].identity if self.watch(container) else _UNKNOWN
         words = (f"{self._root}/{container}", f"{self._notes}/{container}", identity, f"{agent.provider}/{agent.type}")
         for_runtime = {name: value for name, value in self._base.items() if not name.startswith("OCF_")}
@@ -111,6 +113,7 @@ class HostedContainers:
         for container in [name for name in self._active if name not in active]:
             self._unwatch(container)
             self._calls.pop(container).close()
+            self._nodes.pop(container, None)
             directory.remove(self._root / container)
         self._active = [name for name in self._calls if name in active]
 
@@ -136,10 +139,10 @@ class HostedContainers:
 
     def _node(self, container: str) -> str:
         """Empty before the first operation in there."""
-        try:
-            return (self._root / container / directory.NODE).read_text()
-        except FileNotFoundError:
-            return ""
+        if container not in self._nodes:
+            with contextlib.suppress(FileNotFoundError):
+                self._nodes[container] = (self._root / container / directory.NODE).read_text()
+        return self._nodes.get(container, "")
 
     async def _run_tool(self, container: str, request: ToolRequest) -> ToolAnswer:
         if not (node := self._node(container)):

@@ -159,7 +159,7 @@ def test_an_agent_runs_as_its_container_does_and_has_the_tools(make_cluster: Clu
 def test_a_container_that_dies_is_replaced_at_once(make_cluster: ClusterMaker) -> None:
     cluster = with_podman(make_cluster)
     node = cluster.lab["node1"]
-    configure(node, PLAIN)
+    configure(node, PLAIN.replace("--cap-add=NET_RAW", "--security-opt=no-new-privileges"))
     for during_an_operation in (False, True):
         host = cluster.lab[wait_for_roles(cluster, node, "Started")[0]]
         before = identity(host)
@@ -348,7 +348,8 @@ def test_a_remote_node_is_fenced_before_its_replica_starts_elsewhere() -> None:
         lines = f"{power}{machine.lines('op start timeout=10s')}{PLAIN}location b-there b 100: db7\n"
         node.run(["crm", "-F", "configure", "load", "update", "-"], stdin=lines)
         lab.wait_for("it runs on the machine", lambda: replicas(node) == [("Started", "db7")], 60)
-        inside = f"PATH=/.pacekeeper/bin:$PATH; {REPLICATION} -v one; {REPLICATION} -qG; crm_attribute -N db7 -n standby -v on"
+        inside = f"PATH=/.pacekeeper/bin:$PATH; {REPLICATION} -v one; {REPLICATION} -qG"
+        inside += "; crm_attribute -N db7 -n standby -v on"
         done = machine.node.run(["podman", "exec", "b-podman-0", "sh", "-c", inside], check=False)
         assert (done.stdout, "in the bundle b-0 may not" in done.stderr) == ("one\n", True), done.stderr
 

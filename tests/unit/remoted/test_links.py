@@ -9,7 +9,7 @@ import pytest
 from cib.configuration import MachineAddress
 from crmd.daemon import link_stream
 from crmd.daemon.machine_dialing import MachineDialing, Stranger
-from crmd.messages import Done, UpdateAttribute
+from crmd.messages import Done, FromBundle, UpdateAttribute
 from crmd.remote_access.machines import DIRECTORY, machine_context
 from crmd.remote_messages import Here, Knock, Owned, ToolBytes, Trust
 from crmd.wire import decode_reply, encode
@@ -149,5 +149,21 @@ def test_the_next_owner_is_asked_again_but_never_to_count_twice(tmp_path, monkey
                 answers = [decode_reply(await tool.receive()) for _ in requests]
         told = [(each.id, getattr(each, "rc", 0)) for each in answers]
         assert told == [(2, exit_codes.TIMEOUT), (1, 0), (3, exit_codes.DISCONNECT)]
+
+    run(scene())
+
+
+def test_each_owner_hears_first_that_a_tool_is_a_containers(tmp_path):
+    async def scene():
+        relay, first, second = tool_relay.ToolRelay(), asyncio.Queue(), asyncio.Queue()
+        said = [encode(FromBundle(0, "b-0")), encode(UpdateAttribute(1, "", "standby", "on", "reboot"))]
+        async with await unix.serve(tmp_path / "crmd.socket", relay.serve):
+            with closing(await unix.connect(tmp_path / "crmd.socket")) as tool:
+                relay.owner_changed(first.put_nowait)
+                for payload in said:
+                    tool.send(payload)
+                    assert (await first.get()).payload == payload
+                relay.owner_changed(second.put_nowait)
+                assert [second.get_nowait().payload for _ in range(second.qsize())] == said
 
     run(scene())
