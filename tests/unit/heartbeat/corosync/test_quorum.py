@@ -103,6 +103,5 @@ def test_one_of_two_is_undisputed_unless_both_have_quorum(two_node):
 @pytest.mark.parametrize(("members", "told", "writes"), [("ab", 2, True), ("ab", 1, False), ("a", 2, False)])
 def test_the_dc_of_a_half_writes_only_with_all_of_it(members, told, writes):
     half = Quorum(True, "votequorum", 2, 4, config_writes=True)
-    assert (
-        dc_role(Term(view=1, round=1, dc="a"), tuple(members), tuple("abcd"), half, told=told).config_writes == writes
-    )
+    role = dc_role(Term(view=1, round=1, dc="a"), tuple(members), tuple("abcd"), half, told=told)
+    assert role.config_writes == writes
