@@ -364,7 +364,7 @@ class RemoteNodes:
                 return []
             states = (state_of(self._cib, node) for node in self._cib.remote_nodes())
             unused = (each.name for each in states if not each.in_ccm and each.absent != why)
-            return [request for node in unused for request in remote_states.absent(node, why)]
+            return [request for node in unused for request in remote_states.unused(node, why)]
         waiting = (each.name for each in self._absent() if each.absent in _UNUSED)
         return [request for node in waiting for request in remote_states.back(self._cib, node)]
 

@@ -120,6 +120,11 @@ def absent(name: str, why: str) -> list[Request]:
     return [status.update_remote_state(name, in_ccm="0", absent=why)]
 
 
+def unused(name: str, why: str) -> list[Request]:
+    """The same before its first use. One that was never seen stays so: anything may be found running there."""
+    return [status.update_remote_state(name, absent=why)]
+
+
 def back(cib: CibView, name: str) -> list[Request]:
     """It is worth connecting to again."""
     return [status.update_remote_state(name, absent="")] if state_of(cib, name).absent else []

@@ -216,6 +216,30 @@ def test_one_of_two_nodes_does_not_begin_to_use_a_machine_of_which_the_other_kno
     assert feature_sets(stage) == {WITH_REMOTE_NODES}
 
 
+def test_what_runs_on_a_machine_is_looked_for_at_its_first_use_however_late_that_comes():
+    text = (
+        cib(REMOTES)
+        .replace('<node id="c" uname="c"/>', "")
+        .replace('node="a" score="-INFINITY"', 'node="a" score="200"')
+    )
+    held = '<nvpair id="held" name="maintenance-mode" value="true"/></cluster_property_set>'
+    stage = Stage("a", "b", cib=text.replace("</cluster_property_set>", held), remotes=REMOTES)
+    stage.boot("a", *REMOTES)
+    stage.remotes["r1"].resources.lay("db")
+    stage.run(10)
+    stage.install("a")
+    stage.run(3_000)
+    stage.boot("b")
+    stage.run(10)
+    stage.install("a", "b")
+    stage.run(3_000)
+
+    stage.clients.set_maintenance(on=False)
+    stage.run_until(lambda: stage.where("db") == ["a"])
+
+    assert (stage.violations, "r1" in fenced(stage)) == ([], False)
+
+
 @pytest.mark.parametrize("count", [30, pytest.param(300, marks=pytest.mark.long(seconds=20, watches=("remoted/",)))])
 def test_the_connections_of_a_lost_member_are_taken_up_at_once(count):
     loss = lose_a_member(started(count), dc=True)
