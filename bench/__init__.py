@@ -1,6 +1,7 @@
 """Measurements beside a real peer: the same machine, the same run, the same resources; figures are ratios.
 
     .venv/bin/python -m bench.failover      power cut of the active node to address and page
+    .venv/bin/python -m bench.engines       both engines beside the peer: failover, start, rest, a write
     .venv/bin/python -m bench.shortest      the same for an address alone, beside keepalived; false alarms
     .venv/bin/python -m bench.fencing       a fencing: from the loss to the agent, from its answer to the service
     .venv/bin/python -m bench.cold_start    three nodes from nothing to idle with a DC

@@ -11,7 +11,7 @@ import argparse
 import sys
 import time
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import closing
 from pathlib import Path
 from typing import Protocol
 
@@ -84,40 +84,48 @@ def main() -> int:
 
 def measure(make: Callable[[Lab], Contestant], provider: str, runs: int) -> list[Move]:
     """Start a cluster in a lab of its own and cut the power of its active node again and again."""
-    with ExitStack() as stack:
-        lab = stack.enter_context(Lab.create(NODES))
-        device = lab.shared_disk(content="<h1>the page</h1>\n")
-        for script in sorted((EXAMPLE / "init.d").iterdir()):
-            lab.install_script(script, f"/etc/init.d/{script.name}")
+    with Lab.create(NODES) as lab:
         cluster = make(lab)
-        document = service.document(
-            # Corosync numbers its nodes; we take the numbers of a configuration as they are.
-            ids={str(number): name for number, name in enumerate(NODES, 1)},
-            body=service.resources(device, provider),
-            tail=service.defaults(),
-        )
-        lab.client.boot()
-        # Where the first node is up alone for a moment, it becomes coordinator and active.
-        for name in NODES:
-            cluster.boot(name, document)
+        boot(lab, cluster, provider)
         cluster.start(list(NODES))
         cluster.settle(NODES[0], online=2)
-        active = _active(lab)
-        probe = client_of(lab)
-        stack.callback(probe.close)
-        moves = []
+        return cut_in_turn(lab, cluster, runs)
+
+
+def boot(lab: Lab, cluster: Contestant, provider: str, more_options: str = "") -> None:
+    """Switch on the client, and the nodes with the service's disk, script and configuration."""
+    device = lab.shared_disk(content="<h1>the page</h1>\n")
+    for script in sorted((EXAMPLE / "init.d").iterdir()):
+        lab.install_script(script, f"/etc/init.d/{script.name}")
+    document = service.document(
+        # Corosync numbers its nodes; we take the numbers of a configuration as they are.
+        ids={str(number): name for number, name in enumerate(NODES, 1)},
+        body=service.resources(device, provider),
+        more_options=more_options,
+        tail=service.defaults(),
+    )
+    lab.client.boot()
+    for name in NODES:
+        cluster.boot(name, document)
+
+
+def cut_in_turn(lab: Lab, cluster: Contestant, runs: int) -> list[Move]:
+    """Cut the active node of a cluster at rest, start it again, and so on."""
+    active, moves = active_node(lab), []
+    with closing(client_of(lab)) as probe:
         for number in range(runs):
             survivor = NODES[1 - NODES.index(active)]
+            if number:
+                cluster.boot(survivor)
+                cluster.start([survivor])
             cluster.settle(survivor, online=2, active=dict.fromkeys(service.RESOURCES, active))
             _answering(probe)
             moves.append(_cut(lab, cluster, probe, active, survivor))
             say(f"  {number + 1}: {moves[-1]}")
-            cluster.boot(active)
-            cluster.start([active])
             active = survivor
             if lab.double_mounts:
                 raise LabError(f"the disk was mounted twice: {lab.double_mounts[0]}")
-        return moves
+    return moves
 
 
 def report(moves: dict[str, list[Move]]) -> str:
@@ -182,7 +190,8 @@ def first_answer(probe: Recording, kind: Kind, cut: int) -> int:
     return outage.first_good - cut
 
 
-def _active(lab: Lab) -> str:
+def active_node(lab: Lab) -> str:
+    """The one that has the address."""
     return next(name for name in NODES if lab[name].has_address(service.ADDRESS))
 
 

@@ -55,7 +55,7 @@ def main() -> int:
         for title, make in contestants:
             with resting(make) as lab:
                 for name in NODES:
-                    totals[f"{title}, {name}"] = _look(lab[name], f"{title}, {name}", options.seconds)
+                    totals[f"{title}, {name}"] = look(lab[name], f"{title}, {name}", options.seconds)
     except KeyboardInterrupt:
         return 130
     except LabError as error:
@@ -73,7 +73,8 @@ def main() -> int:
     return 0
 
 
-def _look(node: Node, title: str, seconds: int) -> tuple[Held, float]:
+def look(node: Node, title: str, seconds: int) -> tuple[Held, float]:
+    """What all daemons of a node hold, and the percent of a core that they use in so many seconds."""
     daemons = [(pid, _name(command)) for pid, command in node.processes() if DAEMONS.search(" ".join(command))]
     helds = [_held(pid, name) for pid, name in daemons]
     for held in sorted(helds, key=lambda held: -held.pss_kib):

@@ -5,6 +5,7 @@ import time
 from collections.abc import Iterable
 from pathlib import Path
 
+from bench.peer import TOKEN_MS, lay_corosync_conf, ring_lost_at
 from cib.document import Document
 from crmd.client import Client, ClientError
 from crmd.messages import ClusterState
@@ -74,6 +75,20 @@ class Ours:
             if at >= since_ms:
                 return at
         return None
+
+
+class OursOnCorosync(Ours):
+    """The same on the other engine, with the very corosync.conf that the peer has."""
+
+    def __init__(self, lab: Lab) -> None:
+        """Lay the files; the nodes are off."""
+        super().__init__(lab)
+        lab.write_cluster_files(f"engine corosync\nlogfile {LOG}\ninitdead 5\n", (EXAMPLE / "authkeys").read_text())
+        lay_corosync_conf(lab, TOKEN_MS)
+
+    def lost_at(self, name: str, since_ms: int) -> int | None:
+        """As for the peer: by Corosync's own log."""
+        return ring_lost_at(self.lab[name], since_ms)
 
 
 def ha_cf(names: list[str]) -> str:

@@ -22,6 +22,7 @@ TOOLS = "/usr/sbin"
 COROSYNC_LOG = "/var/log/corosync-lab.log"
 PACEMAKER_LOG = "/var/log/pacemaker-lab.log"
 POLL_S = 0.05
+TOKEN_MS = 1000
 
 _NEEDED = ("corosync", "pacemakerd", "cibadmin", "crm_resource", "crm_mon", "crm_simulate")
 _STATE = ("/var/lib/pacemaker/cib", "/var/lib/pacemaker/pengine", "/var/lib/corosync")
@@ -54,13 +55,10 @@ def versions() -> str:
 class Peer:
     """A Pacemaker cluster on the nodes of a lab."""
 
-    def __init__(self, lab: Lab, *, token_ms: int = 1000) -> None:
+    def __init__(self, lab: Lab, *, token_ms: int = TOKEN_MS) -> None:
         """Lay the files; the nodes are off. `token_ms`: silence after which Corosync declares a token lost."""
         self.lab = lab
-        for node in lab.nodes.values():
-            directory = node.file("/etc/corosync")
-            directory.mkdir(parents=True, exist_ok=True)
-            (directory / "corosync.conf").write_text(corosync_conf(lab, token_ms))
+        lay_corosync_conf(lab, token_ms)
 
     def boot(self, name: str, cib: str = "") -> None:
         """Power on with what a freshly installed node has; `cib` is laid as its cib.xml."""
@@ -133,12 +131,25 @@ class Peer:
 
     def lost_at(self, name: str, since_ms: int) -> int | None:
         """When Corosync on this node installed a membership without its peer, after `since_ms`."""
-        return next((at for at in _times(self.lab[name], COROSYNC_LOG, _LOST) if at >= since_ms), None)
+        return ring_lost_at(self.lab[name], since_ms)
 
     def idle_at(self, since_ms: int) -> int | None:
         """When a DC last found nothing left to do, after `since_ms`."""
         found = [at for node in self.lab.nodes.values() for at in _times(node, PACEMAKER_LOG, _IDLE) if at >= since_ms]
         return max(found, default=None)
+
+
+def ring_lost_at(node: Node, since_ms: int) -> int | None:
+    """When Corosync on this node installed a membership without another one, after `since_ms`."""
+    return next((at for at in _times(node, COROSYNC_LOG, _LOST) if at >= since_ms), None)
+
+
+def lay_corosync_conf(lab: Lab, token_ms: int) -> None:
+    """Give it to all nodes, which are off."""
+    for node in lab.nodes.values():
+        directory = node.file("/etc/corosync")
+        directory.mkdir(parents=True, exist_ok=True)
+        (directory / "corosync.conf").write_text(corosync_conf(lab, token_ms))
 
 
 def corosync_conf(lab: Lab, token_ms: int) -> str:

@@ -1,0 +1,131 @@
+"""Our two engines and Pacemaker, side by side: a start, rest, a write, and power cuts of the active node of two.
+
+usage: python -m bench.engines [--runs N] [--seconds N] [--only heartbeat|corosync|peer] [--agents ours|debian]
+
+Pacemaker and our second engine run on the same Corosync with the same corosync.conf, and its own log says when it gave
+its word. A start counts from the daemons' start until the service runs and the DC is idle, Pacemaker's with
+dc-deadtime=1s. A write is one `crm_attribute` that changes the configuration. Cuts are as in bench.failover.
+"""
+
+import argparse
+import statistics
+import sys
+from collections.abc import Callable
+
+import msgspec
+
+from bench import failover, memory
+from bench.failover import NODES, Contestant, Move
+from bench.figures import cell, clean_up_on_sigterm, machine, say, table
+from bench.ours import Ours, OursOnCorosync
+from bench.peer import TOOLS, Peer, missing, versions
+from lab.namespaces.lab import Lab, available
+from lab.namespaces.node import COMMANDS, LabError, Node
+from lab.probe import boottime_ms
+
+SHARE_MAX = 0.35
+"""Of Pacemaker's time from Corosync's word to the address."""
+WRITES = 20
+CONTESTANTS: dict[str, tuple[str, Callable[[Lab], Contestant]]] = {
+    "heartbeat": ("engine heartbeat", Ours),
+    "corosync": ("engine corosync", OursOnCorosync),
+    "peer": ("Pacemaker", Peer),
+}
+_SHORT_WAIT = '<nvpair id="opt-wait" name="dc-deadtime" value="1s"/>'
+
+
+class Measured(msgspec.Struct, frozen=True):
+    """One cluster. Memory and processor are those of the active node's daemons, with Corosync."""
+
+    start_ms: int
+    pss_mib: float
+    percent: float
+    write_ms: float
+    moves: list[Move]
+
+
+ROWS: dict[str, Callable[[Measured], list[float]]] = {
+    "power cut to the loss being known, ms": lambda one: [move.dead for move in one.moves],
+    "from there to the address, ms": lambda one: [move.address - move.dead for move in one.moves],
+    "power cut to the address, ms": lambda one: [move.address for move in one.moves],
+    "power cut to the page, ms": lambda one: [move.page for move in one.moves],
+    "start, ms": lambda one: [one.start_ms],
+    "memory at rest, PSS MiB": lambda one: [one.pss_mib],
+    "processor at rest, % of a core": lambda one: [one.percent],
+    "a write, ms": lambda one: [one.write_ms],
+}
+
+
+def main() -> int:
+    """Measure and print; 1 when a cluster does not do what it must."""
+    parser = argparse.ArgumentParser(prog="python -m bench.engines", description=__doc__)
+    parser.add_argument("--runs", type=int, default=5, help="power cuts")
+    parser.add_argument("--seconds", type=int, default=10, help="over which processor time is counted")
+    parser.add_argument("--only", choices=CONTESTANTS, action="append")
+    parser.add_argument("--agents", choices=("ours", "debian"), default="ours", help="whose agents Pacekeeper runs")
+    options = parser.parse_args()
+    clean_up_on_sigterm()
+    if reason := available() or missing():
+        say(f"left out: {reason}")
+        return 0
+    say(f"{machine()}; {versions()}")
+    found: dict[str, Measured] = {}
+    try:
+        for key in options.only or CONTESTANTS:
+            provider = "pacekeeper" if key != "peer" and options.agents == "ours" else "heartbeat"
+            found[key] = measure(key, provider, options.runs, options.seconds)
+    except KeyboardInterrupt:
+        return 130
+    except (LabError, TimeoutError) as error:
+        sys.stderr.write(f"engines: {error}\n")
+        return 1
+    say(report(found))
+    return 0
+
+
+def measure(key: str, provider: str, runs: int, seconds: int) -> Measured:
+    """All figures of one cluster, in one lab."""
+    title, make = CONTESTANTS[key]
+    say(title)
+    with Lab.create(NODES) as lab:
+        cluster = make(lab)
+        failover.boot(lab, cluster, provider, _SHORT_WAIT if key == "peer" else "")
+        begun = boottime_ms()
+        cluster.start(list(NODES))
+        cluster.settle(NODES[0], online=len(NODES))
+        start_ms = boottime_ms() - begun
+        say(f"  started in {start_ms} ms")
+        node = lab[failover.active_node(lab)]
+        held, percent = memory.look(node, "at rest", seconds)
+        write_ms = _write_ms(node, TOOLS if key == "peer" else str(COMMANDS))
+        say(f"  a write: {write_ms:.1f} ms")
+        return Measured(start_ms, held.pss_kib / 1024, percent, write_ms, failover.cut_in_turn(lab, cluster, runs))
+
+
+def report(found: dict[str, Measured]) -> str:
+    """The table, and whether the engine corosync keeps its share of Pacemaker's time."""
+    compared = {"corosync", "peer"} <= set(found)
+    rows = [["", *(CONTESTANTS[key][0] for key in found), *(["corosync / Pacemaker"] if compared else [])]]
+    shares = []
+    for title, of in ROWS.items():
+        figures = [of(one) for one in found.values()]
+        rows.append([title, *(cell(each) if each[1:] else cell(each).split()[0] for each in figures)])
+        if compared:
+            shares.append(statistics.median(of(found["corosync"])) / statistics.median(of(found["peer"])))
+            rows[-1].append(f"{shares[-1]:.2f}")
+    if not compared:
+        return "\n" + table(rows)
+    verdict = "holds" if shares[1] <= SHARE_MAX else "DOES NOT HOLD"
+    return f"\n{table(rows)}from Corosync's word to the address at most {SHARE_MAX} of Pacemaker's time: {verdict}\n"
+
+
+def _write_ms(node: Node, tools: str) -> float:
+    """The median of several, each timed on the node."""
+    write = f"{tools}/crm_attribute --node {node.name} --name bench --update $count"
+    script = f"for count in $(seq {WRITES}); do a=$EPOCHREALTIME; {write}; echo $a $EPOCHREALTIME; done"
+    lines = node.run(["bash", "-ec", script], env={"LC_ALL": "C"}).stdout.splitlines()
+    return statistics.median(1000 * (float(end) - float(begun)) for begun, end in map(str.split, lines))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
