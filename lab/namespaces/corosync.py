@@ -77,7 +77,9 @@ def corosync_conf(nodes: Mapping[str, Node], names: Sequence[str], token_ms: int
     quorum = options.quorum if options.quorum is not None else "two_node: 1" if len(names) == 2 else ""
     sections = {
         "totem": f"version: 2\ncluster_name: lab\ntoken: {token_ms}\ntoken_coefficient: 0\n{options.totem}",
-        "system": "move_to_root_cgroup: no",  # that would be the machine's
+        # That cgroup would be the machine's. And a ring that waits for a quorum device spins: in the real-time class
+        # two of them leave no processor to anybody.
+        "system": "move_to_root_cgroup: no\nsched_rr: no\npriority: max",
         "logging": f"to_logfile: yes\nlogfile: {LOG}\nto_syslog: no\ntimestamp: hires",
         "quorum": f"provider: corosync_votequorum\n{quorum}",
         "nodelist": "".join(entries),
