@@ -47,7 +47,10 @@ def test_a_machine_becomes_a_remote_node_by_one_line_on_each_side() -> None:
         assert site.ask(f"systemctl is-active {UNIT}; ls /etc/ha.d/machines", MACHINE).startswith("inactive\nls: ")
         site.do("nft delete table inet firewall", MACHINE)
 
-        assert "this machine is the remote node db7" in site.do(f"{line} 2>&1", MACHINE)
+        assert "knows this machine as db7" in site.do(f"{line} 2>&1", MACHINE)
+        site.says("crm status", "its first use waits until more than half of the nodes are up")
+        site.do("crm cluster start", "node2")
+        site.wait_online("node1", "node2")
         assert site.do("ls /etc/ha.d/machines", MACHINE).split() == ["ca.pem", "machine.pem"]
         assert not site.do("find /etc/ha.d /var/lib/pacekeeper -name ha.cf -o -name authkeys -o -name cib.xml", MACHINE)
         site.configure(SERVICE)
@@ -56,8 +59,6 @@ def test_a_machine_becomes_a_remote_node_by_one_line_on_each_side() -> None:
         assert f"{UNIT}.service" in site.do("systemctl show --value -p Before web", MACHINE)
 
         # The member that was off gets its certificate by itself, and can take the connection.
-        site.do("crm cluster start", "node2")
-        site.wait_online("node1", "node2")
         site.says("crm cluster check", "all members have the certificate for remote nodes")
         site.do("crm -w resource move db7 node2")
         assert site.where("db7") == ["node2"]
@@ -76,7 +77,7 @@ def test_a_machine_becomes_a_remote_node_by_one_line_on_each_side() -> None:
         site.do(f"systemctl reload {UNIT}", MACHINE)
         before = site.do("crm node attribute db7 show certificate")
         site.do(block("security.md", "a new authority"))
-        site.do(f"{invited(site, 'node2')} -y", MACHINE)
+        assert "this machine is the remote node db7" in site.do(f"{invited(site, 'node2')} -y 2>&1", MACHINE)
         assert site.do("crm node attribute db7 show certificate") != before
         wait_web(site, "db7")
         assert "Failed" not in site.do("crm_mon -1")
