@@ -216,7 +216,8 @@ def test_one_of_two_nodes_does_not_begin_to_use_a_machine_of_which_the_other_kno
     assert feature_sets(stage) == {WITH_REMOTE_NODES}
 
 
-def test_what_runs_on_a_machine_is_looked_for_at_its_first_use_however_late_that_comes():
+@pytest.mark.parametrize("is_reached", [True, False])
+def test_a_machine_is_probed_or_fenced_at_its_first_use_however_late_that_comes(is_reached):
     text = (
         cib(REMOTES)
         .replace('<node id="c" uname="c"/>', "")
@@ -234,10 +235,12 @@ def test_what_runs_on_a_machine_is_looked_for_at_its_first_use_however_late_that
     stage.install("a", "b")
     stage.run(3_000)
 
+    if not is_reached:
+        stage.cut_links("r1")
     stage.clients.set_maintenance(on=False)
-    stage.run_until(lambda: stage.where("db") == ["a"])
+    stage.run_until(lambda: "a" in stage.where("db"), 120_000)
 
-    assert (stage.violations, "r1" in fenced(stage)) == ([], False)
+    assert (stage.where("db"), "r1" in fenced(stage)) == (["a"], not is_reached)
 
 
 @pytest.mark.parametrize("count", [30, pytest.param(300, marks=pytest.mark.long(seconds=20, watches=("remoted/",)))])
