@@ -20,7 +20,6 @@ import msgspec
 
 from cib.configuration import MachineAddress, nodes, remote_nodes, voters
 from cib.document import Document
-from crmd.daemon.link_stream import trouble_of
 from crmd.remote_access.files import UnusableFile
 from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE, fingerprint, member_context
 from crmd.remote_messages import Here, Knock, Trust, Trusted
@@ -127,5 +126,5 @@ def _say(context: ssl.SSLContext, machine: _Machine, message: Knock | Trust) -> 
                     answer = _answers.decode(payload)
                     return ascii(answer.trouble) if isinstance(answer, Trusted) and answer.trouble else ""
     except (OSError, UnicodeError, OverflowError, FrameTooLarge, msgspec.DecodeError) as error:
-        return f"this node gets no answer from {host} port {port} ({trouble_of(error)})"
+        return f"this node gets no answer from {host} port {port} ({getattr(error, 'strerror', None) or error})"
     return "it ends the link without an answer: it is stopping, or of an earlier version"
