@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from heartbeat.corosync.events import CorosyncPaused
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.corosync.messaging import CorosyncProcess, GroupProcess
 from lab.simulator.corosync.totem import Totem
@@ -71,11 +72,14 @@ class CorosyncInjector(Injector):
         return machine.name
 
     def corosync_stalls(self, rng: random.Random) -> str:
-        """Corosync alone does not run; afterwards it may say that its own process has left."""
+        """Corosync alone does not run. The daemon finds that out, or is told afterwards that it has left."""
         machine = self._machine(rng)
         duration, blames_itself = rng.randint(100, 8 * self._conf.token_ms), rng.random() < 0.4
         if (corosync := self._totem.running.get(machine.name)) is not None and duration > self._conf.token_ms:
             corosync.group.blames_itself = blames_itself
+        noticed_ms, client = self._conf.token_ms * 3 // 2, machine.messaging
+        if client is not None and duration > noticed_ms and not blames_itself:
+            client.post(CorosyncPaused(noticed_ms), noticed_ms)
         return self._stall(machine, machine.corosync, duration)
 
     def pause_near_token(self, rng: random.Random) -> str:
