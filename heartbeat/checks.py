@@ -78,7 +78,12 @@ def check_files(
     lines = tuple(render(problem) for problem in problems)
     if result.config is None or has_errors(problems):
         return CheckedFiles(None, None, lines, result.named)
-    config = replace(result.config, links=tuple(link for link in result.config.links if link in possible), **logs)
+    config = replace(
+        result.config,
+        links=tuple(link for link in result.config.links if link in possible),
+        logfile=logs.get("logfile", result.config.logfile),
+        debugfile=logs.get("debugfile", result.config.debugfile),
+    )
     return CheckedFiles(config, keys.keys, lines, result.named)
 
 

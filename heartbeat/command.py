@@ -56,6 +56,7 @@ BASES = {
     "majority": "majority",
     "two_node": "half of two, kept since both were together",
     "alone": "started alone",
+    "votequorum": "by Corosync's count",
     "none": "no basis",
 }
 

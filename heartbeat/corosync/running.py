@@ -120,12 +120,13 @@ def _name(entry: Mapping[str, Value]) -> str:
 
 
 def _node(entry: Mapping[str, Value]) -> RingNode:
-    name, address = _name(entry), entry.get("ring0_addr", "")
+    name = _name(entry)
     if "nodeid" not in entry:
-        raise RingUnusable(f"the node {name or address} has no nodeid", "one for each node")
+        raise RingUnusable(f"the node {name or entry.get('ring0_addr')!s} has no nodeid", "one for each node")
+    number = int(entry["nodeid"])
     if not name:
-        raise RingUnusable(f"the node {entry['nodeid']} has no name", "'name:' with what `uname -n` prints there")
+        raise RingUnusable(f"the node {number} has no name", "'name:' with what `uname -n` prints there")
     try:
-        return RingNode(int(entry["nodeid"]), ha_cf_values.node_name(name))
+        return RingNode(number, ha_cf_values.node_name(name))
     except ha_cf_values.BadValue as error:
-        raise RingUnusable(f"the node {entry['nodeid']} has the name {name!r}", error.expected) from None
+        raise RingUnusable(f"the node {number} has the name {name!r}", error.expected) from None

@@ -47,14 +47,15 @@ class RingLinks:
 
     def keep_streams(self, lives: Iterable[Member], now: Milliseconds) -> None:
         """To be called often: one beside each link that reaches such a life, and no other."""
-        for link in self.links.values():
+        speaking = {life.name: life for life in lives}
+        for number, link in self.links.items():
             link.heard.clear()
-        for life in lives:
-            # It speaks, so some link does reach it, whatever was known a moment ago.
-            for number in self.connected.get(life.name) or self.links:
-                if (link := self.links.get(number)) is not None and life.name in link.peers:
-                    link.heard[life.name] = LastHeard(link.peers[life.name], now)
-                    self._streams.heard(link, life, now)
+            for name, address in link.peers.items():
+                # Who speaks is reached by some link, whatever was known a moment ago. Who does not yet may connect.
+                if number in (self.connected.get(name) or (self.links if name in speaking else ())):
+                    link.heard[name] = LastHeard(address, now)
+                    if name in speaking:
+                        self._streams.heard(link, speaking[name], now)
         self._streams.close_silent(now)
 
     def status(self) -> list[LinkStatus]:

@@ -30,6 +30,7 @@ ROUNDS = int(os.environ.get("PACEKEEPER_CHAOS_ROUNDS", "1"))
     [(2, True), pytest.param(3, True, marks=LONG), pytest.param(2, False, marks=LONG)],
     ids=["two-fenced", "three-fenced", "two-unfenced"],
 )
+@pytest.mark.both_engines(seconds=35)
 def test_after_random_faults_one_dc_runs_everything_once(make_cluster: ClusterMaker, count: int, fencing: bool) -> None:
     seed = int(os.environ.get("PACEKEEPER_CHAOS_SEED", "0")) or first_seed("the chaos")
     cluster = make_cluster(count, fencing=fencing)

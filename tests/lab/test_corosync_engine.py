@@ -201,6 +201,19 @@ def test_corosyncs_end_is_the_nodes_end(make, fencing):
     wait_whole(cluster)
 
 
+@pytest.mark.long(seconds=15, watches=(*SHELL, "heartbeat/daemon/reload.py"))
+def test_keys_and_ha_cf_are_taken_while_the_node_runs(make):
+    cluster = make(2)
+    one, two = cluster.lab.nodes.values()
+    view = status(one).view
+    one.run(["crm", "cluster", "rotate-key"])
+    assert "a-secret-of-the-lab" not in two.file("/etc/ha.d/authkeys").read_text()
+    assert status(two).commands == "on"
+    two.run(["sh", "-c", "echo remote-commands off >>/etc/ha.d/ha.cf"])
+    assert "remote-commands: off" in two.run(["heartbeat", "reload"]).stdout
+    assert (status(two).commands, status(two).view) == ("off", view)
+
+
 def through_corosync(node):
     said = node.run(["/usr/sbin/corosync-cmapctl", "-m", "stats", "stats.knet."]).stdout.splitlines()
     return sum(int(line.split()[-1]) for line in said if ".rx_data_bytes" in line and ".node3." not in line)

@@ -88,6 +88,7 @@ def test_a_controller_that_dies_three_times_in_a_minute_gets_its_node_fenced(mak
     cluster.wait_running(on="node1", since=boottime_ms())
 
 
+@pytest.mark.both_engines(seconds=12)
 def test_without_fencing_a_node_whose_controller_dies_three_times_is_emptied_before_the_other_takes_over(
     unfenced: TestCluster,
 ) -> None:
@@ -101,6 +102,7 @@ def test_without_fencing_a_node_whose_controller_dies_three_times_is_emptied_bef
     assert "Everything here is stopped: crmd is gone" in log(unfenced, "node1")
 
 
+@pytest.mark.both_engines(seconds=12)
 def test_a_paused_node_that_cannot_be_fenced_comes_back_with_what_it_runs(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cluster.lab.fencing_refused = "no power today"
@@ -109,11 +111,16 @@ def test_a_paused_node_that_cannot_be_fenced_comes_back_with_what_it_runs(make_c
     assert "node2: UNCLEAN" in said(cluster, "node1", "crm_mon -1")
     cluster.lab["node2"].resume()
     cause = boottime_ms()
-    sight = cluster.wait("all is as before", lambda seen: seen.idle and len(seen.members) == 2, on="node1", since=cause)
-    assert set(RESOURCES) <= set(sight.placements)
+    cluster.wait(
+        "all is as before",
+        lambda seen: seen.idle and len(seen.members) == 2 and set(RESOURCES) <= set(seen.placements),
+        on="node1",
+        since=cause,
+    )
     assert counts(cluster) == dict.fromkeys(RESOURCES, 1)
 
 
+@pytest.mark.both_engines(seconds=8)
 def test_a_regular_stop_alarms_nobody(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     begun = log(cluster, "node1")
@@ -122,6 +129,7 @@ def test_a_regular_stop_alarms_nobody(make_cluster: ClusterMaker) -> None:
     assert [line for line in lines if any(level in line for level in (" warning: ", " error: ", " critical: "))] == []
 
 
+@pytest.mark.both_engines(seconds=15)
 def test_changes_of_the_half_that_lost_are_listed_and_can_be_restored(unfenced: TestCluster) -> None:
     unfenced.lab.cut("node1", "node2")
     for node in ("node1", "node2"):
@@ -141,6 +149,7 @@ def test_changes_of_the_half_that_lost_are_listed_and_can_be_restored(unfenced: 
     assert "cluster-recheck-interval=7min" in said(unfenced, "node2", "crm configure show")
 
 
+@pytest.mark.both_engines(seconds=15)
 def test_an_edit_of_cib_xml_counts_while_the_cluster_is_stopped_and_never_while_it_runs(unfenced: TestCluster) -> None:
     lab = unfenced.lab
     said(unfenced, "node1", "crm configure property migration-limit=5")

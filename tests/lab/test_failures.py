@@ -22,6 +22,7 @@ def assert_nothing_restarted(cluster: TestCluster, before: dict[str, int]) -> No
     assert {name: start_count(cluster, name) for name in RESOURCES} == before
 
 
+@pytest.mark.both_engines
 def test_a_cluster_starts_and_runs_everything_once(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     sight = cluster.wait_running(on="node2")
@@ -30,6 +31,7 @@ def test_a_cluster_starts_and_runs_everything_once(make_cluster: ClusterMaker) -
     assert {name: start_count(cluster, name) for name in RESOURCES} == dict.fromkeys(RESOURCES, 1)
 
 
+@pytest.mark.both_engines
 def test_the_resources_of_a_node_that_lost_its_power_run_on_the_other_after_fencing(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cause = boottime_ms()
@@ -46,6 +48,7 @@ def test_the_resources_of_a_node_that_lost_its_power_run_on_the_other_after_fenc
     assert min(begun) >= fenced_at - 0.02
 
 
+@pytest.mark.both_engines(seconds=10)
 def test_a_link_cut_in_both_directions_fences_one_node_and_starts_nothing_twice(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cluster.lab.cut("node1", "node2")
@@ -55,6 +58,7 @@ def test_a_link_cut_in_both_directions_fences_one_node_and_starts_nothing_twice(
     cluster.wait_running(on=survivor, since=boottime_ms())
 
 
+@pytest.mark.both_engines(seconds=10)
 def test_a_one_way_cut_does_not_wedge_the_cluster(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cluster.lab.cut("node1", "node2", both=False)
@@ -86,6 +90,7 @@ def test_a_monitor_that_hangs_is_a_failure(make_cluster: ClusterMaker) -> None:
     assert start_count(cluster, "one") == 1
 
 
+@pytest.mark.both_engines(seconds=8)
 def test_a_stop_that_fails_fences_the_node(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     (cluster.lab.directory / "faults/two.stop.node1").write_text("1\n")
@@ -120,6 +125,7 @@ def test_standby_moves_resources_away_and_online_brings_them_back(make_cluster: 
     )
 
 
+@pytest.mark.both_engines
 def test_a_node_that_stops_in_good_order_moves_its_resources_before_it_leaves(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cluster.lab["node1"].stop()
@@ -135,6 +141,7 @@ def test_a_node_that_stops_in_good_order_moves_its_resources_before_it_leaves(ma
     assert cluster.lab["node1"].run(["find", "/run", "-name", "Logged-*"]).stdout == ""
 
 
+@pytest.mark.both_engines(seconds=20)
 def test_a_killed_daemon_restarts_no_healthy_resource(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     before = {name: start_count(cluster, name) for name in RESOURCES}
@@ -174,6 +181,7 @@ def runs_again(node: Node, daemon: str, killed: int) -> bool:
     return node.daemon_pids(daemon) not in ([], [killed]) or daemon == "pengine"
 
 
+@pytest.mark.both_engines(seconds=8)
 def test_a_killed_heartbeat_is_a_node_failure(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cause = boottime_ms()
@@ -187,6 +195,7 @@ def test_a_killed_heartbeat_is_a_node_failure(make_cluster: ClusterMaker) -> Non
     assert [name for _, _, name in cluster.lab.fencings] == ["node1"]
 
 
+@pytest.mark.both_engines(seconds=12)
 def test_both_nodes_start_cold_from_disk_with_the_configuration_they_had(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     cluster.lab["node1"].run(["crm", "configure", "property", "cluster-recheck-interval=7min"])
@@ -242,6 +251,7 @@ def test_nodes_that_hear_each_other_but_cannot_talk_start_nothing_and_say_why(ma
     cluster.wait_running(on="node1")
 
 
+@pytest.mark.both_engines(seconds=20)
 def test_a_controller_that_hangs_is_replaced(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     before = {name: start_count(cluster, name) for name in RESOURCES}

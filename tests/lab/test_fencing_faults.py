@@ -37,6 +37,7 @@ FAULTS = (
 )
 
 
+@pytest.mark.both_engines(seconds=50)
 def test_a_lost_node_is_recovered_from_whatever_happens_to_its_reset(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     lab = cluster.lab

@@ -10,6 +10,7 @@ STOP_S = 2.5
 """Longer than deadtime."""
 
 
+@pytest.mark.both_engines(seconds=15)
 def test_services_move_when_they_are_stopped_and_not_when_deadtime_is_over(make_cluster: ClusterMaker) -> None:
     """That nothing was active twice is what the cluster's maker checks at the end."""
     cluster = make_cluster(2, fencing=False, start=False)

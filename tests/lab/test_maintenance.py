@@ -20,6 +20,7 @@ def set_maintenance(cluster: TestCluster, value: str, *, on: str) -> None:
     cluster.lab[on].run(["crm", "configure", "property", f"maintenance-mode={value}"])
 
 
+@pytest.mark.both_engines(seconds=12)
 def test_services_in_maintenance_go_on_while_the_software_is_restarted(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     node = cluster.lab["node1"]
@@ -40,6 +41,7 @@ def test_services_in_maintenance_go_on_while_the_software_is_restarted(make_clus
     assert "left-running" not in node.run(["crm", "configure", "show"]).stdout
 
 
+@pytest.mark.both_engines(seconds=12)
 def test_without_fencing_what_was_left_running_is_started_nowhere_else(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2, fencing=False)
     here = running_on(cluster, "node1")
@@ -74,6 +76,7 @@ def test_a_person_can_say_that_the_node_is_off(make_cluster: ClusterMaker) -> No
     cluster.wait_running(on="node2", since=cause)
 
 
+@pytest.mark.both_engines(seconds=10)
 def test_with_fencing_the_node_is_reset_before_its_services_start_elsewhere(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
     set_maintenance(cluster, "true", on="node1")

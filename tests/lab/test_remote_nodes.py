@@ -106,6 +106,7 @@ def make_site() -> Iterator:
 
 
 @pytest.mark.long(seconds=35, watches=(*SHELL, *CORES))
+@pytest.mark.both_engines(seconds=40)
 def test_a_service_outlives_links_members_and_the_executor_until_its_machine_dies(make_site):
     site = make_site(3)
     lab = site.lab

@@ -57,6 +57,7 @@ def power_off(cluster: TestCluster, node: str) -> float:
     return entry.at
 
 
+@pytest.mark.both_engines(seconds=35)
 def test_a_node_that_is_cut_off_is_reset_before_the_others_start_what_it_ran(make_cluster: ClusterMaker) -> None:
     with three_nodes(make_cluster) as cluster:
         lab = cluster.lab

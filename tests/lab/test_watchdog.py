@@ -59,6 +59,7 @@ def log(node: Node) -> str:
     return node.file("/var/log/ha-log").read_text(errors="replace")
 
 
+@pytest.mark.both_engines(seconds=8)
 def test_the_device_is_fed_while_the_node_runs_and_disarmed_when_it_left_in_good_order(
     make_cluster: ClusterMaker,
 ) -> None:
@@ -73,6 +74,7 @@ def test_the_device_is_fed_while_the_node_runs_and_disarmed_when_it_left_in_good
         assert device.written.count(b"V") == 1
 
 
+@pytest.mark.both_engines(seconds=8)
 def test_a_heartbeat_that_dies_leaves_the_device_armed_and_a_new_one_feeds_it_again(make_cluster: ClusterMaker) -> None:
     with armed(make_cluster) as (cluster, node, device):
         node.kill_daemon("heartbeat")
@@ -84,6 +86,7 @@ def test_a_heartbeat_that_dies_leaves_the_device_armed_and_a_new_one_feeds_it_ag
         cluster.lab.wait_for("it is fed again", lambda: len(device.read()) > fed)
 
 
+@pytest.mark.both_engines(seconds=8)
 def test_a_stop_that_fails_after_heartbeat_died_reboots_a_node_with_a_watchdog(make_cluster: ClusterMaker) -> None:
     with armed(make_cluster) as (cluster, node, device):
         (cluster.lab.directory / "faults/two.stop").write_text("1\n")

@@ -7,13 +7,14 @@ import socket
 import subprocess
 import sys
 from pathlib import Path
+from typing import get_args
 
 import msgspec
 import pytest
 
 from heartbeat import command
 from heartbeat.command import render_status
-from heartbeat.messages import LinkStatus, Member, Quorum, Status, View
+from heartbeat.messages import LinkStatus, Member, Quorum, QuorumBasis, Status, View
 from ipc.directories import NodeDirectories
 from ipc.frames import encode_frame
 from ipc.refusal import NotPermitted
@@ -214,6 +215,10 @@ def _kill_all(base: Path) -> None:
                     os.kill(int(entry.name), signal.SIGKILL)
             except OSError:
                 continue
+
+
+def test_each_basis_of_quorum_has_its_words() -> None:
+    assert set(command.BASES) == set(get_args(QuorumBasis))
 
 
 def test_how_a_status_looks() -> None:

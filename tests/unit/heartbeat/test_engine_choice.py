@@ -7,7 +7,13 @@ import pytest
 from heartbeat.checks import check_files
 from heartbeat.config.engine import keep_engine, kept_engine
 from heartbeat.config.ha_cf import parse_ha_cf
+from heartbeat.crypto.key_box import KeyLock
+from heartbeat.crypto.stream_seal import HandshakeFailed, StreamHandshake
+from heartbeat.daemon.reload import FilesInForce, read_again
+from heartbeat.file_changes import MeasureTimes, MoveAddress, SetTimes, TakeFiles
+from heartbeat.messages import Member
 from ipc.directories import NodeDirectories
+from tests.unit.heartbeat.test_seal import keys
 
 OWN = "node a b\nucast lo 127.0.0.1\nkeepalive 1\ndeadtime 90\nauto_failback off\n"
 
@@ -65,3 +71,32 @@ def test_a_node_starts_with_the_engine_that_it_last_ran_on(node):
     assert "this node last ran on corosync" in refusal(node, OWN)
     (node.state / "engine").write_text("cman\n")
     assert "'cman' is no engine" in refusal(node, OWN)
+
+
+def taken(node, running, file, change=None):
+    (node.config / "ha.cf").write_text(file)
+    in_force = FilesInForce("a", None, node, parsed(running).config, keys(), ())
+    return read_again(TakeFiles(1, change, trial=True), in_force, KeyLock(), None)
+
+
+def test_a_running_node_takes_nothing_of_a_file_for_another_engine(node):
+    """It would lose its links and nodes."""
+    answer = taken(node, OWN, OWN + "engine corosync\n")
+    assert not answer.ok
+    assert "this node runs on heartbeat until it is stopped" in answer.problems[0]
+
+
+@pytest.mark.parametrize("change", [MoveAddress("192.0.2.1", "192.0.2.2"), SetTimes(100, 1000), MeasureTimes(on=True)])
+def test_what_is_corosyncs_is_not_changed_in_ha_cf(node, change):
+    answer = taken(node, "engine corosync\n", "engine corosync\n", change)
+    assert not answer.ok
+    assert "are those of corosync.conf" in answer.problems[0]
+
+
+def test_a_stream_of_the_other_engine_is_refused_by_name():
+    connector = StreamHandshake(keys(), Member("a", 1), bytes(32), "b")
+    acceptor = StreamHandshake(keys(), Member("b", 1), bytes(32), None, "corosync")
+    with pytest.raises(HandshakeFailed, match="'a' runs on engine heartbeat, and b on engine corosync"):
+        acceptor.take_hello(connector.hello)
+    with pytest.raises(HandshakeFailed, match="'b' runs on engine corosync, and a on engine heartbeat"):
+        connector.take_hello(acceptor.hello)

@@ -1,0 +1,55 @@
+"""What is made of the keys of a running Corosync."""
+
+import pytest
+
+from heartbeat.corosync.events import RingNode, RingSettings
+from heartbeat.corosync.running import RingUnusable, is_encrypted, settings_of
+
+KEYS = {
+    "quorum.provider": "corosync_votequorum",
+    "nodelist.local_node_pos": 0,
+    "nodelist.node.0.name": "a",
+    "nodelist.node.0.nodeid": 7,
+    "nodelist.node.0.ring0_addr": "192.0.2.1",
+    "nodelist.node.1.nodeid": 3,
+    "nodelist.node.1.ring0_addr": "b.example.com",
+    "totem.token": 3000,
+    "runtime.config.totem.token": 3650,
+    "runtime.config.totem.consensus": 4380,
+}
+
+
+def test_times_are_those_in_use_and_a_host_name_stands_for_a_name():
+    assert settings_of(KEYS, 7, "a") == RingSettings(7, (RingNode(7, "a"), RingNode(3, "b.example.com")), 3650, 4380)
+
+
+@pytest.mark.parametrize(
+    ("changed", "said"),
+    [
+        ({"quorum.provider": None}, "nobody counts votes"),
+        ({"nodelist.node.0.name": "c"}, "the running Corosync is c; expected 'name: a'"),
+        ({"nodelist.node.0.nodeid": 8}, "not in its own nodelist"),
+        ({"nodelist.node.1.name": "A"}, "two nodes have the name a"),
+        ({"nodelist.node.1.name": "b c"}, "the node 3 has the name 'b c'"),
+        ({"nodelist.node.1.ring0_addr": "fd00::2"}, "the node 3 has no name"),
+        ({"nodelist.node.1.nodeid": None}, "the node b.example.com has no nodeid"),
+    ],
+)
+def test_a_ring_that_is_none_for_this_node_is_refused(changed, said):
+    with pytest.raises(RingUnusable, match=said):
+        settings_of({key: value for key, value in (KEYS | changed).items() if value is not None}, 7, "a")
+
+
+@pytest.mark.parametrize(
+    ("totem", "encrypts"),
+    [
+        ({}, False),
+        ({"crypto_hash": "sha256"}, False),
+        ({"crypto_cipher": "aes128"}, True),
+        ({"secauth": "on"}, True),
+        ({"secauth": "on", "crypto_cipher": "none"}, False),
+        ({"secauth": "on", "transport": "udpu"}, False),
+    ],
+)
+def test_whether_it_encrypts(totem, encrypts):
+    assert is_encrypted({f"totem.{key}": value for key, value in totem.items()}) == encrypts
