@@ -107,8 +107,8 @@ def ring_name(cluster: str) -> str:
     return re.sub(r"[^\w-]", "_", cluster, flags=re.ASCII)[:32]
 
 
-def with_node(text: str, name: str, addresses: Mapping[int, str], least_id: int = 1) -> str:
-    """One more node, with an id above all others; no name: it is called by its address."""
+def with_node(text: str, name: str, addresses: Mapping[int, str], wanted_id: int = 0) -> str:
+    """One more node, with the wanted id or one above all others; no name: it is called by its address."""
     root = parse(text)
     nodes = listed(root)
     if any(node.name == name for node in nodes):
@@ -118,9 +118,10 @@ def with_node(text: str, name: str, addresses: Mapping[int, str], least_id: int 
             raise BadConf(f"{taken[0]} is the address of {node.name}")
     if nodes and nodes[0].addresses.keys() != addresses.keys():
         raise BadConf(f"the nodes have {len(nodes[0].addresses)} links, and a new one needs an address on each")
-    identity = max((least_id, *(node.id + 1 for node in nodes)))
+    ids = {0, *(node.id for node in nodes)}
+    identity = max(ids) + 1 if wanted_id in ids else wanted_id
     if identity > _ID_MAX:  # made of addresses, as earlier versions of Corosync did
-        identity = min(set(range(1, len(nodes) + 2)) - {node.id for node in nodes})
+        identity = min(set(range(1, len(nodes) + 2)) - ids)
     values = ({"name": name} if name else {}) | {"nodeid": str(identity)}
     values |= {f"ring{link}_addr": address for link, address in sorted(addresses.items())}
     if not root.below("nodelist"):

@@ -9,7 +9,7 @@ from functools import partial
 
 import msgspec
 
-from cib.configuration import highest_node_number
+from cib.configuration import highest_node_number, known_node_id, node_number
 from cib.tree.xml import descendants
 from crmd.client import ClientError
 from heartbeat.addresses import is_ipv6, is_loopback
@@ -136,8 +136,9 @@ class ClusterSide:
     def enlist(self, name: str, addresses: Sequence[tuple[LinkOffer, str]]) -> None:
         """All members learn of the node, and where it is."""
         if self._is_on_corosync:
-            least_id = highest_node_number(self._backend.parsed()) + 1
-            on_corosync.enlist(Rollout(self._backend.client()), name, [address for _, address in addresses], least_id)
+            document = self._backend.parsed()  # which may still know a node that has left
+            wanted_id = node_number(known_node_id(document, name) or "") or highest_node_number(document) + 1
+            on_corosync.enlist(Rollout(self._backend.client()), name, [address for _, address in addresses], wanted_id)
             return
         single = tuple((link.device, address) for link, address in addresses if link.kind == "ucast")
         self._enlisted[name] = tuple(address for _, address in single)

@@ -127,7 +127,7 @@ def test_nodes_come_and_go_while_the_service_runs() -> None:
         site.says("corosync-quorumtool -s", "Expected votes:   1")
         site.says(f"ls {CONF}* /etc/ha.d", "corosync.conf.removed", "ha.cf.removed", on="node2")
         join(site, "node3")
-        assert site.do("crm_node -i; cibadmin -Q -o nodes | grep -c 'id=\"4\"'", "node3").split() == ["4", "1"]
+        assert f'id="{site.do("crm_node -i", "node3").strip()}" uname="node3"' in site.do("cibadmin -Q -o nodes")
         assert (starts(site), site.lab.fencings) == (1, [])
         assert "not the same" not in site.do(
             "crm report -f 00:00 /root/report; tar -xOf report.tar* --wildcards '*/analysis.txt'"

@@ -9,8 +9,8 @@ from host.corosync.quorum_device import Device, with_device, without_device
 ONE = node_list.new_conf("my shop", "n1", ["10.0.0.1", "fd00::1"])
 
 
-def added(text, number, least_id=1):
-    return node_list.with_node(text, f"n{number}", {0: f"10.0.0.{number}", 1: f"fd00::{number}"}, least_id)
+def added(text, number, wanted_id=0):
+    return node_list.with_node(text, f"n{number}", {0: f"10.0.0.{number}", 1: f"fd00::{number}"}, wanted_id)
 
 
 def votes(text):
@@ -40,7 +40,7 @@ def test_expected_votes_that_are_given_follow_too():
 
 
 def test_an_id_is_above_all_that_were_given():
-    assert [node.id for node in node_list.listed(parse(added(added(ONE, 2, least_id=7), 3)))] == [1, 7, 8]
+    assert [node.id for node in node_list.listed(parse(added(added(ONE, 2, wanted_id=7), 3)))] == [1, 7, 8]
 
 
 @pytest.mark.parametrize(
