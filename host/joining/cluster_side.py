@@ -90,12 +90,14 @@ class ClusterSide:
         yield from about_resolving(os.uname().nodename, new.name, addresses_of(new.name), own)
         if self._is_on_corosync:
             has_device = "corosync-qdevice" in (new.of_corosync or ())
-            yield from on_corosync.about_cluster(corosync_here.read_root(), new.name, has_device=has_device)
-            return  # there it is its own Corosync that is heard, which it stops
+            root = corosync_here.read_root()
+            yield from on_corosync.about_cluster(root, new.name, has_device=has_device)
+            if on_corosync.is_listed_at(root, new.name, own):
+                return  # what is heard is its own Corosync, which it stops
         heard = [link.name for link in ask_status(self._directories).links if new.name in link.peers_heard]
         if heard:
             text = f"another machine called {new.name} is heard ({', '.join(heard)})"
-            yield Finding(text, "switch it off, or stop the cluster on it: 'heartbeat stop'")
+            yield Finding(text, "switch it off, or stop the cluster on it: 'crm cluster stop'")
 
     def links(self) -> list[LinkOffer]:
         """The cluster's links, as this node has them."""

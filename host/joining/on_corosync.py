@@ -58,6 +58,13 @@ def about_cluster(root: Section, name: str, *, has_device: bool) -> Iterator[Fin
         yield Finding(text, "apt-get install corosync-qdevice")
 
 
+def is_listed_at(root: Section, name: str, addresses: Sequence[str]) -> bool:
+    """Whether the list has a node of this name at one of these addresses. Raises Failure."""
+    with here.about_conf():
+        words = [word for node in node_list.listed(root) if node.name == name for word in node.addresses.values()]
+    return any(address in addresses for word in words for address in addresses_of(word))
+
+
 def offers(root: Section, interfaces: Sequence[Interface], stream_port: int) -> list[LinkOffer]:
     """Corosync's links as this node has them, in their order. Raises Failure: a new node needs each."""
     with here.about_conf():

@@ -14,6 +14,7 @@ from msgspec import Struct
 
 from crmd.client import Client
 from crmsh.tools import crm_mon
+from heartbeat.messages import Engine
 from lab.namespaces.lab import Lab, available
 from lab.namespaces.node import Node
 from manage.backend import FileBackend
@@ -93,9 +94,10 @@ def play(cluster: Cluster, commands: list[Command]) -> list[str]:
     return problems
 
 
+@pytest.mark.parametrize("engine", ["heartbeat", "corosync"])
 @pytest.mark.parametrize("name", ["crmsh", "pcs"])
 @pytest.mark.long(seconds=30, watches=("crmsh/tools/", "tests/lab/clients/"))
-def test_everyday_commands_work(name: str, tmp_path: Path) -> None:
+def test_everyday_commands_work(name: str, engine: Engine, tmp_path: Path) -> None:
     if not Path(f"/var/lib/dpkg/info/{name}.list").exists() or shutil.which("crm_mon", path="/usr/sbin") is None:
         pytest.skip(f"needs Debian's {name}")
     if reason := available():
@@ -104,7 +106,7 @@ def test_everyday_commands_work(name: str, tmp_path: Path) -> None:
     known = [command for command in commands if any(each.startswith(FAILS) for each in command.expected)]
     assert len(known) <= (1 - WORKING) * len(commands)
     names = ["node1", "node2"]
-    with Lab.create(names) as lab:
+    with Lab.create(names, engine=engine) as lab:
         lab.write_cluster_files(ha_cf(names), KEYS)
         lab.boot()
         for node in lab.nodes.values():
