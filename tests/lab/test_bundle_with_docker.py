@@ -42,6 +42,7 @@ def test_an_agent_runs_as_its_container_does_which_is_replaced_and_stopped() -> 
         site.do("docker kill b-docker-0", "node1")
         site.wait("another container runs", lambda: site.do(WHICH, "node1") not in ("", before), "node1")
         site.says("docker exec b-docker-0 ls /run/resource-agents", "in\n", on="node1")
-        site.do("crm resource cleanup; crm_resource --wait; sleep 11; crm --wait resource stop b", "node1")
+        for line in ("crm resource cleanup", "crm_resource --wait; sleep 11", "crm --wait resource stop b"):
+            site.do(line, "node1")
         assert site.do(f"{WHICH} --all; find /sys/fs/cgroup -name 'docker-*'", "node1") == ""
         assert "Failed" not in site.do("crm_mon -1", "node1")
