@@ -5,4 +5,5 @@ read this machine's files, write to disks of their own, and have no network but 
 
 - `system`: the kernel, and the RAM disk that puts a machine's files together
 - `machine`: one of them: power, commands
+- `power`: a fencing device for them
 """

@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import re
+import signal
 import socket
 import subprocess
 import threading
@@ -144,6 +145,11 @@ class EmulatedMachine:
             self._qemu.kill()
             self._qemu.wait()
 
+    def freeze(self) -> None:
+        """It stands still, with all that it holds, until its power is cut."""
+        assert self._qemu is not None
+        self._qemu.send_signal(signal.SIGSTOP)
+
     def plug(self) -> None:
         """Put the network cable in."""
         self._hub.plug(self._cable, self._hardware_address)
@@ -155,7 +161,7 @@ class EmulatedMachine:
     def wait_boot(self, number: int) -> None:
         """Until it takes commands for the so-manieth time. Raises LabError."""
         with self._news:
-            self._news.wait_for(lambda: self.boots >= number or not self._is_on, SLOW_S)
+            self._news.wait_for(lambda: self.boots >= number or not self.is_on, SLOW_S)
         if self.boots < number:
             raise LabError(f"{self.name} does not boot:\n{self.console()}")
 
@@ -171,7 +177,7 @@ class EmulatedMachine:
             boots = self.boots
             self._qemu.stdin.write(f"{inside}\n")
             self._qemu.stdin.flush()
-            if not self._news.wait_for(lambda: inside in self._codes or self.boots > boots or not self._is_on, SLOW_S):
+            if not self._news.wait_for(lambda: inside in self._codes or self.boots > boots or not self.is_on, SLOW_S):
                 raise LabError(f"{self.name}: no end of: {script}\n{self.console()}")
         out, err = (order.with_suffix(suffix).read_text("utf-8", "replace") for suffix in (".out", ".err"))
         return subprocess.CompletedProcess(script, self._codes.pop(inside, RESET), out, err)
@@ -181,7 +187,8 @@ class EmulatedMachine:
         return (self.directory / "console").read_text("utf-8", "replace")[-4000:]
 
     @property
-    def _is_on(self) -> bool:
+    def is_on(self) -> bool:
+        """Whether it has power."""
         return self._qemu is not None and self._qemu.poll() is None
 
     @property

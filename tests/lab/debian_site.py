@@ -111,11 +111,13 @@ class Site:
         """Install our package."""
         self.everywhere(f"dpkg --force-unsafe-io --install {self.bring(package or debian_package.current())}", names)
 
-    def form(self, names: Sequence[str] = (), *, fencing: bool = True) -> None:
+    def form(self, names: Sequence[str] = (), *, fencing: bool = True, engine: str = "") -> None:
         """`crm cluster init` and `join`. The device `power` resets nodes; without `fencing` nothing is said of that."""
         first, *others = names or self.names
-        self.do("pacekeeper crm cluster init -y; crm cluster add --withdraw", first)
-        self.be_patient(first)
+        chosen = f" --engine {engine}" if engine else ""
+        self.do(f"pacekeeper crm cluster init -y{chosen}; crm cluster add --withdraw", first)
+        if engine != "corosync":  # whose times are long enough
+            self.be_patient(first)
         for name in others:
             self.do(f"pacekeeper {join_line(self.do('crm cluster add', first))} -y", name)
         self.wait_online(first, *others, on=first)
@@ -271,9 +273,10 @@ def cluster(
     packages: Sequence[str] = (),
     units: Mapping[str, str | None] | None = None,
     fencing: bool = True,
+    engine: str = "",
 ) -> Iterator[Site]:
     """`machines` that have our package and are a cluster."""
     with machines(count, packages=packages, units=units) as site:
         site.install()
-        site.form(fencing=fencing)
+        site.form(fencing=fencing, engine=engine)
         yield site

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from lab.emulated.machine import NO_SYSTEMD, SLOW_S, EmulatedMachine, Hub
+from lab.emulated.power import PowerStrip
 from lab.emulated.system import provide, unavailable
 from lab.namespaces.lab import PREFIX
 from lab.namespaces.node import LabError
@@ -41,9 +42,13 @@ _NOT_NEEDED = (
 
 
 class EmulatedSite:
-    """Nodes node1, node2, … at 192.0.2.1, …, that let root in from each other and have a watchdog; a `client`."""
+    """Nodes node1, node2, … at 192.0.2.1, …, that let root in from each other and have a watchdog; a `client`.
 
-    def __init__(self, machines: Sequence[EmulatedMachine]) -> None:
+    Their agent `fence_emulated` reaches `power`.
+    """
+
+    def __init__(self, machines: Sequence[EmulatedMachine], power: PowerStrip) -> None:
+        self.power = power
         self._machines = {machine.name: machine for machine in machines}
         self.names = [name for name in self._machines if name != "client"]
 
@@ -89,7 +94,8 @@ class EmulatedSite:
 @contextmanager
 def emulated(
     count: int, *, packages: Sequence[str] = (), disks: Sequence[str] = (), own_disks: Sequence[str] = (),
-    client: bool = False, before: Callable[[debian_site.Site], object] = lambda site: None,
+    disk_mb: int = 16, client: bool = False,
+    before: Callable[[debian_site.Site], object] = lambda site: None, engine: str = "",
 ) -> Iterator[EmulatedSite]:  # fmt: skip
     """Nodes that have just booted. `disks` are shared, of `own_disks` each node has one; all are empty.
 
@@ -107,33 +113,35 @@ def emulated(
         stack.callback(hub.close)
         nodes = [EmulatedMachine(directory, f"node{number}", number, system, hub) for number in range(1, count + 1)]
         machines = [*nodes, *([EmulatedMachine(directory, "client", 9, system, hub, NO_SYSTEMD)] if client else [])]
-        _form(nodes, packages, before)
+        _form(nodes, packages, before, engine)
         _let_root_in(nodes, directory / "key")
         for node in nodes:
-            node.disks |= {name: _empty(directory / name) for name in disks}
-            node.disks |= {name: _empty(node.directory / name) for name in own_disks}
+            node.disks |= {name: _empty(directory / name, disk_mb) for name in disks}
+            node.disks |= {name: _empty(node.directory / name, disk_mb) for name in own_disks}
         hosts = "".join(f"{each.address} {each.name}\n" for each in machines)
+        power = PowerStrip(directory, nodes)
         for machine in machines:
             machine.write({"/etc/hosts": f"127.0.0.1 localhost\n{hosts}"})
             stack.callback(machine.power_cut)
             machine.power_on()
+        stack.callback(power.close)
         for machine in machines:
             machine.wait_boot(1)
-        yield EmulatedSite(machines)
+        yield EmulatedSite(machines, power)
 
 
 def _form(
-    nodes: Sequence[EmulatedMachine], packages: Sequence[str], before: Callable[[debian_site.Site], object]
+    nodes: Sequence[EmulatedMachine], packages: Sequence[str], before: Callable[[debian_site.Site], object], engine: str
 ) -> None:
-    with debian_site.cluster(len(nodes), packages=packages, fencing=False) as site:
+    with debian_site.cluster(len(nodes), packages=packages, fencing=False, engine=engine) as site:
         site.everywhere("getent passwd sshd || useradd --system sshd")
         before(site)
         site.everywhere("systemctl stop heartbeat")
         for node in nodes:
             site.power_cut(node.name)
             _take_files(site[node.name], node)
-            ha_cf = node.first / "etc/ha.d/ha.cf"
-            ha_cf.write_text(re.sub(r"172\.16\.20\.3(\d)", r"192.0.2.\1", ha_cf.read_text()))
+            for file in (node.first / "etc/ha.d/ha.cf", *node.files.glob("etc/corosync/corosync.conf")):
+                file.write_text(re.sub(r"172\.16\.20\.3(\d)", r"192.0.2.\1", file.read_text()))
 
 
 def _take_files(source: SystemdNode, node: EmulatedMachine) -> None:
@@ -156,7 +164,7 @@ def _let_root_in(nodes: Sequence[EmulatedMachine], key: Path) -> None:
         node.write({f"/root/.ssh/{name}": text for name, text in files.items()}, 0o600)
 
 
-def _empty(disk: Path) -> Path:
+def _empty(disk: Path, size_mb: int) -> Path:
     with disk.open("ab") as file:
-        file.truncate(16 << 20)
+        file.truncate(size_mb << 20)
     return disk

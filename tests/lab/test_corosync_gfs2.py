@@ -1,0 +1,97 @@
+"""GFS2 on DLM on Corosync, as the manual has it, on two machines with Debian's kernel. One story: boots are slow."""
+
+import time
+
+import pytest
+
+from tests.lab import debian_site
+from tests.lab.emulated_site import EmulatedSite, emulated
+from tests.manual import block
+
+pytestmark = [pytest.mark.lab, pytest.mark.emulated, pytest.mark.timeout(5400)]
+PACKAGES = ("corosync", "dlm-controld", "gfs2-utils")
+DISK = "/dev/disk/by-id/virtio-data"
+TOKEN_MS = 10_000
+WRITER = """
+cat >/run/writer <<'END'
+count=0
+while [ ! -e /run/enough ]; do
+    count=$((count + 1)); line=$(hostname).$count
+    echo $line | flock /srv/data/lines dd of=/srv/data/lines oflag=append conv=notrunc,fsync status=none || line=refused
+    echo $line >>/lab/$(hostname).acknowledged
+    sleep 0.5
+done
+rm /run/enough
+END
+setsid sh /run/writer >/run/writer.log 2>&1 &
+"""
+"""Both nodes append to one file, and tell the outside of each line once it is synced."""
+HELD_BACK_S = 30
+
+
+def prepare(site: debian_site.Site) -> None:
+    """As on a machine without Pacemaker's package, and with the times of a slow one."""
+    site.everywhere(block("cluster-filesystems.md", "`gfs2-utils` installed:"))
+    site.everywhere("rm -f /usr/lib/ocf/resource.d/pacemaker/controld")
+    times = rf"/^\s*(token|consensus):/d; s/^totem \{{/&\n    token: {TOKEN_MS}/"
+    site.everywhere(f"sed -i -E '{times}' /etc/corosync/corosync.conf")
+
+
+def acknowledged(site: EmulatedSite, name: str) -> list[str]:
+    path = site[name].directory.with_suffix(".acknowledged")
+    return path.read_text().split() if path.exists() else []
+
+
+def goes_on_writing(site: EmulatedSite, name: str) -> None:
+    before = len(acknowledged(site, name))
+    site.wait(f"{name} writes", lambda: len(acknowledged(site, name)) >= before + 3, name)
+
+
+def set_up(site: EmulatedSite) -> None:
+    site.wait_online("node1")
+    site.do("crm configure primitive power stonith:fence_emulated pcmk_host_list='node1 node2'", "node1")
+    name = site.do("corosync-cmapctl -g totem.cluster_name", "node1").split()[-1]
+    making = block("cluster-filesystems.md", "a journal for each node:")
+    site.do(making.replacing({"mycluster": name, "/dev/sdb1": DISK}), "node1")
+    lines = block("cluster-filesystems.md", "In `crm configure`:").replacing({"/dev/sdb1": DISK})
+    assert "WARNING" not in site.do("crm configure load update -", "node1", lines.text)
+    for each in site.names:
+        site.says("cat /proc/mounts", "/srv/data gfs2", on=each)
+
+
+def lose(site: EmulatedSite, lost: str, survivor: str) -> None:
+    site.power.holds_back = True
+    site[lost].freeze()
+    site.wait("the device is asked", lambda: site.power.is_asked, survivor)
+    site.says("dlm_tool ls; pgrep -af dlm_stonith", "wait fencing", "dlm_stonith", on=survivor)
+    before = acknowledged(site, survivor)
+    time.sleep(HELD_BACK_S)
+    assert acknowledged(site, survivor) == before, "nothing is written before the fencing"
+    site.power.holds_back = False
+    goes_on_writing(site, survivor)
+    assert "fence status" in site.do("dlm_tool dump", survivor)
+
+
+def test_writes_wait_for_the_fencing_of_a_node_that_hangs_and_none_is_lost() -> None:
+    with emulated(2, packages=PACKAGES, disks=["data"], disk_mb=512, before=prepare, engine="corosync") as site:
+        set_up(site)
+        site.everywhere(WRITER)
+        for name in site.names:
+            goes_on_writing(site, name)
+        lost = site.do("crmadmin --dc_lookup --quiet", "node1").split()[-1]
+        (survivor,) = set(site.names) - {lost}
+        lose(site, lost, survivor)
+
+        site[lost].wait_boot(2)
+        site.wait_online(survivor)
+        site.says("cat /proc/mounts", "/srv/data gfs2", on=lost)
+        site.do("touch /run/enough; while [ -e /run/enough ]; do sleep 1; done", survivor)
+        written = {line for name in site.names for line in acknowledged(site, name)}
+        for name in site.names:
+            assert written <= set(site.do("cat /srv/data/lines", name).split())
+
+        site.do("crm --wait resource stop storage-everywhere", survivor)
+        assert site.everywhere("grep gfs2 /proc/mounts || pgrep -x dlm_controld || true") == ["", ""]
+        site.do(f"fsck.gfs2 -n {DISK}", survivor)
+        assert "Failed" not in site.do("crm_mon -1rf", survivor)
+        assert site.power.done == [("reboot", lost)]
