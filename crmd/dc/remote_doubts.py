@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from crmd.recorded.connection_results import CONNECTION, CONNECTS
 from crmd.recorded.left_running import activations, without
+from crmd.recorded.orders import meta
 from pengine.graph import BUNDLE_PART, PSEUDO_EVENT, RSC_OP, Action, Graph
 
 
@@ -60,13 +61,13 @@ def maintenance_changes(graph: Graph) -> list[tuple[str, str]]:
 
 
 def without_doubts(graph: Graph, doubts: Mapping[str, Doubt], cluster_size: int) -> Graph:
-    """The graph without what has to wait. What a connection needs is started all the same: it ends the doubt."""
+    """The graph without what has to wait. What such a machine's connection needs is started all the same."""
     if not doubts:
         return graph
     gone = {action.id for action in _actions(graph) if _waits(action, doubts)}
     named = [doubt.starts for doubt in doubts.values()]
     names = None if None in named else {name for each in named for name in each or ()}
-    needed = _needed_by_connections(graph)
+    needed = _needed_by_connections(graph, doubts)
     gone |= {
         action.id
         for action in activations(graph, cluster_size)
@@ -84,8 +85,10 @@ def _waits(action: Action, doubts: Mapping[str, Doubt]) -> bool:
     return doubt.fencing if action.task == "stonith" else doubt.there and action.kind == RSC_OP
 
 
-def _needed_by_connections(graph: Graph) -> set[int]:
-    return _with_inputs(graph, [each.id for each in _actions(graph) if each.task in CONNECTS and connection_of(each)])
+def _needed_by_connections(graph: Graph, nodes: Collection[str]) -> set[int]:
+    """Not those of guests and bundles: they end no doubt about where a container, or what it needs, runs already."""
+    connects = (each for each in _actions(graph) if each.task in CONNECTS and connection_of(each) in nodes)
+    return _with_inputs(graph, [each.id for each in connects if not meta(each, "container")])
 
 
 def without_stops(graph: Graph, machines: Collection[str]) -> Graph:

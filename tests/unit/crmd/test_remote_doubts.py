@@ -14,9 +14,10 @@ def graph(*steps):
     synapses = []
     for number, (words, *inputs) in enumerate(steps):
         task, name, node = words.split()
-        agent = ("pacemaker", "remote") if name == "r1" else ("heartbeat", "Dummy")
+        agent = ("pacemaker", "remote") if name in ("r1", "r2", "box-0") else ("heartbeat", "Dummy")
         kind, resource = (CRM_EVENT, None) if task == "stonith" else (RSC_OP, ResourceRef(name, "ocf", *agent))
         action = Action(number, kind, task, words, node, resource=resource)
+        action.attributes = {"CRM_meta_container": "box"} if name == "box-0" else {}
         synapses.append(Synapse(number, 0, (action,), tuple(inputs)))
     return Graph(1, 0, 0, "1", "1", 0, -1, None, tuple(synapses))
 
@@ -28,6 +29,12 @@ def left(whole, doubt):
 def test_only_what_the_connection_needs_is_started_while_anything_may_run_there():
     whole = graph(("start vpn n1",), ("start r1 n1", 0), ("monitor db r1", 1), ("start web n2",), ("stop old n2",))
     assert left(whole, Doubt(None)) == ["start vpn n1", "start r1 n1", "stop old n2"]
+
+
+def test_what_other_connections_need_waits_like_all_else():
+    whole = graph(("start box n1",), ("start box-0 n1", 0), ("start vpn n1",), ("start r2 n1", 2), ("start r1 n2",))
+    lighter = without_doubts(whole, {"r1": Doubt({"box", "vpn"}), "box-0": Doubt(())}, 3)
+    assert [each.actions[0].task_key for each in lighter.synapses] == ["start r1 n2"]
 
 
 def test_what_is_known_not_to_run_there_is_recovered():
