@@ -98,6 +98,8 @@ def parse(text: str) -> Section:
     within, lines = [Section("", 0)], _lines(text.removeprefix(_MARK_OF_EDITORS))
     for number, line in enumerate(lines, 1):
         words = line.strip(_BLANKS)
+        if "\r" in words and len(lines) == 1:
+            raise BadConf("its lines end with a carriage return alone, and Corosync reads them as one", number)
         if not words or words.startswith("#"):
             continue
         if "{" in words:

@@ -65,7 +65,7 @@ def test_what_would_be_read_as_something_else_is_not_written(path, value):
 @pytest.mark.parametrize(
     ("text", "line"),
     [("a {\n}\n}", 3), ("\na {\n", 2), ("a { b: 1 }", 1), ("a\n{\n}", 1), ("a {\n} # end", 2), ("a {\n" * 99, 17),
-     ("a {\n}\n".encode("utf-16-le").decode(), 1)],
+     ("# a\ra {\r}\r", 1), ("a {\n}\n".encode("utf-16-le").decode(), 1)],
 )  # fmt: skip
 def test_an_error_has_its_line(text, line):
     with pytest.raises(BadConf) as raised:
