@@ -62,7 +62,7 @@ class GroupProcess(LayerProcess[CorosyncNode]):
         self._cluster = cluster
         self._corosync = corosync
         self._handle: Handle | None = None
-        self._watch = cluster.group_watch.of(self, machine.name, core)
+        self._watch = cluster.group_watch.of(self, machine.name)
 
     def _begin(self) -> None:
         super()._begin()
@@ -119,6 +119,7 @@ class GroupProcess(LayerProcess[CorosyncNode]):
                     self._perform_common(effect)
             if not self.alive:
                 return
+        self._watch.handled(event)
         self._note_life()
 
     def _says_goodbye(self) -> None:

@@ -8,7 +8,17 @@ from typing import TYPE_CHECKING, Protocol
 from heartbeat.corosync.events import Multicast, QuorumSaid, RingChanged
 from heartbeat.corosync.messages import Goodbye, Proposal, Standing
 from heartbeat.events import ControllerSaid
-from heartbeat.messages import Delivered, Member, Quorum, QuorumChanged, Transmit, View, ViewInstalled, ViewLost
+from heartbeat.messages import (
+    NO_QUORUM,
+    Delivered,
+    Member,
+    Quorum,
+    QuorumChanged,
+    Transmit,
+    View,
+    ViewInstalled,
+    ViewLost,
+)
 from heartbeat.supervision.events import TellExecutor, ToController
 from ipc.supervision import ViewState
 from lab.simulator.promises.broken import Watch
@@ -16,7 +26,6 @@ from lab.simulator.promises.broken import Watch
 if TYPE_CHECKING:
     from heartbeat.corosync.events import CorosyncEffect, CorosyncEvent
     from heartbeat.corosync.messages import RingId
-    from heartbeat.corosync.node import CorosyncNode
     from heartbeat.events import DurableState
     from lab.simulator.promises.membership import MembershipWatch
     from lab.simulator.scenario import Scenario
@@ -55,15 +64,17 @@ class GroupWatch(Watch):
         """V6: so long a node may hold a view that the others have left without it."""
         world.after(STAYS_MS, self._look)
 
-    def of(self, process: Running, name: str, core: CorosyncNode) -> NodeWatch:
+    def of(self, process: Running, name: str) -> NodeWatch:
         """The watch of a process that starts."""
-        watch = self.nodes[name] = NodeWatch(self, process, name, core)
+        watch = self.nodes[name] = NodeWatch(self, process, name)
         return watch
 
     def unsettled(self) -> str:
         """V9: why it can't be said that all stay in one view."""
         if len({watch.view for watch in self.nodes.values()}) > 1:
             return "the nodes are not in one view"
+        if any(watch.proposed > watch.newest for watch in self.nodes.values()):
+            return "a view that was proposed is not agreed on"
         return "a view has just been installed" if self.world.now - self.changed_at < STAYS_MS else ""
 
     def _look(self) -> None:
@@ -84,14 +95,16 @@ class GroupWatch(Watch):
 class NodeWatch:
     """Of one process: told of what its core is given, and of what that asks for."""
 
-    def __init__(self, all_nodes: GroupWatch, process: Running, name: str, core: CorosyncNode) -> None:
+    def __init__(self, all_nodes: GroupWatch, process: Running, name: str) -> None:
         self.process = process
         self.view: View | None = None
         self.newest = 0
+        self.proposed = 0
         self._all = all_nodes
         self._world = all_nodes.world
         self._name = name
-        self._core = core
+        self._quorum = NO_QUORUM
+        """As the controller was told."""
         self._me = Member(name, 0)
         self._told_executor = 0
         self._resumed_at = 0
@@ -154,6 +167,11 @@ class NodeWatch:
             case ToController(QuorumChanged(quorum)):
                 self._judges(quorum)
 
+    def handled(self, event: CorosyncEvent) -> None:
+        """All that followed from it is done."""
+        if isinstance(event, QuorumSaid) and not event.quorate:
+            self._judges(self._quorum)
+
     def _says(self, standing: Standing, on_disk: DurableState) -> None:
         life = self._me = standing.sender
         if life.generation > on_disk.generation or self._all.lives.setdefault(life, self) is not self:
@@ -161,6 +179,7 @@ class NodeWatch:
         if life.generation <= self._over:
             self._fail("V7", f"speaks as life {life.generation}, which a pause has ended")
         if (proposal := standing.proposal) is not None:
+            self.proposed = proposal.number
             first = self._all.proposals.setdefault((self._name, proposal.number), (life, proposal))
             if proposal.number > on_disk.voted or first != (life, proposal):
                 self._fail("V2", f"proposes {proposal.number}, which is not on its disk, or a second time")
@@ -207,6 +226,7 @@ class NodeWatch:
         self._world.after(left_ms + 1, lambda: self.is_dropped(number, by, at))
 
     def _judges(self, quorum: Quorum) -> None:
+        self._quorum = quorum
         if self.view is None:
             return
         ring = self._all.proposals[self._name, self.view.number][1].ring

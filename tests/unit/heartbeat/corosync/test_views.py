@@ -220,7 +220,13 @@ def test_a_node_that_finds_itself_among_those_that_left_begins_a_new_life():
     begins_anew(node)
 
 
-def test_a_node_whose_corosync_stands_still_gives_its_view_up_within_two_deadtimes():
+def test_a_node_whose_corosync_stood_still_begins_a_new_life():
+    node = Group()["n3"]
+    node.give(CorosyncPaused(TOKEN_MS + 1))
+    begins_anew(node)
+
+
+def test_a_node_whose_ring_is_stuck_gives_its_view_up_within_two_deadtimes():
     group = Group()
     group.stands_still = True
     group.run(2 * DEADTIME_MS)
