@@ -6,11 +6,11 @@ Three members with a power switch. All connections prefer one member that is not
 remote nodes only. Each step ends when all is in its place and nothing is left to do. Then ours alone with --light
 machines (bench.light_machines: real TLS links and cores in one process, no executors), each with one service.
 
-Both get the same configuration, in which Pacemaker does not slow down for the machine's load, and may run as many
-operations at once as we do. And all nodes acknowledge TCP segments at once (`quickack`): Pacemaker sends each request
-to a remote node in two pieces and waits for the answer, and Linux's delayed acknowledgements make that 44 ms, some
-eight times for each probe, one probe after the other. --delayed-acks leaves them on: 100 services then take it over
-7 minutes.
+Both get the same configuration, in which Pacemaker does not slow down for the machine's load. And all nodes acknowledge
+TCP segments at once (`quickack`): Pacemaker's controller waits for the answer to each request to a remote node, and
+with Linux's delayed acknowledgements that takes 44 ms, a third of a second for each probe, one after the other.
+--delayed-acks leaves them on; 100 services then need a --limit of 900. Each keeps its own node-action-limit: with our
+64 the peer takes several times as long.
 
 Debian's pacemaker-remote can't be installed beside pacemaker: it is fetched and unpacked for the run.
 """
@@ -45,7 +45,7 @@ from lab.probe import boottime_ms
 
 MEMBERS = ("node1", "node2", "node3")
 CONNECTION = 'class="ocf" provider="pacemaker" type="remote"'
-OPTIONS = {"load-threshold": "10000%", "node-action-limit": "64", "dc-deadtime": "5s"}
+OPTIONS = {"load-threshold": "10000%", "dc-deadtime": "5s"}
 FIRST_PORT = 4000
 ROOT = Path(__file__).parent.parent
 _ON_REMOTES = (
