@@ -280,7 +280,7 @@ class Execution:
     def inside(self, host: str, table: ResourceTable | None, parts: dict[str, NodesPart]) -> list[Request]:
         """What is to be written of the nodes of bundles when their host joins. Takes out of `parts` those that are
         elsewhere by now: their container is found twice, and stopped."""
-        requests: list[Request] = []
+        requests = self.routes.held_by(table) if table is not None and self._join.find(host) is not None else []
         for node in self.routes.inside(host) if table is not None else ():
             parts.setdefault(node, NodesPart())
         for node, part in list(parts.items())[1:]:

@@ -18,7 +18,7 @@ from crmd.recorded import remote_states
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.connection_results import CONNECTION, CONNECTS, News, is_of_bundle, told_by
 from crmd.recorded.remote_states import Container, state_of
-from lrmd.messages import Finished
+from lrmd.messages import Finished, OcfExit, Operation, ResourceTable
 from pengine.graph import BUNDLE_HOST
 
 
@@ -83,6 +83,18 @@ class Routes:
         self._containers[node] = container
         return remote_states.in_container(self._cib, node, container)
 
+    def held_by(self, table: ResourceTable) -> list[Request]:
+        """The nodes of bundles whose connection a member has are up. The CIB that was chosen may not know of them."""
+        requests = []
+        for state in (each for each in table.resources if each.agent == CONNECTION):
+            singles = (each for each in state.history if not each.operation.interval_ms)
+            last = max(singles, key=lambda each: each.call_id, default=None)
+            if last is None or not is_of_bundle(last.operation) or self.container(state.resource) is not None:
+                continue
+            if last.operation.action in (*CONNECTS, "monitor") and last.exit_code == OcfExit.OK:
+                requests += self.found_in(state.resource, _container_of(last.operation))
+        return requests
+
     def takes_orders(self, node: str) -> bool:
         """Whether the node's executor has told its state, and is reached."""
         if self._join.find(node) is not None:
@@ -125,7 +137,7 @@ class Routes:
         if is_of_bundle(operation):
             is_found = operation.action == "monitor" and not operation.interval_ms and self.container(node) is None
             if (operation.action in CONNECTS or is_found) and result.succeeded:
-                container = Container(operation.meta[BUNDLE_HOST], operation.meta["CRM_meta_container"])
+                container = _container_of(operation)
                 # The calls of another host's executor would be taken for later than those that come now.
                 ended = self.is_down(node, fenced=False) if self.container(node) not in (None, container) else []
                 return [*ended, *self.found_in(node, container)]
@@ -162,3 +174,7 @@ class Routes:
             requests += self._cib.set_transient(barred, fail_count_name(node, "start", 0), "INFINITY")
             requests += self._cib.set_transient(barred, last_failure_name(node, "start", 0), str(self._cib.wall))
         return requests
+
+
+def _container_of(connection: Operation) -> Container:
+    return Container(connection.meta[BUNDLE_HOST], connection.meta["CRM_meta_container"])
