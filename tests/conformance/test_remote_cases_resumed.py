@@ -24,10 +24,6 @@ OTHERWISE = {
         {""},
         "a member that was lost while it left is fenced: its history may lack what was in flight",
     ),
-    "bundle-order-stop-on-remote": (
-        {"galera-bundle-0", "galera-bundle-2"},
-        "containers on machines without a connection are probed, and found failed; the record takes them for stopped",
-    ),
 }
 """Cases with the resources for which something else is done, and why."""
 HARMS = ("stop", "demote", "stonith")
