@@ -10,7 +10,15 @@ from pathlib import Path
 from cib.configuration import cluster_options
 from cib.document import Document
 from crmsh.levels import console_service
-from crmsh.levels.cluster_join import clear_up, ending_in_order, finish, has_cluster, refuse_findings, refuse_running
+from crmsh.levels.cluster_join import (
+    about_corosync,
+    clear_up,
+    ending_in_order,
+    finish,
+    has_cluster,
+    refuse_findings,
+    refuse_running,
+)
 from crmsh.levels.cluster_remote_nodes import refuse_here
 from crmsh.levels.confirmations import has_person, refuse_file, with_answers
 from crmsh.levels.framework import TRY_OUT, CommandError, ShellSession
@@ -77,7 +85,16 @@ def restore(session: ShellSession, arguments: list[str]) -> None:
         clear_up(session, entrance)
     refuse_running(session)
     nothing = "nothing was restored"
-    refuse_findings(session, [*other_software(), *node.findings, *restoring.missing_packages(saved.origin)], nothing)
+    refuse_findings(
+        session,
+        [
+            *other_software(but_corosync=True),
+            *about_corosync(node.config.engine),
+            *node.findings,
+            *restoring.missing_packages(saved.origin),
+        ],
+        nothing,
+    )
     heard = _survivors(node, here.name)
     if here.name in heard:
         text = f"another machine called {here.name} runs in this cluster: its services would be started twice"

@@ -34,7 +34,7 @@ from host.adopting import engine_change, engine_files, own_marks, ring_groups
 from host.adopting.converting import deadtime_s
 from host.adopting.engine_change import RingFiles
 from host.backups.taking import stored_document
-from host.corosync.node_list import KEY_BYTES
+from host.corosync.node_list import KEY_BYTES, PORT_DEFAULT
 from host.joining.messages import Finding
 from host.placing.installation import own_program
 from ipc import exit_codes
@@ -77,6 +77,8 @@ def engine(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError("the cluster does not run on this node: 'crm cluster start --all' first")
     elif status.engine == wanted:
         _unmark(session, document, members)
+        if not session.dry_run:
+            run_on([member.name for member in members], [*_COMMAND, wanted, _STEP, "forget"], _STEP_S_MAX)
         session.info(f"the engine is {wanted} already")
     else:
         _change(session, wanted, members, document, directories)
@@ -179,7 +181,10 @@ def _preview(
     ids = engine_files.node_ids([node for node in nodes(document) if node.uname in addresses])
     name = cluster_options(document).values.get("cluster-name") or "hacluster"
     text = told(lambda: engine_files.corosync_conf(name, config, ids, addresses))
-    session.out(f"corosync.conf will be, with a new key and a UDP port from 5405 on for each link:\n{text.rstrip()}")
+    for node, number in ids.items():
+        session.out(f"{node}: id {number}, {', '.join(addresses[node])}")
+    ports = f"a UDP port for each, from {PORT_DEFAULT} on"
+    session.out(f"corosync.conf gets these nodes and links ({ports}), token {config.deadtime}, and a new key")
     return RingFiles(text.encode(), os.urandom(KEY_BYTES))
 
 
@@ -202,7 +207,9 @@ def _go_on(
     here = [member.name for member in members] or [os.uname().nodename]
     away = [name for name in voters(document) if name not in here]
     stays = status is not None and status.engine == wanted
-    session.info(f"a change of the engine is not over: {', '.join(here)} {'stay' if stays else 'go'} with {wanted}")
+    session.info(
+        f"a change of the engine is not over: {wanted} {'runs' if stays else 'is to run'} on {', '.join(here)}"
+    )
     if not stays:
         _refuse(list(_outside_maintenance(document)))
         told(lambda: engine_change.refuse_unprepared(directories))
@@ -218,7 +225,9 @@ def _go_on(
     session.info(
         f"unless that is their engine, enter 'crm cluster engine {wanted}' on {', '.join(away) or 'the others'}"
     )
-    session.info("when 'crm status' has all nodes again: crm maintenance off")
+    session.info(
+        f"when all have met, 'crm cluster engine {wanted}' once more ends the change; then 'crm maintenance off'"
+    )
 
 
 def _unmark(session: ShellSession, document: Document, members: Sequence[Member]) -> None:
@@ -245,6 +254,8 @@ def _switch(session: ShellSession, wanted: Engine, names: Sequence[str], directo
 def _wait_for_all(session: ShellSession, wanted: Engine, names: Sequence[str], directories: NodeDirectories) -> None:
     until, missing = time.monotonic() + _ARRIVES_S_MAX, set(names)
     while missing:
+        if _status() is None:
+            raise CommandError("this node has ended: its log says why", _ways_out(wanted, "here"))
         if time.monotonic() > until:
             late = ", ".join(sorted(missing))
             text = f"{late} did not arrive: {directories.log / engine_change.LOG} there says why"

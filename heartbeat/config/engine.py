@@ -8,6 +8,9 @@ from ipc.whole_files import replace_file
 
 FILE_NAME = "engine"
 ENGINES: tuple[Engine, ...] = get_args(Engine)
+CHANGING = "engine-changes"
+"""In the run directory while the cluster changes its engine: marks keep both parts still, and a node that gave way to
+the other engine would stop the services that it has left running."""
 _STATE_FILE = "heartbeat.state"
 _BYTES_MAX = 64
 

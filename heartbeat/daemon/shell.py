@@ -21,6 +21,7 @@ import msgspec
 from heartbeat.addresses import with_port
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.comparison import worded
+from heartbeat.config.engine import CHANGING
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.crypto.key_box import KeyLock
 from heartbeat.daemon.control import ControlSocket
@@ -401,7 +402,8 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         there: so who has not had quorum yet stops, where it `gives_way`."""
         reason = f"{name} runs on engine {engine}, and {self._place.name} on engine {self._config.engine}"
         self._count_refusal(with_port(*source), reason)
-        if gives_way and name in self._config.nodes and not self._had_quorum and not self._gives_way:
+        gives_way = gives_way and not self._had_quorum and not (self._place.directories.run / CHANGING).exists()
+        if gives_way and name in self._config.nodes and not self._gives_way:
             self._gives_way = True
             text = f"{reason}: this node stops; all nodes of a cluster need the same engine in ha.cf"
             self.note(Note("critical", "engine.other", text, {"peer": name}))

@@ -17,14 +17,13 @@ from crmd.corosync_conf import FILE as COROSYNC_CONF
 from crmd.corosync_conf import runs_no_cluster
 from heartbeat.addresses import is_link_local
 from heartbeat.config.corosync_conf import decoded, encoded
-from heartbeat.config.engine import keep_engine
+from heartbeat.config.engine import CHANGING, keep_engine
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
-from heartbeat.corosync import service as corosync
 from heartbeat.messages import Engine
 from heartbeat.network.links import LinkError, own_ipv6_addresses
 from host.adopting import engine_files, other_manager
 from host.adopting.corosync_conf import KEY_FILE_DEFAULT, Corosync, read_corosync_conf
-from host.corosync import here
+from host.corosync import here, processes
 from host.joining import service
 from host.joining.cluster_side import ask_status
 from host.joining.links import offers
@@ -39,9 +38,8 @@ from manage.ground.failure import Failure
 from manage.ground.whole_files import write_whole
 
 LOG = "engine-change.log"
-OTHERS_S_MAX = 60.0
-"""So long after this one the other nodes may take to stop."""
-_LOOK_S = 2.0
+_ELECTS_S_MAX = 60.0
+_LOOK_S = 1.0
 _BOTH, _LOCK = "engine-change.json", "engine-change.lock"
 
 
@@ -93,34 +91,33 @@ def switch(engine: Engine, directories: NodeDirectories) -> None:
     both = _prepared(directories)
     with (directories.state / _LOCK).open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
+        _wait_for_dc(directories)
         service.stop()
-        if here.is_installed() and corosync.is_running():
-            corosync.stop()
+        processes.stop()
         _put_ring(both.ring, engine, directories)
         write_whole(directories.config / HA_CF, both.ha_cf[engine], 0o644)
         keep_engine(directories.state, engine)
         if both.has_sbd:
             sbd_unit.tie(engine)
-        _start(directories)
+        make_directory(directories.run, 0o755)
+        (directories.run / CHANGING).touch()
+        service.start()
 
 
-def _start(directories: NodeDirectories) -> None:
-    """A node that starts gives way to one that still runs on the other engine, and so has to try again."""
-    until = time.monotonic() + OTHERS_S_MAX
-    service.start()
-    while time.monotonic() < until:
-        time.sleep(_LOOK_S)
+def _wait_for_dc(directories: NodeDirectories) -> None:
+    """Without one a node that is told to stop takes its services along. Returns at once where none runs."""
+    until = time.monotonic() + configuration(directories).initdead / 1000 + _ELECTS_S_MAX
+    while True:
         try:
-            if ask_status(directories).quorum.quorate:
-                return
+            status = ask_status(directories)
         except Failure:
-            service.start()
-    try:
-        ask_status(directories)
-    except Failure:
-        raise Failure(
-            exit_codes.ERROR, "this node ends again and again: another one still has the other engine"
-        ) from None
+            return
+        if status.view is not None and status.dc:
+            return
+        if time.monotonic() > until:
+            text = "this node has no DC, and would stop its services with itself: 'heartbeat status' says why"
+            raise Failure(exit_codes.TIMEOUT, text)
+        time.sleep(_LOOK_S)
 
 
 def refuse_unprepared(directories: NodeDirectories) -> None:
@@ -131,6 +128,7 @@ def refuse_unprepared(directories: NodeDirectories) -> None:
 def forget(directories: NodeDirectories) -> None:
     """The change is over on all nodes. Raises OSError."""
     (directories.state / _BOTH).unlink(missing_ok=True)
+    (directories.run / CHANGING).unlink(missing_ok=True)
 
 
 def configuration(directories: NodeDirectories) -> HaConfig:

@@ -12,6 +12,7 @@ from heartbeat.by_systemd import SYSTEMD
 from heartbeat.config.engine import keep_engine, last_engine
 from heartbeat.messages import Engine
 from host.backups.archive import BackupOrigin, SavedFile
+from host.corosync import processes
 from host.joining import service
 from host.joining.joining_node import leave_no_trace
 from host.joining.messages import File, Finding
@@ -52,8 +53,7 @@ def restore(
                 tell(f"{tops[file.place] / file.name} said something else, which is kept as {aside}")
         undo.callback(leave_no_trace, entrance)
         entrance.put(of_cluster)
-        if (last := last_engine(directories.state)) is not None and last != engine:
-            undo.callback(keep_engine, directories.state, last)
+        if last_engine(directories.state) not in (None, engine):
             keep_engine(directories.state, engine)
         if origin.has_sbd:
             link = root / "etc/systemd/system/heartbeat.service.requires/sbd.service"
@@ -61,7 +61,13 @@ def restore(
                 undo.callback(link.unlink, missing_ok=True)
             service.run_program(["systemctl", "add-requires", "heartbeat.service", "sbd.service"])
         _tell_systemd()
+        if engine == "corosync":
+            processes.stop()  # one that its package has started, with another file
+            undo.callback(processes.stop)
+            undo.callback(service.stop)
         service.start()
+        if engine == "corosync":
+            processes.follow_device()
         undo.pop_all()
 
 

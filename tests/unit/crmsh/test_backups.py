@@ -108,6 +108,8 @@ def no_systemd(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     monkeypatch.setattr(service, "stop", lambda: done.append("stop"))
     monkeypatch.setattr(service, "run_program", lambda command: done.append(" ".join(command)))
     monkeypatch.setattr(joining_node, "release_unit", lambda: None)
+    monkeypatch.setattr(restoring.processes, "stop", lambda: done.append("stop corosync"))
+    monkeypatch.setattr(restoring.processes, "follow_device", lambda: None)
     return done
 
 
