@@ -11,7 +11,6 @@ from cib.configuration import cluster_options
 from cib.document import Document
 from crmsh.levels import console_service
 from crmsh.levels.cluster_join import (
-    about_corosync,
     clear_up,
     ending_in_order,
     finish,
@@ -25,6 +24,7 @@ from crmsh.levels.framework import TRY_OUT, CommandError, ShellSession
 from host.backups import restoring, survivors, taking
 from host.backups.archive import BackupOrigin
 from host.backups.fitting import Fitted, fitted, is_address
+from host.joining import on_corosync
 from host.joining.first_start import RUNS_S_MAX
 from host.joining.machine import other_software, this_machine
 from host.joining.messages import Finding
@@ -85,11 +85,12 @@ def restore(session: ShellSession, arguments: list[str]) -> None:
         clear_up(session, entrance)
     refuse_running(session)
     nothing = "nothing was restored"
+    # As its package comes, Corosync runs, and for nobody.
+    others = other_software(but_corosync=node.ring is not None and on_corosync.strangers_conf() is None)
     refuse_findings(
         session,
         [
-            *other_software(but_corosync=True),
-            *about_corosync(node.config.engine),
+            *others,
             *node.findings,
             *restoring.missing_packages(saved.origin),
         ],

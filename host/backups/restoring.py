@@ -9,7 +9,7 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from heartbeat.by_systemd import SYSTEMD
-from heartbeat.config.engine import keep_engine, last_engine
+from heartbeat.config.engine import keep_engine, kept_engine
 from heartbeat.messages import Engine
 from host.backups.archive import BackupOrigin, SavedFile
 from host.corosync import processes
@@ -53,7 +53,7 @@ def restore(
                 tell(f"{tops[file.place] / file.name} said something else, which is kept as {aside}")
         undo.callback(leave_no_trace, entrance)
         entrance.put(of_cluster)
-        if last_engine(directories.state) not in (None, engine):
+        if kept_engine(directories.state) != engine:
             keep_engine(directories.state, engine)
         if origin.has_sbd:
             link = root / "etc/systemd/system/heartbeat.service.requires/sbd.service"

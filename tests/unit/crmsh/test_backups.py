@@ -273,7 +273,7 @@ def crm(old: Path, monkeypatch: pytest.MonkeyPatch, no_systemd):
         monkeypatch.setenv(name, value)
     take = taking.take
     monkeypatch.setattr(taking, "take", lambda document, places: take(document, places, old))
-    monkeypatch.setattr(cluster_backup, "other_software", lambda: ())
+    monkeypatch.setattr(cluster_backup, "other_software", lambda **_: ())
 
     def entered(line: str) -> tuple[bool, str]:
         said = io.StringIO()
