@@ -44,7 +44,7 @@ def follow_device() -> None:
     if not by_systemd.has_unit(_DEVICE_UNIT):
         _follow_by_hand(is_wanted=is_wanted)
         return
-    orders = [("start", _DEVICE_UNIT)] if is_wanted else []
+    orders: list[tuple[str, ...]] = [("start", _DEVICE_UNIT)] if is_wanted else []
     if is_wanted != _WANTED.is_symlink():
         first = ("add-wants", service.UNIT, _DEVICE_UNIT) if is_wanted else ("disable", "--now", _DEVICE_UNIT)
         orders.insert(0, first)

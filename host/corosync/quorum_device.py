@@ -56,7 +56,8 @@ class Device(Struct, frozen=True):
 def with_device(text: str, device: Device) -> str:
     """corosync.conf with it, and without what else would decide between two halves. Raises BadConf."""
     values = {"model": "net"} | ({"votes": "1"} if device.algorithm == "ffsplit" else {})
-    values |= {f"net.{name}": str(getattr(device, name)) for name in device.__struct_fields__}
+    values |= {"net.host": device.host, "net.port": str(device.port), "net.algorithm": device.algorithm}
+    values |= {"net.tie_breaker": device.tie_breaker, "net.tls": device.tls}
     text = _without_sections(text)
     for path, value in values.items():
         text = with_value(text, f"quorum.device.{path}", value)

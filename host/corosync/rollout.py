@@ -161,7 +161,7 @@ class Rollout:
         return Failure(exit_codes.QUORUM, f"{text}: {way}")
 
     def _put(self, text: str, *, boxes: tuple[KeyBox, ...] = (), leaving: int = 0, trial: bool = False) -> None:
-        if not boxes and not trial:
+        if not (boxes or trial or self.unlike):  # a member with another file says so itself
             self.refuse_other_encryption()
         answer = self._order(PutRingFiles(encoded(text), mark_of(self.root), boxes, leaving), trial=trial)
         if answer.problems:
