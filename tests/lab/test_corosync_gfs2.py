@@ -11,6 +11,7 @@ from tests.manual import block
 pytestmark = [pytest.mark.lab, pytest.mark.emulated, pytest.mark.timeout(5400)]
 PACKAGES = ("corosync", "dlm-controld", "gfs2-utils")
 DISK = "/dev/disk/by-id/virtio-data"
+POWER = "primitive power stonith:fence_emulated pcmk_host_list='node1 node2'\n"
 TOKEN_MS = 10_000
 WRITER = """
 cat >/run/writer <<'END'
@@ -49,12 +50,11 @@ def goes_on_writing(site: EmulatedSite, name: str) -> None:
 
 def set_up(site: EmulatedSite) -> None:
     site.wait_online("node1")
-    site.do("crm configure primitive power stonith:fence_emulated pcmk_host_list='node1 node2'", "node1")
     name = site.do("corosync-cmapctl -g totem.cluster_name", "node1").split()[-1]
     making = block("cluster-filesystems.md", "a journal for each node:")
     site.do(making.replacing({"mycluster": name, "/dev/sdb1": DISK}), "node1")
     lines = block("cluster-filesystems.md", "In `crm configure`:").replacing({"/dev/sdb1": DISK})
-    assert "WARNING" not in site.do("crm configure load update -", "node1", lines.text)
+    assert "WARNING" not in site.do("crm configure load update -", "node1", POWER + lines.text)
     for each in site.names:
         site.says("cat /proc/mounts", "/srv/data gfs2", on=each)
 
