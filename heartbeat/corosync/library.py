@@ -300,14 +300,9 @@ def _address(sockaddr: bytes) -> str:
 
 
 class VoteFlag(IntFlag):
-    """VOTEQUORUM_INFO_..."""
+    """Those of VOTEQUORUM_INFO_... that somebody looks at."""
 
     TWO_NODE = 1
-    QUORATE = 2
-    WAIT_FOR_ALL = 4
-    LAST_MAN_STANDING = 8
-    AUTO_TIE_BREAKER = 16
-    ALLOW_DOWNSCALE = 32
     QDEVICE_REGISTERED = 64
     QDEVICE_ALIVE = 128
     QDEVICE_CAST_VOTE = 256
@@ -323,7 +318,6 @@ class Votes:
     """Of the present ring."""
     needed: int
     flags: VoteFlag
-    of_device: int
 
 
 class _VoteInfo(Structure):
@@ -348,7 +342,7 @@ class Votequorum(_Handle):
         info = _VoteInfo()
         self._ask("getinfo", c_uint32(node), byref(info))
         flags = VoteFlag(info.flags)
-        return Votes(info.node_votes, info.highest_expected, info.total_votes, info.quorum, flags, info.qdevice_votes)
+        return Votes(info.node_votes, info.highest_expected, info.total_votes, info.quorum, flags)
 
 
 class _RingId(Structure):

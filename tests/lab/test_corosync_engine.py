@@ -98,28 +98,31 @@ def test_corosyncs_links_times_and_nodes_are_followed(make):
     lab = cluster.lab
     one, two = lab["node1"], lab["node2"]
     for number, node in enumerate((one, two), 1):
-        node.run(["ip", "address", "add", f"172.17.0.{number}/24", "dev", "eth0"])
-        edit(node, "nodeid: 1\n", "nodeid: 1\nring1_addr: 172.17.0.1\n")
-        edit(node, "nodeid: 2\n", "nodeid: 2\nring1_addr: 172.17.0.2\n")
+        node.run(["ip", "address", "add", f"fd00::{number}/64", "dev", "eth0", "nodad"])
+        edit(node, "nodeid: 1\n", "nodeid: 1\nring1_addr: fd00::1\n")
+        edit(node, "nodeid: 2\n", "nodeid: 2\nring1_addr: fd00::2\n")
     lab.start()
     cluster.wait_running(on="node1")
 
     def heard():
         return {link.name: link.peers_heard for link in status(one).links}
 
-    lab.wait_for("both links", lambda: heard() == {f"ring0 {one.address}": ("node2",), "ring1 172.17.0.1": ("node2",)})
+    lab.wait_for("both links", lambda: heard() == {f"ring0 {one.address}": ("node2",), "ring1 fd00::1": ("node2",)})
+    streams = ["ss", "--no-header", "--tcp", "state", "established", "dport", "694"]
+    lab.wait_for("a stream beside each", lambda: len(one.run(streams).stdout.splitlines()) == 2)
     before = status(one)
     assert (before.engine, before.commands) == ("corosync", "unencrypted")
     assert "a node still runs on it" in one.run([*START[:2], START[2].replace("start", "stop")], check=False).stderr
 
     rules = "add table inet f\nadd chain inet f in { type filter hook input priority 0; }\n"
-    two.run(["nft", "-f", "-"], stdin=f"{rules}add rule inet f in ip saddr 172.17.0.1 drop\n")
-    lab.wait_for("one link is down", lambda: heard()["ring1 172.17.0.1"] == ())
+    two.run(["nft", "-f", "-"], stdin=f"{rules}add rule inet f in ip6 saddr fd00::1 drop\n")
+    lab.wait_for("one link is down", lambda: heard()["ring1 fd00::1"] == ())
+    lab.wait_for("its stream is closed", lambda: len(one.run(streams).stdout.splitlines()) == 1)
 
     for node in (one, two):
         edit(node, "token: 1000", "token: 2000")
         edit(node, "two_node: 1", "")
-        third = "name: n3\nnodeid: 3\nring0_addr: 172.16.20.99\nring1_addr: 172.17.0.3"
+        third = "name: n3\nnodeid: 3\nring0_addr: 172.16.20.99\nring1_addr: fd00::3"
         edit(node, "nodelist {", f"nodelist {{\nnode {{\n{third}\n}}")
     one.run(["/usr/sbin/corosync-cfgtool", "-R"])
     lab.wait_for("it is taken", lambda: "Corosync goes on with n3, node1, node2, lost after 4400 ms" in log(two))
