@@ -19,7 +19,7 @@ from functools import partial
 from heartbeat.corosync.events import GroupChanged, QuorumSaid, RingChanged
 from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, Group, NotRunning, Quorum, VoteFlag, Votequorum
 from heartbeat.corosync.messages import Process, RingId
-from heartbeat.corosync.running import Ring, RingUnusable, read_ring
+from heartbeat.corosync.running import Ring, RingUnusable, links_to, read_ring
 from heartbeat.realtime import take_realtime_class
 
 HANDED_MAX = 32
@@ -270,9 +270,4 @@ class RingHandle(_Worker):
 
 
 def _connected(cfg: Cfg, node: int) -> frozenset[int]:
-    try:
-        return frozenset(link.number for link in cfg.links_to(node) if link.connected)
-    except NotRunning:
-        raise
-    except CorosyncError:  # it was taken out of the list in this instant
-        return frozenset()
+    return frozenset(link.number for link in links_to(cfg, node) if link.connected)

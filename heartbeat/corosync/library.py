@@ -239,6 +239,9 @@ class LinkState:
     number: int
     connected: bool
     mtu: int
+    local: str
+    remote: str
+    """The addresses of its ends, as Corosync has looked them up; right with knet alone."""
 
 
 class Cfg(_Handle):
@@ -262,16 +265,22 @@ class Cfg(_Handle):
         status = _NodeStatus()
         self._ask("node_status_get", c_uint32(node), _MODEL_V1, byref(status))
         return tuple(
-            LinkState(number, bool(link.connected and status.reachable), link.mtu)
+            LinkState(
+                number,
+                bool(link.connected and status.reachable),
+                link.mtu,
+                link.src_ipaddr.decode(),
+                link.dst_ipaddr.decode(),
+            )
             for number, link in enumerate(status.link_status)
             if link.enabled
         )
 
-    def addresses_of(self, node: int) -> tuple[str, ...]:
-        """In the order of the links, as Corosync has looked them up; none for a node that it does not know."""
+    def first_address(self, node: int) -> str:
+        """Empty for an unknown node. Those of further links come mangled where they are of another family."""
         count, found = c_int(), (_NodeAddress * LINKS_MAX)()
         self._ask("get_node_addrs", c_uint32(node), c_size_t(LINKS_MAX), byref(count), found, unless=Code.NOT_EXIST)
-        return tuple(_address(bytes(each.address)) for each in found[: count.value])
+        return _address(bytes(found[0].address)) if count.value else ""
 
     def reload(self) -> None:
         """Have all nodes of the ring read their corosync.conf again."""

@@ -4,11 +4,11 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from heartbeat.addresses import parsed
+from heartbeat.addresses import parsed, plain
 from heartbeat.config import ha_cf_values
 from heartbeat.config.corosync_conf import Section
 from heartbeat.corosync.events import RingNode, RingSettings
-from heartbeat.corosync.library import Cfg, Cmap, Value, within
+from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, LinkState, NotRunning, Value, within
 
 CONFIGURATION = "/etc/corosync/corosync.conf"
 PROVIDER = "corosync_votequorum"
@@ -52,12 +52,34 @@ def read_ring(cmap: Cmap, cfg: Cfg, name: str) -> Ring:
     for prefix in ("nodelist.", "totem.", "quorum.", "runtime.config.totem."):
         keys |= cmap.below(prefix)
     settings = settings_of(keys, cfg.local_node(), name)
-    addresses: dict[int, dict[int, str]] = {}
+    return Ring(settings, _addresses(keys, cfg, settings.node), is_encrypted(keys))
+
+
+def _addresses(keys: Mapping[str, Value], cfg: Cfg, local: int) -> dict[int, dict[int, str]]:
+    """For a host name, the one that Corosync uses. Only knet has more than one link."""
+    found: dict[int, dict[int, str]] = {}
     for entry in _entries(keys):
-        links = sorted(int(link[1]) for link in map(_LINK_KEY.fullmatch, entry) if link)
         node = int(entry["nodeid"])
-        addresses[node] = dict(zip(links, cfg.addresses_of(node), strict=False))
-    return Ring(settings, addresses, is_encrypted(keys))
+        written = {int(ring[1]): str(value) for key, value in entry.items() if (ring := _LINK_KEY.fullmatch(key))}
+        found[node] = {number: plain(word) for number, word in written.items() if parsed(word) is not None}
+        if written and (first := cfg.first_address(node)):
+            found[node].setdefault(min(written), first)
+    for node in found.keys() - {local}:
+        for link in links_to(cfg, node)[1:]:
+            for end, address in ((local, link.local), (node, link.remote)):
+                if parsed(address) is not None:
+                    found[end].setdefault(link.number, address)
+    return found
+
+
+def links_to(cfg: Cfg, node: int) -> tuple[LinkState, ...]:
+    """None to a node that was taken out of the list in this instant. Raises NotRunning."""
+    try:
+        return cfg.links_to(node)
+    except NotRunning:
+        raise
+    except CorosyncError:
+        return ()
 
 
 def settings_of(keys: Mapping[str, Value], local: int, name: str) -> RingSettings:

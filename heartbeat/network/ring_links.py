@@ -38,7 +38,7 @@ class RingLinks:
     def take(self, addresses: Mapping[str, Mapping[int, str]]) -> None:
         """By node and link. A link whose own address stays keeps its streams."""
         before, self.links = self.links, {}
-        for number, local in addresses[self._node].items():
+        for number, local in sorted(addresses[self._node].items()):
             link = before.get(number)
             if link is None or link.local != local:
                 link = RingLink(f"ring{number} {local}", local, self._port)

@@ -99,6 +99,8 @@ def test_corosyncs_links_times_and_nodes_are_followed(make):
     one, two = lab["node1"], lab["node2"]
     for number, node in enumerate((one, two), 1):
         node.run(["ip", "address", "add", f"fd00::{number}/64", "dev", "eth0", "nodad"])
+        for each in (one, two):
+            edit(node, f"ring0_addr: {each.address}", f"ring0_addr: {each.name}")
         edit(node, "nodeid: 1\n", "nodeid: 1\nring1_addr: fd00::1\n")
         edit(node, "nodeid: 2\n", "nodeid: 2\nring1_addr: fd00::2\n")
     lab.start()
