@@ -65,7 +65,7 @@ FORMATS = {
     "disk: the executor's secrets": (PACKED, "lrmd.run_directory:KeptValues"),
     "disk: an incident": (JSON, "crmd.incidents.records:Incident"),
     "disk: unfinished incidents": (JSON, "crmd.incidents.chronicle:UnfinishedIncidents"),
-    "disk: adopted from Pacemaker": (JSON, "host.adopting.from_pacemaker:_Notes", "crmsh.adopting.changing:_Notes"),
+    "disk: adopted from Pacemaker": (JSON, "host.adopting.from_pacemaker:Notes", "crmsh.adopting.changing:_Notes"),
     "disk: adopted from Heartbeat": (
         JSON,
         "host.adopting.from_heartbeat:_Notes",
