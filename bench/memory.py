@@ -20,6 +20,8 @@ from bench.peer import Peer, missing, versions
 from lab.namespaces.lab import available
 from lab.namespaces.node import LabError, Node
 
+CALM_S = 3
+"""For what a start leaves behind to end."""
 DAEMONS = re.compile(
     r"-m (heartbeat|crmd|lrmd|pengine)\b|from (lrmd\.agent_worker) |(?:^|/)(corosync|pacemaker[\w-]*)(?: |$)"
 )
@@ -75,15 +77,17 @@ def main() -> int:
 
 def look(node: Node, title: str, seconds: int) -> tuple[Held, float]:
     """What all daemons of a node hold, and the percent of a core that they use in so many seconds."""
-    daemons = [(pid, _name(command)) for pid, command in node.processes() if DAEMONS.search(" ".join(command))]
-    helds = [_held(pid, name) for pid, name in daemons]
-    for held in sorted(helds, key=lambda held: -held.pss_kib):
-        say(f"  {title}: {held.name} {held.pss_kib / 1024:.1f} MiB, private {held.own_kib / 1024:.1f} MiB")
-    before = _cpu_ns([pid for pid, _ in daemons])
+    time.sleep(CALM_S)
+    before = {pid: _cpu_ns([pid]) for pid, command in node.processes() if DAEMONS.search(" ".join(command))}
     time.sleep(seconds)
-    used = _cpu_ns([pid for pid, _ in daemons]) - before
+    daemons = [(pid, _name(command)) for pid, command in node.processes() if pid in before and command]
+    used = {pid: (_cpu_ns([pid]) - before[pid]) / seconds / 1e7 for pid, _ in daemons}
+    helds = [_held(pid, name) for pid, name in daemons]
+    for held, percent in sorted(zip(helds, used.values(), strict=True), key=lambda each: -each[0].pss_kib):
+        sizes = f"{held.pss_kib / 1024:.1f} MiB, private {held.own_kib / 1024:.1f} MiB"
+        say(f"  {title}: {held.name} {sizes}, {percent:.2f} % of a core")
     total = Held("all", sum(held.pss_kib for held in helds), sum(held.own_kib for held in helds))
-    return total, used / seconds / 1e7
+    return total, sum(used.values())
 
 
 def _name(command: list[str]) -> str:

@@ -11,7 +11,7 @@ from tests.manual import block
 pytestmark = [pytest.mark.lab, pytest.mark.emulated, pytest.mark.timeout(5400)]
 PACKAGES = ("corosync", "dlm-controld", "gfs2-utils")
 DISK = "/dev/disk/by-id/virtio-data"
-POWER = "primitive power stonith:fence_emulated pcmk_host_list='node1 node2'\n"
+POWER = "primitive power stonith:fence_emulated pcmk_host_list='node1 node2' pcmk_reboot_timeout=600\n"
 TOKEN_MS = 10_000
 WRITER = """
 cat >/run/writer <<'END'
@@ -60,14 +60,19 @@ def set_up(site: EmulatedSite) -> None:
 
 
 def lose(site: EmulatedSite, lost: str, survivor: str) -> None:
+    """Locks that the survivor has already stay its own: what has to wait is a file that the other one wrote last."""
+    site.do("echo first >/srv/data/its; sync /srv/data/its", lost)
     site.power.holds_back = True
     site[lost].freeze()
     site.wait("the device is asked", lambda: site.power.is_asked, survivor)
     site.says("dlm_tool ls; pgrep -af dlm_stonith", "wait fencing", "dlm_stonith", on=survivor)
-    before = acknowledged(site, survivor)
+    taken = site[survivor].directory.with_name("taken")
+    site.do("setsid sh -c 'echo second >>/srv/data/its && touch /lab/taken' >/dev/null 2>&1 &", survivor)
     time.sleep(HELD_BACK_S)
-    assert acknowledged(site, survivor) == before, "nothing is written before the fencing"
+    assert not taken.exists(), "it is not written before the fencing"
     site.power.holds_back = False
+    site.wait("it is written after the fencing", taken.exists, survivor)
+    assert site.do("cat /srv/data/its", survivor) == "first\nsecond\n"
     goes_on_writing(site, survivor)
     assert "fence status" in site.do("dlm_tool dump", survivor)
 
@@ -78,20 +83,19 @@ def test_writes_wait_for_the_fencing_of_a_node_that_hangs_and_none_is_lost() -> 
         site.everywhere(WRITER)
         for name in site.names:
             goes_on_writing(site, name)
-        lost = site.do("crmadmin --dc_lookup --quiet", "node1").split()[-1]
-        (survivor,) = set(site.names) - {lost}
+        lost, survivor = site.names  # the first is the DC
         lose(site, lost, survivor)
 
         site[lost].wait_boot(2)
-        site.wait_online(survivor)
         site.says("cat /proc/mounts", "/srv/data gfs2", on=lost)
         site.do("touch /run/enough; while [ -e /run/enough ]; do sleep 1; done", survivor)
         written = {line for name in site.names for line in acknowledged(site, name)}
         for name in site.names:
             assert written <= set(site.do("cat /srv/data/lines", name).split())
 
-        site.do("crm --wait resource stop storage-everywhere", survivor)
-        assert site.everywhere("grep gfs2 /proc/mounts || pgrep -x dlm_controld || true") == ["", ""]
+        site.do("crm_resource -r storage-everywhere --meta -p target-role -v Stopped", survivor)
+        site.everywhere("while pgrep -x dlm_controld; do sleep 1; done")
+        assert site.everywhere("grep gfs2 /proc/mounts || true") == ["", ""]
         site.do(f"fsck.gfs2 -n {DISK}", survivor)
         assert "Failed" not in site.do("crm_mon -1rf", survivor)
         assert site.power.done == [("reboot", lost)]

@@ -242,9 +242,7 @@ def test_the_lock_manager_shares_the_fencing_of_a_failure_and_gets_another_for_a
 
         def told(failed_at: float) -> int:
             return (
-                lab["node2"]
-                .run(["dlm_stonith"], stdin=f"node=1\nfail_time={int(failed_at)}\n", check=False)
-                .returncode
+                lab["node2"].run(["dlm_stonith"], stdin=f"node=1\nfail_time={int(failed_at)}\n", check=False).returncode
             )
 
         lab.fencing_delay_s = 7  # longer than the tool gives the cluster to notice
