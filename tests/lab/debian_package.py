@@ -49,9 +49,8 @@ def _repack(package: Path, directory: Path) -> None:
     with tempfile.TemporaryDirectory() as name:
         root = Path(name, "root")
         subprocess.run(["dpkg-deb", "--raw-extract", package, root], check=True)
-        (folder,) = root.glob("usr/lib/pacekeeper/versions/*")
-        old, new = folder.name, f"{folder.name[:-4]}next"
-        folder.rename(folder.with_name(new))
+        (old,) = re.findall(r"(?m)^version=(.*)", (root / "DEBIAN/postinst").read_text())
+        new = f"{old[:-4]}next"  # of the same length: it stands in compiled files too
         for path in root.rglob("*"):
             if path.is_symlink() and old in (target := str(path.readlink())):
                 path.unlink()
