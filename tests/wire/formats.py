@@ -22,6 +22,7 @@ FORMATS = {
     "nodes: membership": (PACKED, "heartbeat.packets:Packet"),
     "nodes: sizes of packets": (PACKED, "heartbeat.packets:SizePacket"),
     "nodes: streams": (PACKED, "heartbeat.session.messages:Segment", "heartbeat.session_messages:Segment"),
+    "nodes: in the group of Corosync": (PACKED, "heartbeat.corosync.messages:GroupMessage"),
     "nodes: controllers": (PACKED, "crmd.peer_messages:PeerMessage"),
     "nodes: incidents": (JSON, "crmd.incidents.files:NodeIncidents"),
     "nodes: a look around": (JSON, "host.health.surroundings:Observation"),

@@ -168,8 +168,8 @@ class NodeWatch:
                 self._judges(quorum)
 
     def handled(self, event: CorosyncEvent) -> None:
-        """All that followed from it is done."""
-        if isinstance(event, QuorumSaid) and not event.quorate:
+        """All that followed from it is done. After its goodbye a node has no executor that could use a quorum."""
+        if isinstance(event, QuorumSaid) and not event.quorate and self._me not in self._all.goodbyes:
             self._judges(self._quorum)
 
     def _says(self, standing: Standing, on_disk: DurableState) -> None:
