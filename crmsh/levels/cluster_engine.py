@@ -107,6 +107,7 @@ def _change(
     if session.dry_run:
         for finding in _outside_maintenance(document):
             session.warning(f"{finding.text}: {finding.remedy}")
+        session.out("and in the CIB:")
         return
     has_person(session)
     if not session.confirm(f"Restart the cluster on {', '.join(names)} with {wanted}? The services run on"):
