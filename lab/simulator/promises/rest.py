@@ -35,10 +35,16 @@ class RestWatch(Watch):
                 continue
             self.world.reached["checks at rest"] += 1
             for name in controller.state.members:
-                self._check_node(machine, cluster.machines[name], cluster.machines[name].controller)
+                if not self._is_gone_unnoticed(cluster.machines[name], controller.state.view):
+                    self._check_node(machine, cluster.machines[name], cluster.machines[name].controller)
             for remote in cluster.remotes.values():
                 if remote.owner in controller.state.members and self._is_long_reached(cluster, remote):
                     self._check_node(machine, remote, cluster.machines[remote.owner].controller)
+
+    def _is_gone_unnoticed(self, node: SimulatedMachine, view: int) -> bool:
+        """While a ring waits for its quorum device, a DC may rest in a view that a member has long left."""
+        conf, state = self.scenario.corosync, node.controller_state()
+        return conf is not None and conf.device_ms > 0 and state is not None and state.view != view
 
     def _is_long_reached(self, cluster: SimulatedCluster, remote: SimulatedRemote) -> bool:
         return self.world.now - cluster.invariants.remotes.last_missed(remote.name) >= REST_MS
