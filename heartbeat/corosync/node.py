@@ -81,6 +81,9 @@ TURN_TIMER = "group.turn"
 AWAITED_TIMER = "group.awaited"
 GOODBYE_TIMER = "group.goodbye"
 
+_STOPS_MS = 5000
+"""What services have to stop, at least, on a node that a quorum device leaves without its vote."""
+
 
 class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     """The aggregate core. The shell (or the simulator) performs what `handle` returns, in order."""
@@ -504,4 +507,6 @@ def _listed(ring: RingSettings) -> tuple[str, ...]:
 
 def _told(settings: ClusterSettings, ring: RingSettings) -> ClusterSettings:
     ids = tuple(sorted((node.name, node.id) for node in ring.nodes))
-    return replace(settings, deadtime_ms=ring.deadtime_ms, engine="corosync", node_ids=ids)
+    # The loser of a cut may hear of it so much later than the winner, and has to stop its services then.
+    grace_ms = max(settings.stop_grace_ms, ring.device_ms and ring.device_ms + _STOPS_MS)
+    return replace(settings, deadtime_ms=ring.deadtime_ms, stop_grace_ms=grace_ms, engine="corosync", node_ids=ids)
