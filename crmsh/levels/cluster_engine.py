@@ -182,8 +182,8 @@ def _preview(
     ids = engine_files.node_ids([node for node in nodes(document) if node.uname in addresses])
     name = cluster_options(document).values.get("cluster-name") or "hacluster"
     text = told(lambda: engine_files.corosync_conf(name, config, ids, addresses))
-    for node, number in ids.items():
-        session.out(f"{node}: id {number}, {', '.join(addresses[node])}")
+    for member, number in ids.items():
+        session.out(f"{member}: id {number}, {', '.join(addresses[member])}")
     ports = f"a UDP port for each, from {PORT_DEFAULT} on"
     session.out(f"corosync.conf gets these nodes and links ({ports}), token {config.deadtime}, and a new key")
     return RingFiles(text.encode(), os.urandom(KEY_BYTES))
