@@ -82,3 +82,9 @@ class NodeDirectories:
     def cib(self) -> Path:
         """The directory with cib.xml, its sidecar and archives."""
         return self.state / "cib"
+
+
+def other_corosync_conf() -> Path | None:
+    """The file that the environment names in the place of corosync.conf, as crmsh's scripts do."""
+    named = os.environ.get("COROSYNC_MAIN_CONFIG_FILE")
+    return Path(named) if named else None

@@ -13,7 +13,7 @@ from heartbeat.config.engine import kept_engine
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.corosync import ring_files
 from ipc import exit_codes
-from ipc.directories import NodeDirectories
+from ipc.directories import NodeDirectories, other_corosync_conf
 from ipc.whole_files import replace_file
 from manage.ground.failure import Failure
 
@@ -39,8 +39,8 @@ def is_installed() -> bool:
 
 
 def conf_path() -> Path:
-    """crmsh's scripts name another file by this variable."""
-    return Path(os.environ.get("COROSYNC_MAIN_CONFIG_FILE") or ring_files.CONF)
+    """Where corosync.conf is."""
+    return other_corosync_conf() or ring_files.CONF
 
 
 def read_text() -> str:

@@ -10,9 +10,8 @@ from tests.lab.debian_site import Site, join_line, machines
 from tests.lab.manual_service import give_service, install_by_apt, serves, starts, survives_a_power_cut_and_a_reboot
 from tests.manual import block
 
-PAGE = "corosync.md"
 WATCHED = (
-    f"docs/user/{PAGE}", "host/corosync/", "host/joining/", "heartbeat/corosync/ring_files.py",
+    "docs/user/corosync.md", "host/corosync/", "host/joining/", "heartbeat/corosync/ring_files.py",
     "crmsh/levels/corosync.py",
 )  # fmt: skip
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
@@ -49,7 +48,7 @@ def value(site: Site, key: str, on: str = "") -> str:
 
 def begin(site: Site, *others: str, options: str = "") -> None:
     """A cluster of node1 and these, with the times of a machine that has other things to do, and fencing."""
-    (init,) = block(PAGE, "## A new cluster").commands
+    (init,) = block("corosync.md", "## A new cluster").commands
     site.do(f"{init} {options}; crm cluster add --withdraw; crm cluster timing set 6", "node1")
     for name in others:
         join(site, name)
@@ -104,14 +103,16 @@ def test_nodes_come_and_go_while_the_service_runs() -> None:
         (new_key,) = set(site.everywhere("sha256sum /etc/corosync/authkey"))
         site.do("crm cluster timing set 7", "node3")
         assert "node1: token 7650ms" in site.do("crm cluster timing")
-        site.do(block(PAGE, "For example:"))
+        site.do(block("corosync.md", "For example:"))
         assert value(site, "runtime.config.totem.token", "node3") == "7500"
         assert (ring(site), new_key == key) == (before, False)
 
         # The only link of a node gets another address; it comes back with the key that is in force.
         old, new = site["node3"].address, "172.16.20.77"
         assert "'crm cluster stop' on node3 first" in refused(site, f"crm cluster address {old} {new}")
-        address, start = block(PAGE, "give the machine its new address").replacing({"OLD": old, "NEW": new}).commands
+        address, start = (
+            block("corosync.md", "give the machine its new address").replacing({"OLD": old, "NEW": new}).commands
+        )
         site.do(f"crm cluster stop; ip address del {old}/16 dev {INTERFACE}", "node3")
         site.do(f"{NO_COROSYNC}; ip address add {new}/16 dev {INTERFACE}", "node3")
         site.everywhere(f"cp /etc/hosts hosts; sed 's/{old}/{new}/' hosts >/etc/hosts")
@@ -213,7 +214,7 @@ def test_restarts_and_an_upgrade_go_node_by_node() -> None:
         assert (starts(site), site.everywhere("pgrep -x corosync")) == (1, corosyncs)
 
         for name, corosync in zip(site.names, corosyncs, strict=True):
-            site.do(block(PAGE, "on one node after the other:"), name)
+            site.do(block("corosync.md", "on one node after the other:"), name)
             site.wait_online()
             assert site.do("pgrep -x corosync", name) != corosync
             serves(site)
@@ -238,18 +239,19 @@ def test_a_quorum_device_is_set_up_with_ssh_and_without() -> None:
         site.install((*nodes, "node3"))
         begin(site, "node2")
         give_service(site)
-        (set_up,) = block(PAGE, "Where root can log in there by ssh:").replacing(there).commands
+        (set_up,) = block("corosync.md", "Where root can log in there by ssh:").replacing(there).commands
         assert "node4 does not answer at port 5403" in refused(site, set_up)
         site.do("systemctl start corosync-qnetd", "node4")
         assert "node4 is not reached over ssh" in refused(site, set_up)
 
         theirs, ours = "/etc/corosync/qnetd/nssdb", "/etc/corosync/qdevice/net/nssdb"
         site.do(f"cp {theirs}/qnetd-cacert.crt /lab", "node4")
-        site.do(f"cd /lab\n{block(PAGE, 'to one node, and there:').text}\ncp {ours}/qdevice-net-node.crq .")
+        site.do(f"cd /lab\n{block('corosync.md', 'to one node, and there:').text}\ncp {ours}/qdevice-net-node.crq .")
         site.do(
-            f"cd /lab\n{block(PAGE, 'to the third machine, and there:').text}\ncp {theirs}/cluster-shop.crt .", "node4"
+            f"cd /lab\n{block('corosync.md', 'to the third machine, and there:').text}\ncp {theirs}/cluster-shop.crt .",
+            "node4",
         )
-        site.do(f"cd /lab\n{block(PAGE, 'back to that node:').replacing(there).text}")
+        site.do(f"cd /lab\n{block('corosync.md', 'back to that node:').replacing(there).text}")
         site.says("crm corosync status quorum", "Total votes:      3", "Qdevice", on="node2")
         is_well(site)
 

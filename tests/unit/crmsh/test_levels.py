@@ -166,7 +166,7 @@ class Running(FileBackend):
         self._members = members
 
     def client(self) -> Client:
-        state = SimpleNamespace(node="alpha", members=self._members)
+        state = SimpleNamespace(node="alpha", members=self._members, node_ids=())
         return cast(Client, SimpleNamespace(state=lambda: state))
 
 

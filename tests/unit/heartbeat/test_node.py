@@ -26,6 +26,7 @@ from heartbeat.messages import (
     PeerState,
     QuorumChanged,
     Reset,
+    StillHere,
     StopReady,
     Transmit,
     View,
@@ -481,6 +482,7 @@ def test_who_leaves_cut_off_while_a_guest_may_come_is_reset(monkeypatch, awaited
         bench.live()
     else:
         bench.in_view()
+    bench.give(ControllerSaid(StillHere(self_resets=True)))
     bench.give(StopNodeAsked("an operator"))
     bench.give(ControllerSaid(StopReady(awaited=tuple(awaited.split()))))
     bench.give(ExecutorReported(ExecutorState(empty=True, settled=True)))
