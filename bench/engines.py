@@ -89,6 +89,7 @@ def measure(key: str, provider: str, runs: int, seconds: int) -> Measured:
     say(title)
     with Lab.create(NODES) as lab:
         cluster = make(lab)
+        _wait_for_all(lab)
         failover.boot(lab, cluster, provider, _SHORT_WAIT if key == "peer" else "")
         begun = boottime_ms()
         cluster.start(list(NODES))
@@ -117,6 +118,13 @@ def report(found: dict[str, Measured]) -> str:
         return "\n" + table(rows)
     verdict = "holds" if shares[1] <= SHARE_MAX else "DOES NOT HOLD"
     return f"\n{table(rows)}from Corosync's word to the address at most {SHARE_MAX} of Pacemaker's time: {verdict}\n"
+
+
+def _wait_for_all(lab: Lab) -> None:
+    """As `two_node` has it by itself: else a node that comes back has quorum before it meets the other one."""
+    for node in lab.nodes.values():
+        if (conf := node.file("/etc/corosync/corosync.conf")).exists():
+            conf.write_text(conf.read_text().replace("wait_for_all: 0", "wait_for_all: 1"))
 
 
 def _write_ms(node: Node, tools: str) -> float:
