@@ -269,7 +269,7 @@ class RemoteNodes:
             self._outbox.write(Upkeep("that a remote node is reached"), requests)
             self._execution.look_again(now)
             return Doubt(None, fencing=True, connection=True)
-        if fenced and not machine.owner and self._is_asked_for(node, machine, now):
+        if fenced and not machine.owner and (self._is_asked_for(node, machine, now) or self._some_member_is_reset()):
             return Doubt(self._suspects(state, machine, remote), fencing=True)
         is_new = state.in_ccm is None and remote is not None and not remote.launcher and options.startup_fencing
         if machine.owner or fenced or not (state.in_ccm or (is_new and connecting)):
@@ -289,6 +289,10 @@ class RemoteNodes:
         others = (member for member in self._cib.node_rows() if member != owner)
         failed = (each for each in others if may_run(history := self._cib.history(each, node)) and _has_failed(history))
         return [request for member in failed for request in self._cib.delete_resource_history(member, node)]
+
+    def _some_member_is_reset(self) -> bool:
+        """It gets no connection while a device is at it, and may be the place for one if that comes to nothing."""
+        return any(self._resets.under_way(each.member.name) for each in self._join.members)
 
     def _is_asked_for(self, node: str, machine: Machine, now: int) -> bool:
         """Its connection may have no place only because of what was long ago: those members try once more."""
