@@ -242,7 +242,8 @@ class RemoteNodes:
         if not self._spared_until:
             return graph
         machines = {node for node, remote in self._cib.remote_nodes().items() if not remote.launcher}
-        return remote_doubts.without_stops(graph, machines)
+        inside = {node for node, host in self._routes.hosts().items() if host in machines}
+        return remote_doubts.without_stops(graph, machines | inside)
 
     def _doubt(
         self,

@@ -211,12 +211,13 @@ def fence_guest(cluster: Cluster, node: Node) -> Action:
     fencing.set(PSEUDO | RUNNABLE)
     fencing.clear(OPTIONAL)
     marks = UNRUNNABLE_FIRST_BLOCKS | FIRST_IMPLIES_THEN
-    if stop is not None and stop.flags & PSEUDO and stop.node is not None:
-        host = fence_action(cluster, stop.node, None, False, None)
-        order_actions(host, fencing, marks)
-    elif stop is not None:
-        order_actions(stop, fencing, marks)
-    else:
+    # Pacemaker waits for one stop. A guest that is active on two nodes, as amid a migration, may live on the other.
+    for each in tuple(launcher.work.actions_by_task.get("stop", ())):
+        if each.flags & PSEUDO and each.node is not None:
+            order_actions(fence_action(cluster, each.node, None, False, None), fencing, marks)
+        else:
+            order_actions(each, fencing, marks)
+    if stop is None:
         connection_stop = newest_action(connection, "stop", None)
         if connection_stop is not None:
             order_actions(connection_stop, fencing, ORDERED)
