@@ -76,6 +76,8 @@ class _Entering:
         wanted = warm_process.pass_gate(descriptors)
         status = self._perform(wanted)
         self._calls_left -= 1
+        if signal.SIGTERM in signal.sigpending():
+            _end_as(status)  # once let through it would end this process, and that could be told before the result
         if not (self._is_shielded and self._calls_left and os.WIFEXITED(status) and self._is_alone()):
             _end_as(status)
         self._worker.send(bytes((os.WEXITSTATUS(status),)))
