@@ -50,6 +50,13 @@ class SimulatedRemote(SimulatedMachine):
         """The member that owns it; empty for none."""
         return self.daemon.core.owner if self.daemon is not None else ""
 
+    @property
+    def holder(self) -> str:
+        """Its owner, unless the controller that claimed it is dead: a power cut ends no link, so it may not know."""
+        links = self.daemon.links.values() if self.daemon is not None else ()
+        alive = (each.member.process.machine.name for each in links if each.member.process.alive)
+        return self.owner if self.owner in alive else ""
+
     def start_messaging(self) -> None:
         """`systemctl start`."""
         self.wanted = True

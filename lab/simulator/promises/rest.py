@@ -38,8 +38,8 @@ class RestWatch(Watch):
                 if not self._is_gone_unnoticed(cluster.machines[name], controller.state.view):
                     self._check_node(machine, cluster.machines[name], cluster.machines[name].controller)
             for remote in cluster.remotes.values():
-                if remote.owner in controller.state.members and self._is_long_reached(cluster, remote):
-                    self._check_node(machine, remote, cluster.machines[remote.owner].controller)
+                if remote.holder in controller.state.members and self._is_long_reached(cluster, remote):
+                    self._check_node(machine, remote, cluster.machines[remote.holder].controller)
 
     def _is_gone_unnoticed(self, node: SimulatedMachine, view: int) -> bool:
         """While a ring waits for its quorum device, a DC may rest in a view that a member has long left."""
