@@ -98,7 +98,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         message_max: int = MESSAGE_BYTES_MAX,
         payload_max: int = PAYLOAD_BYTES_MAX,
     ) -> None:
-        """`initdead_ms`: how long a node is waited for whose Corosync has come without its daemon.
+        """`initdead_ms`: how long nodes are waited for at the start, and one whose Corosync has come alone.
 
         `settings`: what the controller is told, but for what `ring` says.
         `message_max`, `payload_max`: the longest message between controllers, and the longest that the group carries.
@@ -111,6 +111,10 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         self._quorum = RingQuorum()
         self._is_closed = False
         """Nobody new is let into the view: only its members know what this node leaves running."""
+        self._start_ends_at: Milliseconds | None = None
+        """Initdead after the group was first joined."""
+        self._unmet = {node.id for node in ring.nodes} - {ring.node}
+        """Who has not been in a view with this node since it started; nobody once there was quorum."""
         self._forget_life()
 
     def _forget_life(self) -> None:
@@ -163,8 +167,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             return [("corosync", "its group is not joined yet")]
         alone = self._names(tuple(node for node in self._views.ring_nodes if node not in self._views.nodes))
         waits = f", waited for: {', '.join(awaited)}" if (awaited := self._awaited(now)) else ""
-        only = f", only Corosync runs on {', '.join(alone)}{waits}" if alone else ""
-        return [("corosync", f"ring {ring.representative:x}.{ring.sequence:x}{only}")]
+        only = f", only Corosync runs on {', '.join(alone)}" if alone else ""
+        return [("corosync", f"ring {ring.representative:x}.{ring.sequence:x}{only}{waits}")]
 
     def _names(self, nodes: tuple[int, ...]) -> tuple[str, ...]:
         names = {node.id: node.name for node in self._ring.nodes}
@@ -249,6 +253,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if self._has_joined or self._is_closed or not self._supervisor.ready:
             return []
         self._has_joined, self._answered_at = True, now
+        if self._start_ends_at is None:
+            self._start_ends_at = Milliseconds(now + self._initdead_ms)
         return [JoinGroup(), SetTimer(TURN_TIMER, Milliseconds(now + self._ring.keepalive_ms))]
 
     def _paused(self, duration_ms: Milliseconds, now: Milliseconds) -> list[CorosyncEffect]:
@@ -414,10 +420,14 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     # views
 
     def _awaited(self, now: Milliseconds) -> tuple[str, ...]:
-        """Nodes whose Corosync came into the ring within initdead, and that have not been in the view since."""
+        """Nodes whose Corosync came into the ring within initdead, and that have not been in the view since.
+        While this node starts also those that it has not met: a rack that gets its power back is not in step."""
         if any(peer.quorate for peer in self._views.peers.values()):
             return ()
-        return self._names(tuple(node for node, at in self._came_at.items() if now < at + self._initdead_ms))
+        awaited = {node for node, at in self._came_at.items() if now < at + self._initdead_ms}
+        if self._start_ends_at is not None and now < self._start_ends_at:
+            awaited |= self._unmet & {node.id for node in self._ring.nodes}
+        return self._names(tuple(awaited))
 
     def _agree(self, now: Milliseconds) -> list[CorosyncEffect]:
         number = self._views.number_due()
@@ -448,6 +458,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         change = self._views.install(view, now)
         self._unanswered_turns = 0
         self._came_at = {node: at for node, at in self._came_at.items() if node not in agreed.nodes}
+        self._unmet -= set(agreed.nodes)
         self._quorum.installed(agreed)
         quorum = self._quorum.judge(self._voters, self._awaited(now))
         effects: list[CorosyncEffect] = [
@@ -461,6 +472,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     def _judge(self, now: Milliseconds) -> list[CorosyncEffect]:
         before = self.quorum
+        if before.quorate:
+            self._unmet.clear()
         quorum = self._quorum.judge(self._voters, () if before.quorate else self._awaited(now))
         return [] if quorum == before else [ToController(QuorumChanged(quorum))]
 

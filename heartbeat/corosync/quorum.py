@@ -44,8 +44,8 @@ class RingQuorum:
         self._agreed, self._granted, self.result = None, False, NO_QUORUM
 
     def judge(self, voters: tuple[str, ...], awaited: tuple[str, ...]) -> Quorum:
-        """`awaited`: nodes whose Corosync has just come, and whose daemon is about to. Quorum that is gained through
-        them waits, or they would be fenced for being a moment late.
+        """`awaited`: nodes that may be starting. Quorum that is gained meanwhile waits, or they would be fenced for
+        being a moment late.
 
         A write needs a majority of the nodes, or a half that took over from a view that could write: each later
         majority has a node of either. A quorum device or `last_man_standing` give quorum to fewer.
@@ -55,7 +55,7 @@ class RingQuorum:
         votes, expected = len(set(voters) & set(self._agreed.view.names)), len(voters)
         if not self._granted or (awaited and not self.result.quorate):
             self._unbroken = False
-            why = f"waiting for {', '.join(awaited)}, where only Corosync runs so far" if self._granted else ""
+            why = f"waiting for {', '.join(awaited)}, which may be starting" if self._granted else ""
             self.result = Quorum(False, "none", votes, expected, config_writes=False, why=why)
             return self.result
         is_majority = 2 * votes > expected

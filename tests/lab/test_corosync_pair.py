@@ -16,7 +16,7 @@ from tests.lab.conftest import RESOURCES, TestCluster, cib, clusters
 from tests.manual import PAGES, block
 
 pytestmark = pytest.mark.lab
-WATCHES = ("heartbeat/corosync/quorum.py", "heartbeat/corosync/views.py")
+WATCHES = ("heartbeat/corosync/node.py", "heartbeat/corosync/quorum.py", "heartbeat/corosync/views.py")
 BOTH = ("node1", "node2")
 TOKEN_MS = 2000
 QUIET_S = 8
@@ -224,13 +224,16 @@ def test_with_two_node_who_comes_up_alone_waits_for_a_person_and_writes_only_by_
         assert not pair.writes("node2")
 
 
-@pytest.mark.long(seconds=30, watches=WATCHES)
+@pytest.mark.long(seconds=50, watches=WATCHES)
 def test_with_a_quorum_device_who_comes_up_alone_serves_and_writes_only_by_force() -> None:
     with paired(device=True) as pair:
         for name in BOTH:
             pair.lab.power_cut(name)
         pair.lab["node2"].boot()
         pair.start("node2")
+        pair.says("node2", "corosync-quorumtool -s", r"Quorate: +Yes")
+        time.sleep(QUIET_S)
+        assert pair.fenced == [], "the other one may be starting, too"
         pair.serves("node2", ("node2",))
         assert (pair.fenced, pair.writes("node2")) == (["node1"], False)
 

@@ -37,6 +37,38 @@ def test_a_first_view_waits_initdead_for_a_node_that_only_has_its_corosync():
     assert group["n1"].core.quorum.quorate
 
 
+def started_without_the_last(size):
+    """The others have quorum: as a majority, or by a device."""
+    group = Group(size)
+    for node in list(group):
+        group.dies(node)
+    early = range(1, size)
+    group.ring(*early)
+    for number in early:
+        group.start(number, flush=False)
+    group.flush()
+    return group
+
+
+@pytest.mark.parametrize("size", [2, 3])
+def test_a_first_quorum_waits_initdead_for_a_node_whose_corosync_has_not_come(size):
+    group = started_without_the_last(size)
+    group.run(INITDEAD_MS - TOKEN_MS)
+    quorum = group["n1"].core.quorum
+    assert (quorum.quorate, quorum.why) == (False, f"waiting for n{size}, which may be starting")
+    group.run(2 * TOKEN_MS)
+    assert group["n1"].core.quorum.quorate
+
+
+@pytest.mark.parametrize("size", [2, 3])
+def test_the_wait_of_the_start_ends_when_the_last_node_has_come(size):
+    group = started_without_the_last(size)
+    group.run(TOKEN_MS)
+    group.ring(*range(1, size + 1))
+    group.start(size)
+    assert [node.core.quorum.quorate for node in group] == [True] * size
+
+
 def test_who_joins_a_cluster_with_quorum_waits_for_nobody():
     group = Group(4, running=(1, 2))
     group.run(INITDEAD_MS + TOKEN_MS)
