@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
+from collections.abc import Callable, Iterator, Sequence
 
 from msgspec import Struct
 
 from heartbeat.config.corosync_conf import BadConf, Section, parse
+from host.joining.machine import addresses_of
 from ipc import exit_codes
 from manage.ground.failure import Failure
 
 TOKEN_MS_DEFAULT = 3000
 LINKS_MAX = 8
 KEY_FILE_DEFAULT = "/etc/corosync/authkey"
+_MEMBER = re.compile(r"^runtime\.(?:totem\.pg\.mrp\.srp\.)?members\.(\d+)\.ip \(str\) = (.*)", re.MULTILINE)
+"""The longer key is Corosync 2's."""
+_ADDRESS = re.compile(r"ip\(([^)]+)\)")
 
 
 class CorosyncNode(Struct, frozen=True):
@@ -40,10 +45,20 @@ class Corosync(Struct, frozen=True):
     """`ip_version: ipv6`: the IPv4 addresses of names are not meant."""
     wait_for_all: str = ""
     """Empty: as `two_node` has it."""
+    has_nodelist: bool = True
+    """Without one, `nodes` are those that this Corosync has met since it started."""
 
 
-def read_corosync_conf(text: str, source: str) -> Corosync:
-    """Read the file; `source` names it in errors. Raises Failure."""
+def read_corosync_conf(
+    text: str,
+    source: str,
+    runtime: Callable[[], str] = str,
+    resolve: Callable[[str], Sequence[str]] = addresses_of,
+) -> Corosync:
+    """Read the file; `source` names it in errors. Raises Failure.
+
+    `runtime` gives what `corosync-cmapctl runtime` prints, where the file leaves the nodes or their ids to Corosync.
+    """
     try:
         root = parse(text)
     except BadConf as error:
@@ -55,6 +70,10 @@ def read_corosync_conf(text: str, source: str) -> Corosync:
         if not addresses:
             raise _wrong(source, section.line, "a node without ring0_addr: expected its address")
         nodes.append(CorosyncNode(section.get("nodeid"), section.get("name"), addresses))
+    has_nodelist = bool(nodes)
+    if not has_nodelist or not all(node.id for node in nodes):
+        met = _members(runtime())
+        nodes = [_with_id(node, met, resolve) for node in nodes] or met
     if not nodes:
         raise Failure(exit_codes.CONFIG, f"{source}: there is no nodelist, so the nodes of the cluster are not known")
     token = root.get("totem.token", str(TOKEN_MS_DEFAULT))
@@ -69,7 +88,20 @@ def read_corosync_conf(text: str, source: str) -> Corosync:
         of_votes=tuple(dict.fromkeys(_of_votes(root))),
         only_ipv6=root.get("totem.ip_version") == "ipv6",
         wait_for_all=root.get("quorum.wait_for_all"),
+        has_nodelist=has_nodelist,
     )
+
+
+def _members(runtime: str) -> list[CorosyncNode]:
+    found = ((number, tuple(_ADDRESS.findall(links))) for number, links in _MEMBER.findall(runtime))
+    return [CorosyncNode(number, "", addresses) for number, addresses in found if addresses]
+
+
+def _with_id(node: CorosyncNode, met: Sequence[CorosyncNode], resolve: Callable[[str], Sequence[str]]) -> CorosyncNode:
+    if node.id:
+        return node
+    meant = resolve(node.addresses[0])
+    return CorosyncNode(next((each.id for each in met if each.addresses[0] in meant), ""), node.name, node.addresses)
 
 
 def _of_votes(root: Section) -> Iterator[str]:

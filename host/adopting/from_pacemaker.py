@@ -96,7 +96,8 @@ class Notes(msgspec.Struct, frozen=True):
 def look(*, keeps_corosync: bool = False) -> Theirs:
     """Read all that is needed of the running cluster. Raises Failure."""
     try:
-        corosync = read_corosync_conf(COROSYNC_CONF.read_text("utf-8-sig", "replace"), str(COROSYNC_CONF))
+        runtime = str if keeps_corosync else other_manager.corosync_runtime  # that engine has only the file
+        corosync = read_corosync_conf(COROSYNC_CONF.read_text("utf-8-sig", "replace"), str(COROSYNC_CONF), runtime)
         key_file = Path(corosync.key_file)
         key = key_file.read_bytes() if key_file.exists() else b""
     except OSError as error:

@@ -61,12 +61,28 @@ def objections(
         yield from _on_one_ring(corosync, configuration, sbd)
     elif sbd is not None:
         yield Finding("sbd runs, and ends with Corosync", f"{_KEEP_IT}; or use another fencing device first")
+    yield from _not_met(corosync, configuration)
     names = sorted(node.get("uname", "") for node in configuration.iter("node"))
     if machine not in names:
         yield Finding(
             f"this machine is called {machine}, and the cluster's nodes {', '.join(names)}: it needs its node's name",
             "give it the name that the cluster has for it: hostnamectl hostname NAME",
         )
+
+
+def _not_met(corosync: Corosync, configuration: Element) -> Iterator[Finding]:
+    """Nodes that ha.cf would lack, or call by an address: the nodes would not count the same votes."""
+    if corosync.has_nodelist and all(node.id for node in corosync.nodes):
+        return
+    ids = {node.id for node in corosync.nodes}
+    names = {node.name or node.addresses[0] for node in corosync.nodes}
+    for node in configuration.iterfind("nodes/node"):
+        name = node.get("uname", "")
+        if node.get("type") != "remote" and node.get("id") not in ids and name not in names:
+            yield Finding(
+                f"neither corosync.conf nor the running Corosync says which address {name} has",
+                "start that node, or remove it; or write it into the nodelist of all nodes, with name and nodeid",
+            )
 
 
 def _on_one_ring(corosync: Corosync, configuration: Element, sbd: Sbd | None) -> Iterator[Finding]:

@@ -32,6 +32,11 @@ def read_cib() -> Document:
     return Document.from_bytes(_tool("cibadmin", "--query").encode(), "Pacemaker's CIB")
 
 
+def corosync_runtime() -> str:
+    """What the running Corosync knows beyond its file. Raises Failure."""
+    return _tool("corosync-cmapctl", "runtime")
+
+
 def replace_configuration(document: Document) -> None:
     """Give Pacemaker another configuration. Raises Failure."""
     section = document.section("configuration")

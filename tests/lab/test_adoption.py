@@ -218,3 +218,17 @@ def test_rings_of_ipv6_come_over() -> None:
         come_over(site)
         site.says("heartbeat status", "link ucast6 eth0: hears node")
         assert site.do("cat /run/nginx.pid", serving) == before
+
+
+@pytest.mark.long(seconds=70, watches=("host/adopting/co",))
+def test_a_ring_whose_file_has_only_addresses_comes_over() -> None:
+    with machines() as site:
+        entries = "".join(f"  node {{\n    ring0_addr: {site.lab[name].address}\n  }}\n" for name in site.names)
+        totem = "totem {\n  version: 2\n  transport: udpu\n  token: 12000\n}\n"
+        conf = f"{totem}nodelist {{\n{entries}}}\n{COROSYNC_CONF[COROSYNC_CONF.index('quorum {') :]}"
+        start_pacemaker(site, primitive("web", "systemd:nginx"), "", conf)
+        serving = site.wait_running("web")
+        site.do("/usr/sbin/crm_resource --wait")
+        before = site.do("cat /run/nginx.pid", serving)
+        come_over(site)
+        assert site.do("cat /run/nginx.pid", serving) == before

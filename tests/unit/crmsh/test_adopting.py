@@ -1,5 +1,6 @@
 """What is made of the files of Corosync and Pacemaker, and what is refused."""
 
+import re
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -101,6 +102,32 @@ def test_ha_cf_has_every_node_on_every_link():
 def test_a_file_that_is_no_corosync_conf_is_refused_at_its_place(changed, told):
     with pytest.raises(Failure, match=told.replace("(", r"\(")):
         read_corosync_conf(changed, "corosync.conf")
+
+
+RUNTIME = "".join(
+    f"runtime.{{0}}members.{n}.ip (str) = r(0) ip(10.0.0.{n}) r(1) ip(10.1.0.{n}) \n"
+    f"runtime.{{0}}members.{n}.status (str) = joined\n"
+    for n in (1, 2)
+)
+WITHOUT_IDS = re.sub(r" +(name|nodeid): .*\n", "", CONF)
+WITHOUT_NODES = "totem {\n    cluster_name: shop\n}\n"
+
+
+@pytest.mark.parametrize("conf", [WITHOUT_IDS, WITHOUT_NODES], ids=["ids", "nodes"])
+@pytest.mark.parametrize("keys", ["", "totem.pg.mrp.srp."], ids=["3", "2"])
+def test_what_the_file_leaves_to_corosync_is_asked_of_it(conf, keys):
+    asked = read_corosync_conf(conf, "corosync.conf", lambda: RUNTIME.format(keys))
+    whole = read_corosync_conf(CONF, "corosync.conf", lambda: pytest.fail("the file says all"))
+    names = {"1": "a", "2": "b"}
+    assert our_ha_cf(asked, names, "a", LINKS) == our_ha_cf(whole, names, "a", LINKS)
+    assert list(objections(asked, theirs().section("configuration"), "a", None)) == []
+
+
+@pytest.mark.parametrize("conf", [WITHOUT_IDS, WITHOUT_NODES], ids=["ids", "nodes"])
+def test_a_node_that_corosync_has_not_met_is_not_left_behind(conf):
+    asked = read_corosync_conf(conf, "corosync.conf", lambda: RUNTIME.format("").splitlines()[0])
+    (found,) = objections(asked, theirs().section("configuration"), "a", None)
+    assert "which address b has" in found.text
 
 
 def test_every_node_makes_the_same_key_and_another_cluster_another_one():
