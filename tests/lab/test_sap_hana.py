@@ -37,6 +37,30 @@ install {SOURCE}/SAPHana{{Controller,Topology}} {AGENTS}
 cp {SOURCE}/saphana-*-lib /usr/lib/SAPHanaSR-angi
 """
 SOONER = {"interval=60": "interval=10", "interval=61": "interval=11", "interval=50": "interval=12", "7200": "5"}
+CALLS = (
+    ("crm_node -n", "n1", 0),
+    ("crm_node -l", "1 n1 member\n2 n2 member", 0),
+    ("crm_attribute -N n2 -G -n hana_ha1_roles -l reboot -q -d ''", "", 0),
+    ("crm_attribute -N n2 -v ::: -n hana_ha1_roles -l reboot", "", 0),
+    ("crm_attribute -N n2 -G -n hana_ha1_roles -l reboot -q -d ''", ":::", 0),
+    ("crm_attribute -N n1 -v - -n hana_ha1_vhost -l forever", "", 0),
+    ("crm_attribute -N n1 -G -n hana_ha1_vhost -l forever -q -d n1", "-", 0),
+    ("crm_attribute -N n3 -G -n hana_ha1_vhost -l forever -q -d n3", "", 105),
+    ("crm_attribute -N n2 -n standby -G -l forever -q -d off", "off", 0),
+    ("crm_attribute -G -n hana_ha1_site_opMode_ -t crm_config -q -d logreplay", "logreplay", 0),
+    ("crm_attribute -v '' -n hana_ha1_site_mns_WDF -t crm_config -s SAPHanaSR", "", 0),
+    ("crm_attribute -v 05 -n hana_ha1_site_lpt_WDF -t crm_config -s SAPHanaSR", "", 0),
+    ("crm_attribute -G -n hana_ha1_site_lpt_WDF -t crm_config -q -d ''", "05", 0),
+    ("crm_attribute -G -q --promotion", "", 105),
+    ("crm_attribute '' -v -inf --promotion", "", 0),
+    ("crm_attribute '' -v -9000 --promotion", "", 0),
+    ("crm_attribute '-N n1' -v 0 --promotion", "", 105),
+    ("attrd_updater -R", "", 0),
+    ("crm_attribute '' -G -q --promotion", "-9000", 0),
+    ("crm_resource -W -r hana", "", 0),
+    ("cibadmin -Ql | grep -c '<node_state.* crmd=\"online\"'", "2", 0),
+)
+"""How the agents and SAPHanaSR-showAttr call the tools, odd words too, with the output and code of Pacemaker 2.1.5."""
 
 
 class HanaSite(BareSite):
@@ -127,6 +151,18 @@ def test_the_secondary_takes_over_while_it_is_in_sync_and_the_former_primary_is_
     site.lab["n1"].start()
     site.says(f"crm_mon -1; ls {LIVE}", "Promoted: [ n1 ]", "running", on="n1")
     assert site.done("n2") == ["takeover", "register at n1"]
+
+
+@pytest.mark.long(seconds=30, watches=("crmsh/tools/crm_attribute.py",))
+def test_the_agents_calls_get_the_answers_of_pacemaker(site: HanaSite) -> None:
+    clone = "primitive hana Stateful\nclone hanas hana meta promotable=true target-role=Stopped\n"
+    site.do("crm configure load update -", stdin=clone)
+    for line, output, code in CALLS:
+        done = site.lab["n1"].run(["bash", "-c", line], env={"OCF_RESOURCE_INSTANCE": "hana"}, check=False)
+        assert (line, done.stdout.strip(), done.returncode) == (line, output, code)
+
+    site.ask("/usr/sbin/crm --force node fence $HOSTNAME", "n2")  # as SAPHanaSR-alert-fencing ends its own node
+    site.wait("n2 has itself fenced", lambda: [name for _, _, name in site.lab.fencings] == ["n2"])
 
 
 @pytest.mark.long(seconds=45, watches=("crmsh/tools/crm_attribute.py", "host/placing/"))
