@@ -52,6 +52,7 @@ class Reader:
         self._values = {"_INSTANCE": config_id}
         self._count = 0
         self._directory = os.path.dirname(os.path.abspath(source.name))
+        self._is_copy = not f"{self._directory}/".startswith(("/etc/", "/usr/local/etc/"))
 
     def lines(self) -> list[Line]:
         """Raises NotImported."""
@@ -123,7 +124,7 @@ class Reader:
     def _on_the_machine(self, place: Place) -> str:
         """The directory of a file there. One that is read elsewhere than in /etc is taken for a copy."""
         directory = os.path.dirname(os.path.abspath(place.file))
-        if self._directory.startswith(("/etc/", "/usr/local/etc/")) or not directory.startswith(self._directory):
+        if not self._is_copy or not directory.startswith(self._directory):
             return directory
         return HOME + directory.removeprefix(self._directory)
 
@@ -136,6 +137,9 @@ class Reader:
             raise NotImported((place, f"include {pattern}: there is no file {path}; copy the whole directory"))
         if not names:
             text = f"no file is like {path}: if the machine has some, copy its whole directory and import that"
+            self._remarks.append(Remark(Verdict.TO_DO, place, text))
+        elif self._is_copy and os.path.isabs(pattern) and not pattern.startswith(f"{HOME}/"):
+            text = f"{pattern} was read on this machine: if another one's differs, copy it and name that in this line"
             self._remarks.append(Remark(Verdict.TO_DO, place, text))
         for name in names:
             try:

@@ -441,6 +441,12 @@ def test_includes_are_looked_for_beside_the_copy(tmp_path):
         lines("include loop", main)
 
 
+def test_a_copy_says_that_what_it_includes_from_elsewhere_is_of_this_machine(tmp_path):
+    (tmp_path / "priority").write_text("priority 150")
+    proposal, _ = imported(instance(), instance(f"include {tmp_path}/priority"))
+    assert f"n2.conf:4: {tmp_path}/priority was read on this machine" in said(proposal, Verdict.TO_DO)
+
+
 WHOLE = "! für alle\n" + script("weight 2") + instance("priority 150", TRACKS, "notify /bin/tell")
 
 
