@@ -175,7 +175,8 @@ def test_a_database_leaves_the_node_whose_process_dies_and_does_not_go_back(site
     served_by(site, "node1")
     told(site, "node2", "root stop")
     site.do("systemctl start heartbeat", "node2")
-    site.wait_online()
+    for check in ("server", "link-eth0"):
+        site.says(f"attrd_updater -Q -n {check} -N node2", 'value="1"')
     site.do("crm resource move db node2")
     served_by(site, "node2")
 
