@@ -20,18 +20,25 @@ _TWO_NODES = 2
 _HEURISTICS_MAX = 10
 """As many as qdiskd takes."""
 _PING_OPTIONS_WITH_VALUE = ("-c", "-t", "-w", "-W", "-I", "-i", "-s")
+_CYCLES, _HEURISTIC_INTERVAL_S = 10, 2
+"""The disk's `tko` and a heuristic's `interval`, where the file has none."""
+_RESTART = "'systemctl restart heartbeat' on one node after the other"
 
 
 def convert_quorum_disk(tag: Tag, node_count: int, services: Sequence[str], has_sbd: bool, made: Conversion) -> None:
     """`services`: their ids. Raises NotImported."""
     heuristics = tag.below("heuristic")
     if node_count <= _TWO_NODES:
-        vote = "'heartbeat arbiter --enable' on a third machine, and 'arbiter NAME ADDRESS' in ha.cf of both nodes"
-        made.say(Verdict.TO_DO, tag, f"for the vote of the quorum disk take an arbiter: {vote}")
+        text = (
+            "for the vote of the quorum disk take a third machine with Pacekeeper's package as arbiter (on Corosync: "
+            "corosync-qdevice): 'scp /etc/ha.d/authkeys NAME:/etc/ha.d/', there 'heartbeat arbiter --enable', then "
+            f"'arbiter NAME ADDRESS' in ha.cf of both nodes, and {_RESTART}"
+        )
+        made.say(Verdict.TO_DO, tag, text)
         for heuristic in heuristics:
             if address := _pinged(heuristic.text("program")):
                 text = f"without an arbiter, 'ping {address}' in ha.cf of both nodes tells which one is cut off"
-                made.say(Verdict.TO_DO, heuristic, text)
+                made.say(Verdict.TO_DO, heuristic, f"{text}, after 'heartbeat reload' on each")
     else:
         text = "the votes of the quorum disk: services run only while more than half of the nodes are together"
         made.say(Verdict.NO_COUNTERPART, tag, text)
@@ -39,9 +46,13 @@ def convert_quorum_disk(tag: Tag, node_count: int, services: Sequence[str], has_
         made.say(Verdict.SAME, tag, "a node resets itself when it is told so on a disk: by the cluster's sbd")
     else:
         disk = quote(tag.text("device", "DISK") if "label" not in tag.values else "DISK")
-        sbd = f"'crm sbd device add {disk}', which overwrites it, and 'crm script run sbd devices={disk}'"
-        text = f"for the reset of a node that is told so on the quorum disk take sbd, once qdiskd has ended: {sbd}"
-        made.say(Verdict.TO_DO, tag, f"{text}. Done before the import, it becomes each node's last level")
+        text = (
+            "for the reset of a node that is told so on the quorum disk take sbd ('crm script show sbd' has what it "
+            f"needs), once qdiskd has ended: 'crm sbd device add {disk}', which overwrites it, {_RESTART}, and "
+            f"'crm script run sbd devices={disk}'. Done before the import, it becomes each node's last level; "
+            "after it, a node that has levels uses sbd only once you have added it to fencing_topology"
+        )
+        made.say(Verdict.TO_DO, tag, text)
     if heuristics and tag.flag("reboot", default=True) and services:
         _convert_heuristics(tag, heuristics, services, made)
     else:
@@ -53,7 +64,8 @@ def convert_quorum_disk(tag: Tag, node_count: int, services: Sequence[str], has_
 def _convert_heuristics(tag: Tag, heuristics: list[Tag], services: Sequence[str], made: Conversion) -> None:
     if len(heuristics) > _HEURISTICS_MAX:
         raise heuristics[_HEURISTICS_MAX].refusal(f"expected at most {_HEURISTICS_MAX}")
-    scores = {_check(each, made): max(each.number("score"), 1) for each in heuristics}
+    patience_s = (tag.seconds("interval") or 1) * ((tag.number("tko") or _CYCLES) - 1)
+    scores = {_check(each, patience_s, made): max(each.number("score"), 1) for each in heuristics}
     total = sum(scores.values())
     least = tag.number("min_score") if tag.number("min_score") > 0 else (total + 1) // 2
     if least > total:
@@ -73,10 +85,11 @@ def _convert_heuristics(tag: Tag, heuristics: list[Tag], services: Sequence[str]
     made.say(Verdict.DIFFERS, tag, "a node whose heuristics fail stops its services, and is not rebooted")
 
 
-def _check(heuristic: Tag, made: Conversion) -> str:
-    """Add its clone; returns the attribute that it keeps."""
+def _check(heuristic: Tag, patience_s: int, made: Conversion) -> str:
+    """Add its clone; returns the attribute that it keeps. One without `tko` may fail for `patience_s`."""
     program, name = heuristic.needed("program"), made.new_id("heuristic")
-    interval_s, failures = heuristic.seconds("interval") or 2, max(heuristic.number("tko"), 1)
+    interval_s = heuristic.seconds("interval") or _HEURISTIC_INTERVAL_S
+    failures = max(heuristic.number("tko") or patience_s // interval_s, 1)
     timeout_s = max(interval_s * failures, 10)
     script = shlex.join(["/bin/sh", "-c", program])
     values = {"name": name, "script": script, "user": "root", "timeout": str(timeout_s), "fall": str(failures)}

@@ -37,7 +37,7 @@ class _Service:
 
     @property
     def is_stopped(self) -> bool:
-        return self.is_unfinished or not self.root.tag.flag("autostart", default=True)
+        return not self.root.tag.flag("autostart", default=True) or self.is_unfinished
 
 
 def convert_services(

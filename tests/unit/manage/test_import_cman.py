@@ -312,6 +312,19 @@ def test_services_run_only_where_the_heuristics_score_enough(scores, least):
         assert bool(destinations_of(text.encode(), "t")) is (score >= (least or (sum(scores) + 1) // 2)), values
 
 
+@pytest.mark.parametrize(
+    ("disk", "own", "failures"),
+    [("", "", 4), ('interval="3" tko="21"', 'interval="5"', 12), ('tko="2"', "", 1), ('tko="30"', 'tko="1"', 1)],
+)
+def test_a_heuristic_without_tko_may_fail_as_long_as_the_disk_may_be_silent(disk, own, failures):
+    made = Imported(conf(service(), f'<quorumd {disk}><heuristic program="a" {own}/></quorumd>'))
+    assert f'fall="{failures}"' in made.line("heuristic")
+
+
+def test_autostart_is_taken_over_also_where_a_service_stays_stopped_for_another_reason():
+    assert "autostart" not in Imported(conf(service(DISK, 'autostart="1"'))).said
+
+
 def test_heuristics_that_reboot_no_node_stop_nothing():
     made = Imported(conf(service(), '<quorumd reboot="0"><heuristic program="a"/></quorumd>'))
     assert (made.copy.find("heuristic"), "only takes the disk's votes" in made.said) == (None, True)
