@@ -31,6 +31,7 @@ from cib.disk.start import (
     DocumentOrigin,
     Start,
     UnstoredVersion,
+    UnusableError,
     decide,
     decode_record,
     encode_record,
@@ -44,6 +45,7 @@ from cib.replication.history import HistoryPoint
 from cib.tree.xml import new_element
 from cib.typed.initial import empty_document
 from cib.values.version import VERSION_ATTRIBUTES
+from ipc.decoding import from_json
 from ipc.note import Level, Note
 
 DOCUMENT = "cib.xml"
@@ -113,7 +115,11 @@ class Store:
         found, sidecar, archives = used.read(DOCUMENT), used.read(RECORD), _Archives(used)
         record = decode_record(sidecar)
         journal = Journal(used, record.journal if record is not None else 0)
-        entry = journal.newest()
+        try:
+            entry = journal.newest()
+        except msgspec.DecodeError as error:  # it is whole, so that it may have been acknowledged
+            text = f"{directory / JOURNAL} has an entry that this version can't read ({error})"
+            raise UnusableError(f"{text}: start the version that wrote it, or remove it and lose its changes") from None
         behind = unfinished(record, found, entry.number) if entry is not None else None
         if entry is not None and behind is not None:
             # The files as they would be, had the controller had the time.
@@ -226,7 +232,7 @@ class Store:
         found: list[KeptCib] = []
         for data in self._descriptions():
             try:
-                found.append(msgspec.json.decode(data or b"", type=KeptCib))
+                found.append(from_json(data or b"", KeptCib))
             except msgspec.MsgspecError:
                 continue
         return tuple(found)

@@ -7,6 +7,7 @@ What a DC sends carries its `Term`; a member takes it only from the DC that it a
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Literal
 
 import msgspec
@@ -17,6 +18,7 @@ from cib.replication.history import HistoryPoint
 from crmd.messages import ClientReply, ClientRequest
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import Deaf, Member
+from ipc.decoding import msgpack_decoder
 from lrmd.messages import Finished, Operation, OrderStamp, ResourceTable
 from stonith.messages import FencerMessage
 
@@ -459,7 +461,7 @@ class PeerMessageError(ValueError):
 
 
 _encoder = msgspec.msgpack.Encoder()
-_decoder: msgspec.msgpack.Decoder[PeerMessage] = msgspec.msgpack.Decoder(PeerMessage)
+_decode: Callable[[bytes], PeerMessage] = msgpack_decoder(PeerMessage)
 
 
 def encode(message: PeerMessage) -> bytes:
@@ -470,6 +472,6 @@ def encode(message: PeerMessage) -> bytes:
 def decode(payload: bytes) -> PeerMessage:
     """Read a payload; raises PeerMessageError."""
     try:
-        return _decoder.decode(payload)
+        return _decode(payload)
     except msgspec.MsgspecError as error:
         raise PeerMessageError(f"not a controller's message: {error}") from error

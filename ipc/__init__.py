@@ -4,7 +4,7 @@ It knows nothing of clusters and imports nothing of ours; see docs/design/contra
 
 - `units`: the two kinds of number that must not be mixed up, and node names
 - `markup`: texts in XML
-- `frames`: length-prefixed frames over any byte stream
+- `frames`: length-prefixed frames over any byte stream, `decoding`: what is in them, or in a file
 - `unix`: asyncio Unix sockets with checked peer credentials
 - `permissions`: the table of who may do what, `credentials`: who somebody is, `unprivileged_clients`: how much room he
   gets

@@ -17,6 +17,7 @@ from urllib.parse import quote
 
 import msgspec
 
+from ipc.decoding import from_msgpack
 from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
 from ipc.note import Note
@@ -170,7 +171,7 @@ class RunDirectory:
 
     def _read(self, path: Path, kind: type[T]) -> T | None:
         try:
-            return msgspec.msgpack.decode(path.read_bytes(), type=kind)
+            return from_msgpack(path.read_bytes(), kind)
         except FileNotFoundError:
             return None
         except (OSError, msgspec.DecodeError) as error:

@@ -7,10 +7,13 @@ one answer: `Outcome` or `Refused`. Each `Look` gets a `Seen`.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import msgspec
 
 from cib.patches.patch import Patch
 from cib.typed.changes import OperationRecorded
+from ipc.decoding import msgpack_decoder
 from pengine.explain.service_values import Service
 from pengine.graph import Busy, Graph
 
@@ -92,9 +95,9 @@ WorkerReply = Outcome | Refused | Seen
 
 
 _encoder = msgspec.msgpack.Encoder()
-_graphs = msgspec.msgpack.Decoder(Graph)
-_requests: msgspec.msgpack.Decoder[WorkerRequest] = msgspec.msgpack.Decoder(WorkerRequest)
-_replies: msgspec.msgpack.Decoder[WorkerReply] = msgspec.msgpack.Decoder(WorkerReply)
+_decode_graph: Callable[[bytes], Graph] = msgpack_decoder(Graph)
+_decode_request: Callable[[bytes], WorkerRequest] = msgpack_decoder(WorkerRequest)
+_decode_reply: Callable[[bytes], WorkerReply] = msgpack_decoder(WorkerReply)
 
 
 class WireError(ValueError):
@@ -109,7 +112,7 @@ def encode_request(message: WorkerRequest) -> bytes:
 def decode_request(data: bytes) -> WorkerRequest:
     """Return the request that `encode_request` made; raises `WireError`."""
     try:
-        return _requests.decode(data)
+        return _decode_request(data)
     except msgspec.MsgspecError as error:
         raise WireError(f"not a request to the policy engine: {error}") from error
 
@@ -122,7 +125,7 @@ def encode_reply(message: WorkerReply) -> bytes:
 def decode_reply(data: bytes) -> WorkerReply:
     """Return the answer that `encode_reply` made; raises `WireError`."""
     try:
-        return _replies.decode(data)
+        return _decode_reply(data)
     except msgspec.MsgspecError as error:
         raise WireError(f"not an answer of the policy engine: {error}") from error
 
@@ -135,6 +138,6 @@ def encode_graph(graph: Graph) -> bytes:
 def decode_graph(data: bytes) -> Graph:
     """Return the graph that `encode_graph` made; raises `WireError`."""
     try:
-        return _graphs.decode(data)
+        return _decode_graph(data)
     except msgspec.MsgspecError as error:
         raise WireError(f"not a transition graph: {error}") from error

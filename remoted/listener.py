@@ -8,11 +8,10 @@ import ssl
 from collections import Counter
 from collections.abc import Callable
 
-import msgspec
-
 from crmd.daemon.link_stream import SHUTDOWN_S, LinkStream, trouble_of, without_delay
 from crmd.remote_messages import MemberToMachine, Secrets, ToolBytes, Trust
 from ipc.counted_notes import CountedNotes
+from ipc.decoding import msgpack_decoder
 from ipc.frames import MAX_FRAME_BYTES
 from ipc.note import Note
 
@@ -23,7 +22,7 @@ HANDSHAKES_MAX = 128
 HANDSHAKE_S = 10.0
 SHORTAGE_S = 0.1
 
-_decoder: msgspec.msgpack.Decoder[Heard] = msgspec.msgpack.Decoder(Heard)
+_decode: Callable[[bytes], Heard] = msgpack_decoder(Heard)
 
 
 def bind(port: int) -> socket.socket:
@@ -70,7 +69,7 @@ class MemberListener:
         oldest.cancel()
 
     async def _shake_hands(self, connection: socket.socket, address: str) -> None:
-        stream = LinkStream(_decoder.decode, MAX_FRAME_BYTES, paced=False)
+        stream = LinkStream(_decode, MAX_FRAME_BYTES, paced=False)
         try:
             without_delay(connection)
             await asyncio.get_running_loop().connect_accepted_socket(

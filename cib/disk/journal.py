@@ -19,6 +19,7 @@ import msgspec
 from cib.disk.files import Files
 from cib.document import laid_out
 from cib.replication.history import HistoryPoint
+from ipc.decoding import from_msgpack
 
 JOURNAL = "cib.journal"
 ENTRY_BYTES_MAX = 16 * 1024 * 1024
@@ -75,13 +76,13 @@ class Journal:
             start += length
             if magic != _MAGIC or _checksum(content) != checksum:
                 break
-            number = msgspec.msgpack.decode(content, type=_Number).number
+            number = from_msgpack(content, _Number).number
             if number <= last:
                 break
             found, last = content, number
         if found is None:
             return None
-        entry = msgspec.msgpack.decode(found, type=JournalEntry)
+        entry = from_msgpack(found, JournalEntry)
         self.number = max(self.number, entry.number)
         return entry
 

@@ -23,6 +23,7 @@ from cib.values.reports import Report
 from cib.values.scalars import compare_versions
 from cib.values.version import CibVersion
 from ipc import exit_codes
+from ipc.decoding import from_json
 
 Archives = Callable[[], Iterable[tuple[str, bytes]]]
 """Gives name and content of what is archived, newest first."""
@@ -92,7 +93,7 @@ def decode_record(data: bytes | None) -> StoreRecord | None:
     if data is None:
         return None
     try:
-        record = msgspec.json.decode(data, type=StoreRecord)
+        record = from_json(data, StoreRecord)
     except msgspec.MsgspecError:
         return None
     if record.format != FORMAT:

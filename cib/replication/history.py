@@ -18,6 +18,7 @@ from enum import Enum
 import msgspec
 
 from cib.values.version import CibVersion, ConfigurationVersion
+from ipc.decoding import from_json
 
 RECENT_MAX = 128
 """How many configuration versions a record remembers; older ones cannot be told from strange ones."""
@@ -199,7 +200,7 @@ def encode(point: HistoryPoint) -> bytes:
 def decode(data: bytes) -> HistoryPoint:
     """Read a record; raises `HistoryError`."""
     try:
-        record = msgspec.json.decode(data, type=_Record)
+        record = from_json(data, _Record)
     except msgspec.MsgspecError as error:
         raise HistoryError(f"not a history record: {error}") from error
     if record.format != _FORMAT:

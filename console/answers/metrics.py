@@ -20,6 +20,7 @@ from console.picture import Picture
 from crmd.messages import Disks
 from heartbeat.messages import Status
 from host.health.links import rings, votes_needed
+from ipc.decoding import from_json
 from manage.status.model import ClusterStatus, ResourceView
 from pengine.explain.service_values import STATES
 
@@ -283,7 +284,7 @@ _OF_PEERS = {
 def _drbd_resources(disks: Disks | None) -> list[_Replicated] | None:
     """None: they are not told."""
     try:
-        return msgspec.json.decode(disks.drbd or b"", type=list[_Replicated]) if disks is not None else None
+        return from_json(disks.drbd or b"", list[_Replicated]) if disks is not None else None
     except msgspec.DecodeError:
         return None
 

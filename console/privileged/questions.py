@@ -33,13 +33,14 @@ from crmd.remote_access.files import CA
 from crmd.remote_access.limits import AddressLimits, block_of
 from crmd.remote_access.session import WRONG_LOGIN_PAUSE_S, PasswordCheck
 from ipc.counted_notes import CountedNotes
+from ipc.decoding import msgpack_decoder
 from ipc.directories import NodeDirectories
 from ipc.note import Level, Note
 from ipc.units import Milliseconds
 
 QUESTIONS_MAX = 100
 """So many are answered at the same time."""
-_questions: msgspec.msgpack.Decoder[Question] = msgspec.msgpack.Decoder(Question)
+_decode_question: Callable[[bytes], Question] = msgpack_decoder(Question)
 _WRONG = "The user or the password is wrong"
 _USED = "This address was used already, or is too old"
 _OLD_TOKEN = "This token does not hold: it has ended, was revoked, or its user is gone"
@@ -71,7 +72,7 @@ class SocketQuestions:
         channel.setblocking(False)
         while data := await loop.sock_recv(channel, BYTES_MAX):
             try:
-                question = _questions.decode(data)
+                question = _decode_question(data)
             except msgspec.DecodeError as error:
                 self._say("error", "console.nonsense", f"what serves the pages sent nonsense: {error}")
                 return

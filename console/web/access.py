@@ -28,6 +28,7 @@ from console.web.pages import render
 from console.web.problems import API
 from console.web.request_context import context_of
 from ipc import exit_codes
+from ipc.decoding import from_json
 from manage.ground.failure import Failure
 
 PLACE = "/access"
@@ -117,7 +118,7 @@ class AccessRoutes:
 
     async def _end_for_program(self, request: Request) -> Response:
         try:
-            ending = msgspec.json.decode(await body_of(request, _ORDER_BYTES_MAX), type=Revocation)
+            ending = from_json(await body_of(request, _ORDER_BYTES_MAX), Revocation)
         except msgspec.MsgspecError as error:
             raise HTTPException(400, f"The request can't be read: {error}") from None
         return Response(msgspec.json.encode(await _end_now(request, ending)), media_type="application/json")

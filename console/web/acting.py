@@ -33,6 +33,7 @@ from console.web.pages import address_of_order, render
 from console.web.problems import API, problem
 from console.web.request_context import RequestContext, context_of
 from ipc import exit_codes
+from ipc.decoding import from_json
 from manage.ground.failure import Failure
 from manage.status.locating import find_views
 
@@ -227,7 +228,7 @@ async def _decoded(request: Request, kind: type[Result]) -> Result:
     """The JSON of a request. Raises HTTPException."""
     body = await body_of(request, _ORDER_BYTES_MAX)
     try:
-        return msgspec.json.decode(body, type=kind)
+        return from_json(body, kind)
     except msgspec.MsgspecError as error:
         raise HTTPException(400, f"The request can't be read: {error}") from None
 

@@ -20,6 +20,7 @@ from console.page_thread import Engine
 from console.web.problems import API
 from console.web.request_context import RequestContext, context_of
 from ipc import exit_codes
+from ipc.decoding import from_json
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from manage.history.source import HistorySource
@@ -179,7 +180,7 @@ class ClusterHistory:
 
 def _decoded(node: str, answer: bytes, kind: type[Part]) -> Part:
     try:
-        return msgspec.json.decode(answer, type=kind)
+        return from_json(answer, kind)
     except msgspec.MsgspecError as error:
         raise Failure(exit_codes.PROTOCOL, f"the answer of {node} can't be read: {error}") from None
 

@@ -21,6 +21,7 @@ from console.web.other_consoles import ask_console
 from console.web.pages import render
 from console.web.problems import API
 from console.web.request_context import context_of
+from ipc.decoding import from_json
 from manage.ground.failure import Failure
 from manage.status.finding import WRONG
 
@@ -79,7 +80,7 @@ class Clusters:
         if read is None:
             raise HTTPException(404, "No node is behind these pages: it knows of no other clusters")
         with open(await read(FILE, ""), "rb") as file:  # noqa: ASYNC230 - it is in memory
-            clusters = msgspec.json.decode(file.read(), type=list[OtherCluster])
+            clusters = from_json(file.read(), list[OtherCluster])
         self._asked = {key: (at, task) for key, (at, task) in self._asked.items() if at > now - _KEPT_S}
         for each in clusters:
             if each not in self._asked:
@@ -104,9 +105,7 @@ async def _overview(cluster: OtherCluster, address: str) -> Overview | str:
     try:
         context = await asyncio.to_thread(ssl.create_default_context, cadata=cluster.authority or None)
         place = parts.hostname or "", parts.port or 443
-        found = msgspec.json.decode(
-            await ask_console(place, context, f"{parts.path}{API}v1/cluster", headers), type=Overview
-        )
+        found = from_json(await ask_console(place, context, f"{parts.path}{API}v1/cluster", headers), Overview)
     except Failure as error:
         return error.text
     except (ssl.SSLError, ValueError, TypeError, msgspec.MsgspecError) as error:

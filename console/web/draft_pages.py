@@ -21,6 +21,7 @@ from console.web.confirming import PATIENCE_S, needs_login
 from console.web.draft_context import PLACE, DraftContext, reasons, status_of
 from console.web.request_context import context_of
 from ipc import exit_codes
+from ipc.decoding import from_json
 from ipc.limits import CONFIGURATION_BYTES_MAX
 from manage.configuration.sections import kind_of, object_id
 from manage.configuration.show import select
@@ -163,7 +164,7 @@ class DraftPages:
         """A draft that only the browser has any more."""
         given = await form_of(request, CONFIGURATION_BYTES_MAX)
         try:
-            kept = msgspec.json.decode(given.get("kept", ""), type=BrowserCopy)
+            kept = from_json(given.get("kept", ""), BrowserCopy)
         except msgspec.MsgspecError as error:
             raise HTTPException(400, f"This is no draft that a browser has kept: {error}") from None
 

@@ -25,6 +25,7 @@ from console.web.draft_context import DraftContext
 from console.web.problems import API, path_of, problem
 from console.web.request_context import context_of
 from ipc import exit_codes
+from ipc.decoding import from_json
 from ipc.limits import CONFIGURATION_BYTES_MAX
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.failure import Failure
@@ -227,7 +228,7 @@ async def _text(request: Request) -> str:
 
 def _decoded(text: str, kind: type[Result]) -> Result:
     try:
-        return msgspec.json.decode(text, type=kind)
+        return from_json(text, kind)
     except msgspec.MsgspecError as error:
         raise HTTPException(400, f"The request can't be read: {error}") from None
 

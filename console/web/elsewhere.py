@@ -20,6 +20,7 @@ from console.web.head_values import Head
 from console.web.pages import render
 from console.web.problems import API
 from console.web.request_context import RequestContext, context_of
+from ipc.decoding import from_json
 from manage.ground.failure import Failure
 
 FRESH_S = 12
@@ -112,7 +113,7 @@ async def _answer(visitor: RequestContext, node: str, path: str, kind: type[Answ
     """What a node says, or why it does not."""
     assert visitor.ask is not None
     try:
-        return msgspec.json.decode(await visitor.ask(node, f"{API}v1/{path}"), type=kind)
+        return from_json(await visitor.ask(node, f"{API}v1/{path}"), kind)
     except Failure as error:
         return error.text
     except msgspec.MsgspecError:

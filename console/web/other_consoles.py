@@ -15,6 +15,7 @@ from console.privileged.client import PrivilegedClient
 from console.privileged.messages import Refused
 from console.web.problems import ProblemDetails
 from ipc import exit_codes
+from ipc.decoding import from_json
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 
@@ -160,7 +161,7 @@ async def _answer(
 def _title(answer: bytes, status: int) -> str:
     """What a problem says in one sentence."""
     try:
-        return msgspec.json.decode(answer, type=ProblemDetails).title
+        return from_json(answer, ProblemDetails).title
     except msgspec.MsgspecError:
         return f"status {status}"
 

@@ -27,6 +27,7 @@ from console.web.request_context import RequestContext, context_of
 from console.what_if.consequences import Supposed, suppose
 from console.what_if.steps import LOST, NODES, QUORUM, RESULTS, TASKS, TICKETS, Supposition, parse
 from ipc import exit_codes
+from ipc.decoding import from_json
 from manage.ground.failure import Failure
 
 PLACE = "/what-if"
@@ -92,7 +93,7 @@ class Supposing:
 
     async def _tell(self, request: Request) -> Response:
         try:
-            asked = msgspec.json.decode(await body_of(request, _BYTES_MAX), type=Question)
+            asked = from_json(await body_of(request, _BYTES_MAX), Question)
         except msgspec.MsgspecError as error:
             raise HTTPException(400, f"The request can't be read: {error}") from None
         try:

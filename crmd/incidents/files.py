@@ -16,6 +16,7 @@ import msgspec
 from crmd.incidents.chronicle import UnfinishedIncidents
 from crmd.incidents.records import Incident
 from crmd.incidents.starts import Starts
+from ipc.decoding import from_json
 from ipc.modes import make_directory
 
 DIRECTORY = "incidents"
@@ -46,7 +47,7 @@ class IncidentFiles:
         """What the last controller has left, and when it was known to run last."""
         path = self._directory / OPEN
         try:
-            return msgspec.json.decode(path.read_bytes(), type=UnfinishedIncidents), int(path.stat().st_mtime * 1000)
+            return from_json(path.read_bytes(), UnfinishedIncidents), int(path.stat().st_mtime * 1000)
         except (OSError, msgspec.MsgspecError):
             return None, 0
 
@@ -66,7 +67,7 @@ class IncidentFiles:
     def starts(self) -> Starts | None:
         """What was kept of them."""
         try:
-            return msgspec.json.decode((self._directory / STARTS).read_bytes(), type=Starts)
+            return from_json((self._directory / STARTS).read_bytes(), Starts)
         except (OSError, msgspec.MsgspecError):
             return None
 
@@ -122,6 +123,6 @@ class IncidentFiles:
 def _read(lines: Sequence[bytes]) -> Iterator[Incident]:
     for line in lines:
         with suppress(msgspec.MsgspecError):
-            incident = msgspec.json.decode(line, type=Incident)
+            incident = from_json(line, Incident)
             if incident.steps and incident.seen_by:
                 yield incident

@@ -6,17 +6,16 @@ import asyncio
 import hashlib
 import socket
 import ssl
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from pathlib import Path
-
-import msgspec
 
 from crmd.messages import ActFor, Done, Failed, Login
 from crmd.remote_access.files import REQUEST_BYTES_MAX
 from crmd.remote_access.users import Password, PasswordCache, RemoteUsers
 from crmd.wire import decode_reply, encode
 from ipc import exit_codes
+from ipc.decoding import msgpack_decoder
 from ipc.frames import FrameTooLarge, encode_frame
 
 LOGIN_BYTES_MAX = 4096
@@ -28,7 +27,7 @@ _REFUSED = "the user, the password or the certificate is wrong"
 """It is not said which, nor whether the user exists."""
 _CHUNK = 64 * 1024
 _LENGTH_BYTES = 4
-_login = msgspec.msgpack.Decoder(Login)
+_decode_login: Callable[[bytes], Login] = msgpack_decoder(Login)
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,7 +102,7 @@ async def log_in(outside: Streams, users: RemoteUsers, check: PasswordCheck, wai
     `wait_ms`: how long its address may not log in at all.
     Raises LoginRefused; FrameTooLarge, msgspec.DecodeError or EOFError where it is no login at all.
     """
-    login = _login.decode(await outside.receive(LOGIN_BYTES_MAX))
+    login = _decode_login(await outside.receive(LOGIN_BYTES_MAX))
     if wait_ms:
         text = f"too many wrong logins came from this address: try again in {wait_ms // 1000 + 1} s"
         outside.send(Failed(login.id, exit_codes.TRY_AGAIN, text))

@@ -6,11 +6,13 @@ What passes here goes to the DC and into the CIB, so it has to be something that
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 
 import msgspec
 
 from crmd.peer_messages import OrderDone, RemoteState, Results, Rival
 from crmd.remote_messages import MachineToMember, Owned, ToolBytes
+from ipc.decoding import msgpack_decoder
 from ipc.limits import MIB
 from lrmd.messages import AgentName, Finished, Operation, ResourceState
 
@@ -24,12 +26,12 @@ _NAME = re.compile(r"[\w][\w.:-]{0,1023}")
 _PARAMETER = re.compile(r"[^\x00-\x1f\ufffe\uffff]{0,1024}")
 _NOT_IN_XML = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
 
-_decoder: msgspec.msgpack.Decoder[Said] = msgspec.msgpack.Decoder(Said)
+_decode: Callable[[bytes], Said] = msgpack_decoder(Said)
 
 
 def decode_from_machine(payload: bytes) -> Said:
     """Raises ValueError or msgspec.DecodeError."""
-    message = _decoder.decode(payload)
+    message = _decode(payload)
     match message:
         case RemoteState(table=table):
             _check_numbers(message.life, message.number)

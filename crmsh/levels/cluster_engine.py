@@ -38,6 +38,7 @@ from host.corosync.node_list import KEY_BYTES, PORT_DEFAULT
 from host.joining.messages import Finding
 from host.placing.installation import own_program
 from ipc import exit_codes
+from ipc.decoding import from_json
 from ipc.directories import NodeDirectories
 from manage.actions.other_nodes import is_here, run_on, why
 from manage.backend import BackendError
@@ -287,7 +288,7 @@ def _take_step(session: ShellSession, step: str, wanted: Engine, directories: No
             session.out(" ".join(engine_change.look(wanted, directories)))
         case "prepare":
             try:
-                ring = msgspec.json.decode(sys.stdin.buffer.read(4 << 20), type=RingFiles)
+                ring = from_json(sys.stdin.buffer.read(4 << 20), RingFiles)
             except msgspec.MsgspecError as error:
                 raise CommandError(f"engine: {_STEP} is for the node that leads a change: {error}") from None
             engine_change.prepare(wanted, ring, directories)

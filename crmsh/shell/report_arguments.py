@@ -10,6 +10,7 @@ import msgspec
 from msgspec import Struct
 
 from cib.values.scalars import ValueFormatError
+from ipc.decoding import from_json
 from manage.ground.options import REQUIRED, Option, UsageError, help_text, parse
 from manage.history.times import parse_time
 from manage.report.request import ReportRequest
@@ -93,7 +94,7 @@ def read_collection(collector: str, words: list[str]) -> ReportRequest:
     text = " ".join(words)
     try:
         if collector == "__collector":
-            told = msgspec.json.decode(text, type=_Collection)
+            told = from_json(text, _Collection)
         else:  # NAME=VALUE, where a value may be several words
             pairs = dict(each.partition("=")[::2] for each in re.split(r" (?=[A-Z_]+=)", text))
             patterns = re.findall(r"([^\s{},':]+)'?:", pairs.get("SANITIZE_RULE_DICT", ""))

@@ -29,6 +29,7 @@ from heartbeat.supervision.events import (
     StopNodeAsked,
 )
 from ipc import unix
+from ipc.decoding import msgpack_decoder
 from ipc.note import Note
 from ipc.permissions import Deed, may, those_who_may
 from ipc.refusal import NotPermitted
@@ -36,11 +37,11 @@ from ipc.supervision import Attach, ExecutorState, ProcessName, SupervisorToChil
 from ipc.unprivileged_clients import UnprivilegedClients
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode_first = msgspec.msgpack.Decoder(Attach | StatusQuery | StopNode | TakeFiles).decode
-_decode_controller = msgspec.msgpack.Decoder(
+_decode_first = msgpack_decoder(Attach | StatusQuery | StopNode | TakeFiles)
+_decode_controller = msgpack_decoder(
     Transmit | StopReady | StopWaits | StillHere | NodeList | KnownDown | Reset | TakeFiles
-).decode
-_decode_executor = msgspec.msgpack.Decoder(ExecutorState).decode
+)
+_decode_executor = msgpack_decoder(ExecutorState)
 
 CLOSE_S_MAX = 1.0
 

@@ -39,6 +39,7 @@ from heartbeat.network.ring_links import RingLinks
 from heartbeat.packets import UNDERSTANDS_ENGINES, Heartbeat, LastWord, OtherEngine
 from heartbeat.realtime import boot_clock
 from heartbeat.supervision.children import CommandOf
+from ipc.decoding import from_msgpack, msgpack_decoder
 from ipc.limits import limits_of
 from ipc.module_command import module_command
 from ipc.note import Note
@@ -51,7 +52,7 @@ CLOSE_S_MAX = 1.0
 GroupEffect = JoinGroup | LeaveGroup | Multicast
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode = msgspec.msgpack.Decoder(GroupMessage).decode
+_decode = msgpack_decoder(GroupMessage)
 
 
 class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
@@ -166,7 +167,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
     def _last_word(self, speaker: Process, data: bytes) -> None:
         try:
             opened = self._keys.open(data, LAST_WORDS_GROUP)
-            word = msgspec.msgpack.decode(opened.payload, type=LastWord)
+            word = from_msgpack(opened.payload, LastWord)
             if word.sender != opened.sender:
                 raise DatagramRefused(f"{opened.sender.name} speaks for {word.sender.name}")
         except (DatagramRefused, msgspec.MsgspecError) as error:
@@ -183,7 +184,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
     def _datagram(self, data: bytes, source: tuple[str, int]) -> bytes | None:
         """The answer to a heartbeat of the other engine. What has not this cluster's key is another one's."""
         try:
-            beat = msgspec.msgpack.decode(self._keys.open(data, "heartbeat").payload, type=Heartbeat)
+            beat = from_msgpack(self._keys.open(data, "heartbeat").payload, Heartbeat)
         except (DatagramRefused, msgspec.MsgspecError):
             return None
         self._met_other_engine(beat.sender.name, "heartbeat", (plain(source[0]), source[1]), gives_way=beat.quorate)

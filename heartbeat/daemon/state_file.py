@@ -15,6 +15,7 @@ from pathlib import Path
 import msgspec
 
 from heartbeat.events import DurableState
+from ipc.decoding import from_json
 
 FILE_NAME = "heartbeat.state"
 SPARE_NAME = "heartbeat.state.spare"
@@ -58,7 +59,7 @@ def read_state(directory: Path, first_generation: int) -> DurableState:
     except FileNotFoundError:
         return DurableState(generation=first_generation)
     try:
-        record = msgspec.json.decode(data, type=_Record)
+        record = from_json(data, _Record)
     except msgspec.MsgspecError as error:
         raise StateUnreadable(path, str(error)) from error
     state = record.state

@@ -12,6 +12,7 @@ import msgspec
 
 from heartbeat.file_changes import MeasuredDay
 from heartbeat.packets import Echo
+from ipc.decoding import from_json
 from ipc.note import Note
 from ipc.whole_files import replace_file
 
@@ -57,7 +58,7 @@ class TimeMeter:
     def begin(self) -> None:
         """Go on measuring if an earlier process did."""
         try:
-            self._days = msgspec.json.decode(self._path.read_bytes(), type=list[MeasuredDay])
+            self._days = from_json(self._path.read_bytes(), list[MeasuredDay])
         except FileNotFoundError:
             return
         except (OSError, msgspec.MsgspecError) as error:

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from heartbeat.messages import Member
 from heartbeat.packets import Echo, Heartbeat, OtherEngine, Packet, SizePacket
+from ipc.decoding import msgpack_decoder
 
 LARGE_BYTES = 512
 
@@ -18,8 +19,8 @@ _HEARS = 1 + Heartbeat.__struct_fields__.index("hears")
 _NOBODY = Raw(msgspec.msgpack.encode(()))
 _HEARTBEAT = Raw(msgspec.msgpack.encode(Heartbeat.__struct_config__.tag))
 
-_decode = msgspec.msgpack.Decoder(Packet | SizePacket | Echo | OtherEngine).decode
-_split = msgspec.msgpack.Decoder(list[Raw]).decode
+_decode = msgpack_decoder(Packet | SizePacket | Echo | OtherEngine)
+_split = msgpack_decoder(list[Raw])
 
 
 class PacketReader:

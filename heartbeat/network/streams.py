@@ -24,6 +24,7 @@ from heartbeat.messages import Engine, Member
 from heartbeat.network.interfaces import SocketAddress, family_of, is_local, socket_address
 from heartbeat.network.links import LastHeard
 from heartbeat.session.messages import PeerLinkDown, PeerLinkUp, Segment, SegmentReceived
+from ipc.decoding import msgpack_decoder
 from ipc.frames import FrameReader, FrameTooLarge, encode_frame
 from ipc.units import Milliseconds
 from ipc.unix import read_in_pieces
@@ -43,7 +44,7 @@ Refuse = Callable[[str, str], None]
 """Called with the source and the reason when somebody is turned away."""
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode = msgspec.msgpack.Decoder(Segment).decode
+_decode = msgpack_decoder(Segment)
 
 
 class StreamLink(Protocol):

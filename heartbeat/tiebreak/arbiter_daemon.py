@@ -23,6 +23,7 @@ from heartbeat.network.refusals import Refusals
 from heartbeat.realtime import boot_clock
 from heartbeat.tiebreak.arbiter import Arbiter, CastingVote
 from heartbeat.tiebreak.messages import Ask
+from ipc.decoding import from_json, msgpack_decoder
 from ipc.directories import NodeDirectories
 from ipc.note import Note, render
 from ipc.problems import render as render_problem
@@ -34,7 +35,7 @@ _PKTINFO_BYTES = 20
 _FILE = "arbiter.state"
 
 _encode = msgspec.msgpack.Encoder().encode
-_decode = msgspec.msgpack.Decoder(Ask).decode
+_decode = msgpack_decoder(Ask)
 
 
 class ArbiterState(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -48,7 +49,7 @@ class ArbiterState(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 def read_kept(path: Path) -> ArbiterState:
     """What is on the disk. Raises OSError, or ValueError with what is wrong."""
     try:
-        return msgspec.json.decode(path.read_bytes(), type=ArbiterState)
+        return from_json(path.read_bytes(), ArbiterState)
     except FileNotFoundError:
         return ArbiterState(int(time.time()))
     except msgspec.MsgspecError as error:

@@ -14,12 +14,13 @@ from heartbeat.crypto.datagram_seal import DatagramOpener, DatagramRefused
 from heartbeat.network.interfaces import family_of, socket_address
 from heartbeat.network.links import LinkError, resolve
 from heartbeat.tiebreak.messages import ArbiterAnswer
+from ipc.decoding import msgpack_decoder
 from ipc.note import Note
 
 _BYTES_MAX = 65_536
 _AT_ONCE = 16
 
-_decode = msgspec.msgpack.Decoder(ArbiterAnswer).decode
+_decode = msgpack_decoder(ArbiterAnswer)
 
 
 class ArbiterLink:

@@ -24,6 +24,7 @@ from msgspec import Meta, Struct
 
 from host.joining.messages import Interface
 from ipc import exit_codes
+from ipc.decoding import from_json
 from ipc.version import VERSION
 from manage.ground.failure import Failure
 
@@ -116,11 +117,11 @@ def from_bytes(data: bytes, source: str) -> Backup:
     if _CONTENTS not in members:
         raise _refused(source, f"is no backup of a cluster: it has no {_CONTENTS}")
     try:
-        found = msgspec.json.decode(members[_CONTENTS], type=_Format).pacekeeper_backup
+        found = from_json(members[_CONTENTS], _Format).pacekeeper_backup
         if found != FORMAT:
             text = f"{source} is a backup of format {found}, and version {VERSION} reads format {FORMAT}"
             raise Failure(exit_codes.DATA_ERROR, f"{text}: install the version that made it")
-        contents = msgspec.json.decode(members.pop(_CONTENTS), type=_Contents)
+        contents = from_json(members.pop(_CONTENTS), _Contents)
         for interface in contents.origin.interfaces:
             _ = interface.network
     except (msgspec.MsgspecError, ValueError) as error:

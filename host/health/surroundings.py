@@ -20,6 +20,7 @@ from cib.document import Document
 from crmd.client import Client, ClientError
 from host.joining.join_checks import about_resolving
 from ipc import exit_codes
+from ipc.decoding import from_json
 from lrmd.messages import Operation
 from manage.actions.other_nodes import AT_ONCE
 from manage.agents.agent_process import ask_agent
@@ -94,7 +95,7 @@ def _ask(member: str) -> list[Observation]:
     seen = []
     for line in output.out.splitlines():
         with suppress(msgspec.MsgspecError):
-            seen.append(msgspec.json.decode(line, type=Observation))
+            seen.append(from_json(line, Observation))
     why = (output.err.decode(errors="replace").strip().splitlines() or ["it took too long"])[-1]
     return [*seen, _unseen(why)] if output.code else seen
 

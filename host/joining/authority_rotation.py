@@ -25,6 +25,7 @@ from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE, fingerprint, memb
 from crmd.remote_messages import Here, Knock, Trust, Trusted
 from host.joining.shared_authority import give_all
 from ipc import exit_codes
+from ipc.decoding import msgpack_decoder
 from ipc.frames import FrameReader, FrameTooLarge, encode_frame
 from manage.actions.remote_machines import successor
 from manage.backend import Backend
@@ -34,7 +35,7 @@ AGAIN = "all members still reach all machines; enter it again when that is mende
 ANSWER_S = 10.0
 AT_ONCE = 32
 _ANSWER_BYTES_MAX = 1024
-_answers: msgspec.msgpack.Decoder[Here | Trusted] = msgspec.msgpack.Decoder(Here | Trusted)
+_decode_answer: Callable[[bytes], Here | Trusted] = msgpack_decoder(Here | Trusted)
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,7 +124,7 @@ def _say(context: ssl.SSLContext, machine: _Machine, message: Knock | Trust) -> 
             tls.sendall(encode_frame(msgspec.msgpack.encode(message)))
             while data := tls.recv(_ANSWER_BYTES_MAX):
                 for payload in frames.feed(data):
-                    answer = _answers.decode(payload)
+                    answer = _decode_answer(payload)
                     return ascii(answer.trouble) if isinstance(answer, Trusted) and answer.trouble else ""
     except (OSError, UnicodeError, OverflowError, FrameTooLarge, msgspec.DecodeError) as error:
         return f"this node gets no answer from {host} port {port} ({getattr(error, 'strerror', None) or error})"

@@ -9,6 +9,7 @@ import os
 import select
 import socket
 import ssl
+from collections.abc import Callable
 from typing import TypeVar
 
 import msgspec
@@ -17,14 +18,15 @@ from heartbeat.addresses import on_device, plain
 from host.joining.messages import FILES_BYTES_MAX, KNOCK_BYTES_MAX, FromInviting, FromNew, Refused
 from host.joining.token import JoinToken, fingerprint_of
 from ipc.blocking import FramedSocket, Unreachable
+from ipc.decoding import msgpack_decoder
 from manage.certificates import issue, make_ca
 
 PORT_DEFAULT = 9899
 CONNECT_S, ANSWER_S = 10.0, 60.0
 Answer = TypeVar("Answer")
 _encode = msgspec.msgpack.Encoder().encode
-_from_new: msgspec.msgpack.Decoder[FromNew] = msgspec.msgpack.Decoder(FromNew)
-_from_inviting: msgspec.msgpack.Decoder[FromInviting] = msgspec.msgpack.Decoder(FromInviting)
+_decode_from_new: Callable[[bytes], FromNew] = msgpack_decoder(FromNew)
+_decode_from_inviting: Callable[[bytes], FromInviting] = msgpack_decoder(FromInviting)
 
 
 class NotTrusted(Exception):
@@ -46,7 +48,7 @@ class JoinConnection:
     def hear(self, timeout_s: float) -> FromNew:
         """What the new machine says next. Raises OSError, and ValueError for what is no such message."""
         self._frames.set_timeout(timeout_s)
-        return _from_new.decode(self._frames.receive())
+        return _decode_from_new(self._frames.receive())
 
     def answer(self, message: FromInviting) -> None:
         """Raises OSError."""
@@ -78,7 +80,7 @@ class Host:
     def receive(self, kind: type[Answer], timeout_s: float = ANSWER_S) -> Answer:
         """What the inviting node says. Raises RefusedThere, OSError, and ValueError for what is no such answer."""
         self._frames.set_timeout(timeout_s)
-        answer = _from_inviting.decode(self._frames.receive())
+        answer = _decode_from_inviting(self._frames.receive())
         if isinstance(answer, Refused):
             raise RefusedThere(answer.text)
         if not isinstance(answer, kind):

@@ -17,6 +17,7 @@ from crmd.client import Client, ClientError
 from crmd.incidents.files import DIRECTORY, IncidentFiles, NodeIncidents
 from crmd.incidents.records import Incident, Outage, merged
 from ipc import exit_codes
+from ipc.decoding import from_json
 from manage.actions.other_nodes import AT_ONCE
 from manage.ground.durations import in_words
 from manage.ground.failure import Failure
@@ -95,7 +96,7 @@ def _ask(node: str, since: int) -> NodeIncidents | str:
 def account_in(answer: bytes) -> NodeIncidents | str:
     """What a node has answered, or why that is no account."""
     try:
-        return msgspec.json.decode(zlib.decompress(answer), type=NodeIncidents)
+        return from_json(zlib.decompress(answer), NodeIncidents)
     except (zlib.error, msgspec.MsgspecError) as error:
         return f"its answer can't be read: {error}"
 
@@ -105,7 +106,7 @@ def _in_files(node: NodeLogs, since: int, *, is_live: bool) -> NodeIncidents | s
     try:
         if is_live:
             return IncidentFiles(directory / DIRECTORY).account(since)
-        return msgspec.json.decode((directory / INCIDENTS).read_bytes(), type=NodeIncidents)
+        return from_json((directory / INCIDENTS).read_bytes(), NodeIncidents)
     except OSError as error:
         return f"{error.filename}: {error.strerror}"
     except msgspec.MsgspecError as error:
