@@ -22,6 +22,7 @@ from cib.typed.transient import PRIVATE
 from cib.values.attribute_names import attribute_id
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.xpath_literal import literal
+from ipc.digits import is_signed_number
 
 __all__ = [
     "Change",
@@ -119,7 +120,7 @@ class OperationRecord(msgspec.Struct, frozen=True):
     def expected_rc(self) -> int:
         """The result that the transition waits for; 0 where the key does not tell."""
         parts = self.transition_key.split(":")
-        return int(parts[2]) if len(parts) > 2 and parts[2].lstrip("-").isdigit() else 0
+        return int(parts[2]) if len(parts) > 2 and is_signed_number(parts[2]) else 0
 
 
 def failed(record: OperationRecord) -> bool:

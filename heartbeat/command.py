@@ -24,6 +24,7 @@ from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import LinkStatus, Quorum, Status, StatusQuery, StopNode, Stopped
 from heartbeat.realtime import starved_ms
 from ipc.blocking import BlockingConnection, DaemonUnreachable
+from ipc.digits import is_number
 from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
 from ipc.module_command import module_command
@@ -142,7 +143,7 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def _port(word: str) -> int:
-    if not word.isdigit() or not 1 <= int(word) <= 65535:
+    if not is_number(word) or not 1 <= int(word) <= 65535:
         raise argparse.ArgumentTypeError(f"{word!r} is no port: expected a number from 1 to 65535")
     return int(word)
 

@@ -3,6 +3,7 @@
 It knows nothing of clusters and imports nothing of ours; see docs/design/contracts.md for why it exists.
 
 - `units`: the two kinds of number that must not be mixed up, and node names
+- `digits`: whether a text is a number
 - `markup`: texts in XML
 - `frames`: length-prefixed frames over any byte stream, `decoding`: what is in them, or in a file
 - `unix`: asyncio Unix sockets with checked peer credentials

@@ -1,5 +1,6 @@
 """What the actions of agents do to a resource, and what their results say of it."""
 
+from ipc.digits import is_number
 from lrmd.messages import Finished, OcfExit, Operation, OperationStatus
 
 CHANGES_STATE = frozenset(
@@ -40,7 +41,7 @@ def is_expected(result: Finished) -> bool:
 def expected_exit(transition_key: str) -> int | None:
     """The third part of `action:transition:expected-rc:uuid`; None where the key has another form."""
     parts = transition_key.split(":")
-    if len(parts) == 4 and parts[2].isascii() and parts[2].isdigit():
+    if len(parts) == 4 and is_number(parts[2]):
         return int(parts[2])
     return None
 

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 
+from ipc.digits import is_number
 from ipc.directories import NodeDirectories
 from ipc.output import OUTPUT_VARIABLE
 from lrmd.messages import Operation
@@ -89,7 +90,7 @@ def positional_arguments(parameters: Mapping[str, str]) -> list[str]:
 
     A number that is left out takes no place, as with the executors of Heartbeat and Pacemaker 1.1.
     """
-    numbers = [name for name in parameters if name.isascii() and name.isdecimal() and not name.startswith("0")]
+    numbers = [name for name in parameters if is_number(name) and not name.startswith("0")]
     return [parameters[name] for name in sorted(numbers, key=lambda name: (len(name), name))]
 
 

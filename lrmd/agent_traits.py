@@ -12,6 +12,7 @@ from xml.etree import ElementTree
 
 import msgspec
 
+from ipc.digits import is_number
 from lrmd.actions import RELOADS
 from lrmd.messages import AgentTraits
 
@@ -72,4 +73,4 @@ def _is_set(parameter: ElementTree.Element, attribute: str) -> bool:
 def _version(text: str) -> tuple[int, ...]:
     """`1.1` as numbers; what is no version counts as the oldest."""
     parts = text.strip().split(".")
-    return tuple(int(part) for part in parts) if all(part.isascii() and part.isdigit() for part in parts) else ()
+    return tuple(int(part) for part in parts) if all(is_number(part) for part in parts) else ()

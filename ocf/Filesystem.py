@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from ipc.digits import is_number
 from ocf import agent, patience
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.devices import path_of
@@ -302,7 +303,7 @@ def _stop(call: Call) -> Exit:
 def _time_s(call: Call) -> float:
     """How long a stop may take."""
     text = call.meta("timeout")
-    time_s = int(text) / 1000 if text.isascii() and text.isdigit() and int(text) else _STOP_S
+    time_s = int(text) / 1000 if is_number(text) and int(text) else _STOP_S
     return min(time_s, _FAST_STOP_S) if call.flag("fast_stop") else time_s
 
 

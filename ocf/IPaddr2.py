@@ -12,6 +12,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from ipc.digits import is_number
 from ocf import agent, arp
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.netlink import LOOPBACK, Address, Kernel, KernelInterface
@@ -176,7 +177,7 @@ def _ip(call: Call) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
     try:
         ip = ipaddress.ip_address(call.text("ip"))
         number = call.meta("clone") if call.flag("unique_clone_address") else ""
-        return ip + int(number) if number.isascii() and number.isdigit() else ip
+        return ip + int(number) if is_number(number) else ip
     except ValueError:
         fail(Exit.NOT_CONFIGURED, f"parameter ip: {call.text('ip')!r} is no IPv4 or IPv6 address")
 
@@ -201,7 +202,7 @@ def _prefix(text: str, most: int) -> int | None:
     if not text:
         return None
     try:
-        prefix = int(text) if text.isdigit() else ipaddress.ip_network(f"0.0.0.0/{text}").prefixlen
+        prefix = int(text) if is_number(text) else ipaddress.ip_network(f"0.0.0.0/{text}").prefixlen
     except ValueError:
         prefix = -1
     if not 0 < prefix <= most or ("." in text and most != 32):
@@ -223,7 +224,7 @@ def _preferred_s(call: Call) -> int | None:
     text = call.text("preferred_lft")
     if text in ("forever", ""):
         return None
-    if not (text.isascii() and text.isdigit() and int(text) < _FOREVER):
+    if not (is_number(text) and int(text) < _FOREVER):
         fail(Exit.NOT_CONFIGURED, f"parameter preferred_lft: {text!r} is neither forever nor a number of seconds")
     return int(text)
 

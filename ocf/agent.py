@@ -12,6 +12,7 @@ from enum import IntEnum
 from pathlib import Path
 from typing import Literal, NoReturn
 
+from ipc.digits import is_number
 from ipc.markup import in_quotes, in_text
 
 _DEFAULT_STATE_DIRECTORY = "/run/resource-agents"
@@ -132,13 +133,13 @@ class Call:
     def limit_s(self) -> float:
         """How long the cluster lets this action take, in seconds; 20 where it does not say."""
         value = self.meta("timeout")
-        return int(value) / 1000 if value.isascii() and value.isdigit() else 20.0
+        return int(value) / 1000 if is_number(value) else 20.0
 
     @property
     def check_level(self) -> int:
         """OCF_CHECK_LEVEL: how deep a monitor looks."""
         value = self._environ.get("OCF_CHECK_LEVEL") or self._environ.get("OCF_RESKEY_OCF_CHECK_LEVEL") or "0"
-        return int(value) if value.isascii() and value.isdigit() else 0
+        return int(value) if is_number(value) else 0
 
     @property
     def state_directory(self) -> Path:

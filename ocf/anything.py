@@ -14,6 +14,7 @@ import time
 from pathlib import Path
 from signal import SIGKILL, SIGTERM
 
+from ipc.digits import is_number
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.processes import Process
@@ -71,7 +72,7 @@ def _is_marked(call: Call, pid: int) -> bool:
 def _term_s(call: Call) -> float:
     """How long a stop waits before it kills."""
     text = call.text("stop_timeout")
-    if text.isascii() and text.isdigit():
+    if is_number(text):
         return float(text)
     if text and not call.tolerant:
         fail(Exit.NOT_CONFIGURED, f"parameter stop_timeout: {text!r} is no number of seconds")

@@ -15,6 +15,7 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from ipc.digits import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.state_file import read_state, write_state
@@ -131,7 +132,7 @@ def _exportfs(*arguments: str) -> str:
 
 def _options(call: Call, number: int) -> str:
     """The export's options; the fsid is the parameter's, counted on for further directories."""
-    fsid = str(int(call.text("fsid")) + number) if call.text("fsid").isdigit() else call.text("fsid")
+    fsid = str(int(call.text("fsid")) + number) if is_number(call.text("fsid")) else call.text("fsid")
     others = _FSID.sub("", call.text("options")).strip(", ")
     return f"{others},fsid={fsid}" if others else f"fsid={fsid}"
 

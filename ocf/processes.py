@@ -14,6 +14,8 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
+from ipc.digits import is_number
+
 
 @dataclass(frozen=True, slots=True)
 class Process:
@@ -38,7 +40,7 @@ def text_of(known: Process) -> str:
 def read_process(text: str | None) -> Process | None:
     """What `text_of` wrote; None for anything else."""
     words = (text or "").split()
-    if len(words) != 3 or not (words[0].isdecimal() and words[1].isdecimal()):
+    if len(words) != 3 or not (is_number(words[0]) and is_number(words[1])):
         return None
     return Process(int(words[0]), int(words[1]), words[2])
 
@@ -54,7 +56,7 @@ def pid_in(path: Path) -> int:
         words = path.read_text(encoding="ascii", errors="replace").split()
     except OSError:
         return 0
-    return int(words[0]) if words and words[0].isdecimal() else 0
+    return int(words[0]) if words and is_number(words[0]) else 0
 
 
 def successor_in(path: Path, noted: Process | None) -> Process | None:

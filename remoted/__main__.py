@@ -7,6 +7,7 @@ import os
 import sys
 
 from crmd.remote_access.machines import DEFAULT_PORT
+from ipc.digits import is_number
 from ipc.directories import NodeDirectories
 from remoted.daemon import run
 
@@ -29,7 +30,7 @@ def main(argv: list[str] | None = None) -> int:
 
 
 def _port(text: str) -> int:
-    if not (text.isascii() and text.isdigit() and 0 < int(text) < 1 << 16):
+    if not (is_number(text) and 0 < int(text) < 1 << 16):
         raise argparse.ArgumentTypeError(f"'{text}' is no port: give a number from 1 to 65535")
     return int(text)
 

@@ -16,6 +16,7 @@ from cib.values.rules import (
     Rule,
 )
 from cib.values.scalars import ValueFormatError, interval_ms_or, leading_integer, parse_score, whole_number
+from ipc.digits import is_number
 
 _NODE_OPERATIONS = frozenset({"defined", "not_defined", "eq", "ne", "lt", "lte", "gt", "gte"})
 _NODE_TYPES = frozenset({"string", "integer", "number", "version"})
@@ -188,7 +189,7 @@ def _parse_pattern(element: Element) -> DatePattern | None:
         if text is None:
             continue
         low, dash, high = text.partition("-")
-        if not (low or high) or any(part and not part.strip().isdecimal() for part in (low, high)):
+        if not (low or high) or any(part and not is_number(part.strip()) for part in (low, high)):
             return None
         first, last = whole_number(low) if low else None, whole_number(high) if high else None
         ranges.append((unit, first, last if dash else first))

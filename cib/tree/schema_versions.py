@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from ipc.digits import is_number
+
 Version = tuple[int, int]
 
 # fmt: off
@@ -28,7 +30,7 @@ def schema_names() -> tuple[str, ...]:
 def version_of(claim: str) -> Version:
     """Return the version that `validate-with` names; the latest where that is no number."""
     major, _, minor = claim.removeprefix("pacemaker-").partition(".")
-    return (int(major), int(minor)) if major.isdigit() and minor.isdigit() else _LAST
+    return (int(major), int(minor)) if is_number(major) and is_number(minor) else _LAST
 
 
 def is_former(claim: str) -> bool:

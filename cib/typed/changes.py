@@ -15,6 +15,7 @@ from cib.patches.patch import Change as PatchChange
 from cib.tree.elements import attributes_of, split_path
 from cib.tree.xml import Element, elements, name_of
 from cib.values.scalars import leading_integer
+from ipc.digits import is_number
 
 _DONE, _NOT_INSTALLED = 0, 7
 _NO_RESULT = (-1, 1)
@@ -77,7 +78,7 @@ class OperationRecorded(msgspec.Struct, frozen=True, tag=True):
         if self.is_probe:
             return self.rc not in _ANSWERS
         _, _, expected, *_ = *self.transition_key.split(":"), "", "", ""
-        return self.rc != (int(expected) if expected.isdecimal() else 0) and self.rc not in _DEGRADED
+        return self.rc != (int(expected) if is_number(expected) else 0) and self.rc not in _DEGRADED
 
     @property
     def is_probe(self) -> bool:

@@ -9,6 +9,8 @@ from collections.abc import Iterable
 
 import msgspec
 
+from ipc.digits import is_number
+
 VERSION_ATTRIBUTES = ("admin_epoch", "epoch", "num_updates")
 """Of a `cib` element: they hold its version, most significant first."""
 FAIL_COUNT = "fail-count-"
@@ -66,7 +68,7 @@ class FailureName(msgspec.Struct):
             if name.startswith(prefix):
                 resource, hash_, rest = name[len(prefix) :].rpartition("#")
                 operation, line, interval = rest.rpartition("_")
-                if hash_ and line and interval.isdigit():
+                if hash_ and line and is_number(interval):
                     return cls(resource, operation, int(interval))
         return None
 

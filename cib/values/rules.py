@@ -15,6 +15,7 @@ import msgspec
 
 from cib.values.dates import DatePattern, Duration, add_duration, compare_with_pattern, parse_moment
 from cib.values.scalars import compare_versions, leading_integer, leading_number
+from ipc.digits import is_number
 
 
 class NodeCondition(msgspec.Struct):
@@ -141,7 +142,7 @@ def expand_submatches(text: str, submatches: tuple[str, ...]) -> str:
     position = 0
     while position < len(text):
         following = text[position + 1 : position + 2]
-        if text[position] == "%" and following.isdigit():
+        if text[position] == "%" and is_number(following):
             index = int(following)
             parts.append(submatches[index] if index < len(submatches) else "")
             position += 2

@@ -9,6 +9,8 @@ Source: Pacemaker Explained, "Scores", "Boolean values", "Durations and interval
 
 from __future__ import annotations
 
+from ipc.digits import is_number
+
 INFINITY = 1_000_000
 """The score that means "always"; its negative means "never"."""
 
@@ -264,8 +266,8 @@ def is_name(text: str) -> bool:
 
 def compare_versions(left: str, right: str) -> int:
     """Compare two dotted versions number by number; negative, 0 or positive. Missing parts count as 0."""
-    left_parts = [int(part) if part.isdigit() else 0 for part in left.split(".")]
-    right_parts = [int(part) if part.isdigit() else 0 for part in right.split(".")]
+    left_parts = [int(part) if is_number(part) else 0 for part in left.split(".")]
+    right_parts = [int(part) if is_number(part) else 0 for part in right.split(".")]
     width = max(len(left_parts), len(right_parts))
     left_parts += [0] * (width - len(left_parts))
     right_parts += [0] * (width - len(right_parts))

@@ -13,6 +13,7 @@ from cib.errors import CibError
 from console.history.cache import FileCache, stamp
 from console.history.node_archive import Missing, NodeArchive
 from ipc import exit_codes
+from ipc.digits import is_number
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from manage.history.commits import KeptVersion, configuration_in, head_in, kept_versions_in, words_between
@@ -79,7 +80,7 @@ class Versions(Struct, frozen=True):
 
 def number_of(version: str) -> tuple[int, int]:
     """By which versions are ordered."""
-    epochs = [int(part) if part.isdecimal() else 0 for part in version.split(".")]
+    epochs = [int(part) if is_number(part) else 0 for part in version.split(".")]
     return epochs[0], epochs[1] if len(epochs) > 1 else 0
 
 

@@ -9,6 +9,7 @@ from typing import Literal, get_args
 
 import msgspec
 
+from ipc.digits import is_number
 from lrmd.exit_words import CODE_WORDS, STATUS_WORDS
 from lrmd.messages import Finished, OperationStatus, inner_name
 from pengine.explain.service_values import Service
@@ -127,4 +128,4 @@ def example_event(kind: Kind, node: str) -> AlertEvent:
 def _expected(transition_key: str) -> int:
     """The exit code that the transition expects; 0 for an operation that none ordered."""
     parts = transition_key.split(":")
-    return int(parts[2]) if len(parts) == 4 and parts[2].isdecimal() else 0
+    return int(parts[2]) if len(parts) == 4 and is_number(parts[2]) else 0

@@ -20,6 +20,7 @@ from cib.store import KeptCib, Store
 from crmd import pacemaker_files
 from crmd.daemon.loop_thread import LoopThread
 from crmd.messages import Divergence
+from ipc.digits import is_number
 from ipc.modes import private
 from ipc.note import Note
 
@@ -204,7 +205,7 @@ class Persistence:
         self._look_for_old_values()
 
     def _shown(self, kept: KeptCib) -> Divergence:
-        numbers = [int(part) if part.isdigit() else 0 for part in kept.version.split(".")]
+        numbers = [int(part) if is_number(part) else 0 for part in kept.version.split(".")]
         admin_epoch, epoch, num_updates = (*numbers, 0, 0, 0)[:3]
         path = str(self._directory / kept.name)
         return Divergence(path, (admin_epoch, epoch, num_updates), kept.digest, kept.reason, kept.kept_at)

@@ -17,6 +17,7 @@ from crmd.recorded.cib_view import CibView
 from crmd.recorded.orders import meta
 from crmd.timers import Timer, Whose
 from heartbeat.messages import KnownDown
+from ipc.digits import is_number
 from ipc.units import Milliseconds
 from pengine.graph import Action
 from stonith.device import FenceAction
@@ -118,7 +119,7 @@ class FencingOrders:
             return
         delay_s = meta(action, "priority_fencing_delay", "0")
         self._outbox.note("info", "fence.ordered", f"fencing {target} ({kind})", target=target, transition=transition)
-        delay_ms = int(delay_s) * 1000 if delay_s.isdigit() else 0
+        delay_ms = int(delay_s) * 1000 if is_number(delay_s) else 0
         self._outbox.put(
             FenceTarget(self._last, target, kind, self._transitions.stonith_timeout_ms, delay_ms, action.reason)
         )

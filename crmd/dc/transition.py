@@ -18,6 +18,7 @@ from crmd.dc.in_flight_load import Load
 from crmd.outbox import Outbox
 from crmd.recorded.orders import RSC_OP, action_timeout_ms, concerned_nodes, jobs_max, migration_nodes, waits_for_result
 from crmd.timers import Timer, Whose
+from ipc.digits import is_signed_number
 from ipc.units import Milliseconds
 from pengine.graph import PSEUDO_EVENT, Action, Busy, Graph, Synapse
 
@@ -289,4 +290,4 @@ def _executor(action: Action) -> str | None:
 def expected_rc(action: Action) -> int:
     """What the agent is expected to answer: op_target_rc, 0 where it is not said."""
     text = (action.attributes or {}).get("CRM_meta_op_target_rc", "0")
-    return int(text) if text.lstrip("-").isdigit() else 0
+    return int(text) if is_signed_number(text) else 0

@@ -17,6 +17,7 @@ from crmd.incidents.chronicle import UnfinishedIncidents
 from crmd.incidents.records import Incident
 from crmd.incidents.starts import Starts
 from ipc.decoding import from_json
+from ipc.digits import is_number
 from ipc.modes import make_directory
 
 DIRECTORY = "incidents"
@@ -84,7 +85,7 @@ class IncidentFiles:
         ended = list(_read(lines))
         kept, _ = self.unfinished()
         begun = kept.since if kept is not None else min((each.began for each in ended), default=0)
-        if lines[:1] and lines[0].isdigit():
+        if lines[:1] and is_number(lines[0]):
             begun = max(begun, int(lines[0]))
         return NodeIncidents(
             begun, [*(each for each in ended if each.ended >= since), *(kept.incidents if kept else ())]

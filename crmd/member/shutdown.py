@@ -17,6 +17,7 @@ from crmd.member.open_orders import OpenOrders
 from crmd.outbox import Outbox
 from crmd.timers import Timer, Whose
 from heartbeat.messages import Reset
+from ipc.digits import is_number
 from lrmd.actions import announces_migration
 from lrmd.messages import AgentName, Finished, OcfExit, Operation, OrderStamp, ResourceTable
 from pengine.graph import MAY_ARRIVE_FROM
@@ -150,7 +151,7 @@ class ActiveResources:
             agent=AgentName(last.agent.standard, last.agent.provider, last.agent.type),
             action="stop",
             interval_ms=0,
-            timeout_ms=max(DEFAULT_STOP_TIMEOUT_MS, int(timeout) if timeout.isdigit() else 0),
+            timeout_ms=max(DEFAULT_STOP_TIMEOUT_MS, int(timeout) if is_number(timeout) else 0),
             parameters=last.parameters,
             meta={key: value for key, value in last.meta.items() if key not in ("CRM_meta_interval",)},
             transition_key=LOCAL_STOP_KEY,

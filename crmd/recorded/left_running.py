@@ -21,6 +21,7 @@ import msgspec
 from cib.configuration import ConfiguredNode
 from cib.values.attribute_names import LEFT_RUNNING
 from crmd.recorded.orders import meta
+from ipc.digits import is_number
 from pengine.graph import PSEUDO_EVENT, Action, Graph, Synapse
 
 _PROMOTED = "promoted"
@@ -151,7 +152,7 @@ def _may_run_beside(action: Action, cluster_size: int) -> bool:
     return (
         bool(meta(action, "clone"))
         and meta(action, "globally_unique", "false") != "true"
-        and limit.isdigit()
+        and is_number(limit)
         and int(limit) >= cluster_size
     )
 

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 import msgspec
 
 from cib.values.scalars import is_true
+from ipc.digits import is_number
 from lrmd.messages import AgentName, Operation
 from pengine.graph import CRM_EVENT, RSC_OP, Action, Graph
 
@@ -54,7 +55,7 @@ def meta(action: Action, name: str, default: str = "") -> str:
 
 def _meta_ms(action: Action, name: str, default: int) -> int:
     text = meta(action, name)
-    return int(text) if text.isdigit() else default
+    return int(text) if is_number(text) else default
 
 
 def interval_ms(action: Action) -> int:

@@ -16,6 +16,7 @@ from crmsh.caller.shadow_copies import make_shadow_directory, shadow_names, shad
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.immediate_changes import FORCE_WORDS
 from crmsh.shell.dry_run_backend import DryRunBackend
+from ipc.digits import is_number
 from ipc.directories import NodeDirectories
 from ipc.whole_files import read_whole
 from manage.backend import Backend, BackendError
@@ -171,7 +172,7 @@ def archives(session: ShellSession, arguments: list[str]) -> None:
 def _count(arguments: list[str]) -> int:
     if not arguments:
         return ARCHIVES_SHOWN
-    if not arguments[0].isdecimal() or not int(arguments[0]):
+    if not is_number(arguments[0]) or not int(arguments[0]):
         raise CommandError(f"'{arguments[0]}' is no number of versions: expected 1 or more")
     return int(arguments[0])
 

@@ -13,6 +13,7 @@ from crmsh.caller.shadow_copies import shadow_path
 from crmsh.levels.framework import Command, CommandError, Completion, Level, ShellSession, commands
 from crmsh.shell.candidates import source
 from crmsh.tools import crm_simulate
+from ipc.digits import is_number
 from manage.backend import Backend, BackendError, FileBackend
 from manage.ground.errors import did_you_mean
 from manage.ground.options import UsageError
@@ -143,7 +144,7 @@ def _result(words: list[str], nodes: list[str]) -> tuple[int, str]:
     for word in words:
         if word in EXIT_CODES:
             rc = EXIT_CODES.index(word)
-        elif word.isdecimal():
+        elif is_number(word):
             rc = int(word)
         elif word in STATUSES:
             status = word

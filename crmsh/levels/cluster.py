@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from crmd.client_errors import ClientError
 from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
 from crmsh.levels.waiting import wait_until_idle
+from ipc.digits import is_number
 from ipc.on_demand import on_demand
 from manage.actions.editing import set_property
 from manage.actions.other_nodes import is_here, known_nodes, put_file, run_on
@@ -232,7 +233,7 @@ def rename(session: ShellSession, arguments: list[str]) -> None:
 
 def wait(session: ShellSession, arguments: list[str]) -> None:
     """Return when the cluster is idle."""
-    if arguments and not arguments[0].isdigit():
+    if arguments and not is_number(arguments[0]):
         raise CommandError(f"wait_for_startup: '{arguments[0]}' is not a number of seconds")
     limit_s = int(arguments[0]) if arguments else 60
     deadline = time.monotonic() + limit_s

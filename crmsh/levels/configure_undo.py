@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cib.disk.archive_listing import ArchivedCib
 from crmsh.levels.framework import CommandError, ShellSession
+from ipc.digits import is_number
 from ipc.directories import NodeDirectories
 from manage.configuration.versions import checkpoints as checkpoints_of
 from manage.configuration.versions import kept_versions, take_version
@@ -35,7 +36,7 @@ def checkpoints(session: ShellSession, arguments: list[str]) -> None:
     """The versions that were committed, or one of them as the working copy."""
     versions = _versions()
     if arguments:
-        if not arguments[0].isdecimal() or not 0 < int(arguments[0]) < len(versions):
+        if not is_number(arguments[0]) or not 0 < int(arguments[0]) < len(versions):
             raise CommandError(f"there is no checkpoint '{arguments[0]}': 'checkpoints' lists them by their numbers")
         _take(session, versions[int(arguments[0])])
         return

@@ -16,6 +16,7 @@ from crmsh.levels.dispatch import leave_all, run_line
 from crmsh.levels.framework import ANSWERS, Quit, ShellSession
 from crmsh.levels.root import LEVEL as ROOT
 from crmsh.shell.tidy_end import tidy_end
+from ipc.digits import is_number
 from ipc.on_demand import on_demand
 from ipc.version import VERSION
 from manage.ground.failure import Failure, in_words
@@ -175,7 +176,7 @@ def _open_session(given: Parsed) -> ShellSession:
 
 def _line_to_complete(value: str, words: list[str]) -> str:
     """The line up to the cursor, as bash has it: with the name of the command, which is left out; or a line alone."""
-    if not words or not value.isdecimal():
+    if not words or not is_number(value):
         return value
     command, _, rest = words[0][: int(value)].partition(" ")
     return rest if command else ""

@@ -8,6 +8,7 @@ import time
 from cib.values.scalars import ValueFormatError
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.history_saved import delete, history_of, load, save, saved_names
+from ipc.digits import is_number
 from manage.history.source import open_source
 from manage.history.times import parse_time
 from manage.history.view import HistoryBrowser
@@ -47,7 +48,7 @@ def refresh(session: ShellSession, arguments: list[str]) -> None:
 
 def detail(session: ShellSession, arguments: list[str]) -> None:
     """How much logs show."""
-    if not arguments[0].isdecimal():
+    if not is_number(arguments[0]):
         raise CommandError(f"'{arguments[0]}' is no level of detail: 0 is what matters, 1 everything")
     history_of(session).detail = int(arguments[0])
 

@@ -8,6 +8,7 @@ from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import wait_until_idle
 from crmsh.shell.history_log import in_detail, show_entries
 from crmsh.shell.history_saved import history_of
+from ipc.digits import is_number
 from manage.backend import BackendError
 from manage.ground.failure import Failure
 from manage.history.decision import ReplayedDecision
@@ -41,7 +42,7 @@ def peinputs(session: ShellSession, arguments: list[str]) -> None:
 
 def _range(word: str) -> tuple[int, int]:
     first, colon, last = word.partition(":")
-    if not first.isdecimal() or (colon and not last.isdecimal()):
+    if not is_number(first) or (colon and not is_number(last)):
         raise CommandError(f"'{word}' is no number and no range such as 440:444")
     return int(first), int(last or first)
 

@@ -13,6 +13,7 @@ from crmsh.tools.corosync_terms import LOOK_S, ClusterSeen, changes, look
 from crmsh.tools.real_corosync import hand_over
 from host.health.links import votes_needed
 from ipc import exit_codes
+from ipc.digits import is_number
 from manage.ground.failure import Failure
 from manage.ground.options import REQUIRED, Option, UsageError
 
@@ -123,7 +124,7 @@ def values_of(seen: ClusterSeen) -> dict[str, KeyValue]:
         found[key] = KeyValue("str" if isinstance(value, str) else kind, str(value))
 
     def as_number(identity: str) -> str | int:
-        return int(identity) if identity.isdecimal() else identity
+        return int(identity) if is_number(identity) else identity
 
     for number, (name, identity) in enumerate(seen.ids.items()):
         if name == status.node:
@@ -144,7 +145,7 @@ def values_of(seen: ClusterSeen) -> dict[str, KeyValue]:
         if known:
             put(f"runtime.members.{identity}.ip", "".join(f"r({number}) ip({address}) " for number, address in known))
         put(f"runtime.members.{identity}.status", "joined" if name in here else "left")
-    if numbers := [int(identity) for name, identity in seen.ids.items() if name in here and identity.isdecimal()]:
+    if numbers := [int(identity) for name, identity in seen.ids.items() if name in here and is_number(identity)]:
         put("runtime.votequorum.highest_node_id", max(numbers))
         put("runtime.votequorum.lowest_node_id", min(numbers))
     put("runtime.votequorum.ev_barrier", status.quorum.expected)

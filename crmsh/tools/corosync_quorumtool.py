@@ -12,6 +12,7 @@ from crmsh.tools.real_corosync import hand_over
 from heartbeat.messages import Status
 from host.health.links import votes_needed
 from ipc import exit_codes
+from ipc.digits import is_number
 from manage.ground.failure import Failure
 from manage.ground.options import REQUIRED, Option
 from manage.status.blocks import when
@@ -119,7 +120,7 @@ def _members(call: ToolCall, seen: ClusterSeen) -> str:
     for name in names:
         own = " (local)" if name == status.node else ""
         shown = ids.get(name, "0")
-        if given.has("hexadecimal") and shown.isdecimal():
+        if given.has("hexadecimal") and is_number(shown):
             shown = f"{int(shown):#010x}"
         addresses = seen.addresses(name)[: None if given.has("all") else 1] if given.has("addresses") else []
         lines.append(f"{shown:>10} {1:>10}{'        NR' if column else ''} {','.join(addresses) or name}{own}")

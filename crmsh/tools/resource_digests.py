@@ -8,6 +8,7 @@ from collections.abc import Collection
 from cib.values.parameter_digests import DEFAULT_SECRETS, digest_parameters, filter_parameters
 from crmsh.caller.frame import ToolCall
 from ipc import exit_codes
+from ipc.digits import is_number
 from manage.agents.by_hand import operation_of, primitive_of
 from manage.backend import Backend
 from manage.ground.failure import Failure
@@ -26,7 +27,10 @@ def digests(call: ToolCall, backend: Backend) -> int:
     data = backend.read()
     operation = operation_of(data, name, "start", node)
     overrides = named_values(given.words)
-    interval_ms = int(overrides.get("CRM_meta_interval", "0") or 0)
+    interval = overrides.get("CRM_meta_interval") or "0"
+    if not is_number(interval):
+        raise Failure(exit_codes.USAGE, f"CRM_meta_interval={interval}: expected a number of milliseconds")
+    interval_ms = int(interval)
     values = {**operation.parameters, **operation.meta, **overrides}
     counted = filter_parameters(values, interval_ms)
     own = {each: value for each, value in counted.items() if not each.startswith("CRM_meta_")}

@@ -15,6 +15,7 @@ from cib.values.attribute_names import fail_count_name, last_failure_name
 from crmsh.caller.frame import ToolCall
 from crmsh.tools.resource_cleanup import check_known
 from ipc import exit_codes
+from ipc.digits import is_number
 from manage.backend import Backend
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.failure import Failure
@@ -53,7 +54,7 @@ def fail(call: ToolCall, backend: Backend) -> int:
     )  # fmt: skip
     backend.apply((
         _without_last(record_operation(node_id, HistoryResource(name, *agent), record, origin="crm_resource")),
-        set_transient_attribute(node_id, counter, str(int(count) + 1 if count.isdigit() else count)),
+        set_transient_attribute(node_id, counter, str(int(count) + 1 if is_number(count) else count)),
         set_transient_attribute(node_id, last_failure_name(name, _OPERATION, 0), str(now)),
     ))  # fmt: skip
     call.inform(f"{name} on {node} counts as failed\n")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from crmsh.caller.frame import Tool
+from ipc.digits import is_number
 from manage.ground.options import REQUIRED, Option, Parsed, UsageError
 from manage.simulation.modifications import (
     ACTIVATING,
@@ -191,7 +192,7 @@ class Arguments:
 
 
 def _number(option: str, value: str) -> int:
-    if not value.isdigit() or not int(value):
+    if not is_number(value) or not int(value):
         raise UsageError(f"Option {option} has the value '{value}', expected a number from 1 on")
     return int(value)
 

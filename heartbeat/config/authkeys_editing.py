@@ -4,6 +4,7 @@ import re
 
 from heartbeat.config.authkeys import AuthKeys
 from heartbeat.config.ha_cf_editing import CannotChange
+from ipc.digits import is_number
 
 METHOD = "aes256-gcm"
 """Of the keys that are added."""
@@ -47,7 +48,7 @@ def without_others(data: bytes, keys: AuthKeys, but: int) -> bytes:
 def _number(line: bytes) -> int | None:
     """Of the key that stands in a line."""
     word = _first_word(line)
-    return int(word) if word.isdigit() else None
+    return int(word) if is_number(word) else None
 
 
 def _first_word(line: bytes) -> bytes:

@@ -10,6 +10,7 @@ from msgspec import Struct
 from heartbeat.config.corosync_conf import BadConf, Section, parse
 from host.joining.machine import addresses_of
 from ipc import exit_codes
+from ipc.digits import is_number
 from manage.ground.failure import Failure
 
 TOKEN_MS_DEFAULT = 3000
@@ -77,7 +78,7 @@ def read_corosync_conf(
     if not nodes:
         raise Failure(exit_codes.CONFIG, f"{source}: there is no nodelist, so the nodes of the cluster are not known")
     token = root.get("totem.token", str(TOKEN_MS_DEFAULT))
-    if not token.isdecimal():
+    if not is_number(token):
         raise Failure(exit_codes.CONFIG, f"{source}: totem token '{token}': expected milliseconds")
     return Corosync(
         cluster_name=root.get("totem.cluster_name", "cluster"),

@@ -20,7 +20,7 @@ from heartbeat.crypto.datagram_seal import DATAGRAM_BYTES_MAX, DatagramOpener, D
 from heartbeat.network.links import LinkError, open_links
 from heartbeat.packets import Heartbeat, Packet
 from ipc import exit_codes
-from ipc.decoding import from_msgpack
+from ipc.decoding import msgpack_decoder
 from manage.ground.failure import Failure
 
 _BEATS = 3
@@ -40,7 +40,7 @@ def heard(config: HaConfig, keys: AuthKeys) -> dict[str, Heartbeat]:
             for ready in select.select(list(links), [], [], left)[0]:
                 with suppress(OSError, DatagramRefused, msgspec.MsgspecError):  # another cluster may have the same port
                     opened = opener.open(ready.recv(DATAGRAM_BYTES_MAX), links[ready])
-                    if isinstance(packet := from_msgpack(opened.payload, Packet), Heartbeat):
+                    if isinstance(packet := msgpack_decoder(Packet)(opened.payload), Heartbeat):
                         found[opened.sender.name] = packet
     return found
 

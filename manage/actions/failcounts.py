@@ -9,6 +9,7 @@ from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, failures_of
 from cib.values.scalars import ValueFormatError, parse_interval_ms
 from crmd.client import ClientError
 from ipc import exit_codes
+from ipc.digits import is_number
 from manage.actions.editing import ActionError, read_copy
 from manage.actions.nodes import change_attribute, node_element
 from manage.backend import Backend, BackendError
@@ -39,7 +40,7 @@ def set_failcount(backend: Backend, resource: str, node: str, value: str, operat
 
     Raises ActionError.
     """
-    if not (value.isdigit() or value == "INFINITY"):
+    if not (is_number(value) or value == "INFINITY"):
         raise ActionError(exit_codes.INVALID_PARAMETER, f"'{value}' is not a count: expected a number or INFINITY")
     task = operation[0] if operation else ""
     interval_ms = _interval_ms(operation[1]) if len(operation) > 1 else -1

@@ -14,6 +14,7 @@ from msgspec import Struct
 
 from cib.tree.xml import Element, children
 from ipc import exit_codes
+from ipc.digits import is_signed_number
 from manage.actions.editing import ActionError
 from manage.actions.move_constraints import prefer
 from manage.configuration.working_copy import WorkingCopy
@@ -103,7 +104,7 @@ def _score(element: Element) -> int:
     score = element.get("score", "0")
     if score.upper().lstrip("+") == "INFINITY":
         return 1_000_000
-    return int(score) if score.lstrip("+-").isdecimal() else 0
+    return int(score) if is_signed_number(score) else 0
 
 
 def _ready(status: ClusterStatus) -> list[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from cib.values.scalars import ValueFormatError, parse_interval_ms
+from ipc.digits import is_number
 from manage.ground.options import UsageError
 
 _UNITS = ((86_400, "d"), (3_600, "h"), (60, "min"), (1, "s"))
@@ -12,7 +13,7 @@ _SHORT_S = 10
 
 def seconds(text: str, option: str, *, bare_ms: bool = False) -> float:
     """The time in seconds; a bare number counts seconds (with `bare_ms` milliseconds). Raises UsageError."""
-    if bare_ms and text.isdigit():
+    if bare_ms and is_number(text):
         return int(text) / 1000
     try:
         return parse_interval_ms(text) / 1000

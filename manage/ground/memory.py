@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from ipc.digits import is_number
+
 
 def memory_left(proc: Path = Path("/proc"), groups: Path = Path("/sys/fs/cgroup")) -> int:
     """The bytes that this process may still take: what the machine has free, and what systemd has set for it."""
@@ -16,7 +18,7 @@ def memory_left(proc: Path = Path("/proc"), groups: Path = Path("/sys/fs/cgroup"
         if line.startswith("0::/"):
             group = groups / line[4:]
             most, now = _text(group / "memory.max").strip(), _text(group / "memory.current").strip()
-            if most.isdecimal() and now.isdecimal():
+            if is_number(most) and is_number(now):
                 found.append(int(most) - int(now))
     return min(found, default=1 << 40)
 

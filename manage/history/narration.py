@@ -9,6 +9,7 @@ from functools import partial
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from ipc.digits import is_number
 from manage.ground.packing import plain_name
 from manage.history.log_entry import LogEntry
 from manage.history.timeline import Happening, Kind, without_repetition
@@ -84,7 +85,7 @@ class Telling:
             found = _OUTCOME.search(entry.text)
             undone = entry.fields.get("unfinished", "")
             run.over, run.outcome = entry.at, found["outcome"] if found is not None else "complete"
-            run.undone = int(undone) if undone.isdecimal() else 0
+            run.undone = int(undone) if is_number(undone) else 0
 
     @property
     def is_waiting(self) -> bool:

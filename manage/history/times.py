@@ -12,6 +12,7 @@ from datetime import UTC, datetime, tzinfo
 
 from cib.values.dates import DAY_S, day_of, fixed_zone, instant_at, is_time_alone, parse_instant, wall_clock
 from cib.values.scalars import ValueFormatError
+from ipc.digits import is_number
 
 EXPECTED = "a time such as 10:15, '2026-03-01 10:15', 'Mar 1 10:15', yesterday, or how long ago, such as 2h"
 _UNITS_S = {"s": 1, "m": 60, "h": 3600, "d": DAY_S, "w": 7 * DAY_S}
@@ -39,7 +40,7 @@ def parse_time(text: str, now: int, zone: tzinfo) -> int:
         return now
     if words in ("today", "yesterday"):
         return instant_at(wall_clock(now, zone)[0] - (words == "yesterday"), 0, zone)
-    if words.startswith("@") and words[1:].isdecimal():
+    if words.startswith("@") and is_number(words[1:]):
         return int(words[1:])
     ago = _AGO.fullmatch(words)
     if ago is not None:

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from msgspec import Struct, field
 
+from ipc.digits import is_number
 from manage.ground.durations import in_words
 from manage.ground.packing import plain_name
 from manage.history.kept_inputs import KeptInput
@@ -61,7 +62,7 @@ def runs_in(entries: Iterable[LogEntry]) -> dict[tuple[str, str], LoggedRun]:
             runs = (run for (node, _), run in reversed(unfinished.items()) if node == entry.node)
             any(run.orders.take_failure(entry.text) for run in runs)
         number = entry.fields.get("transition", "")
-        if not number.isdecimal():
+        if not is_number(number):
             continue
         key = entry.node, number
         if entry.event == "transition.begins":
@@ -75,7 +76,7 @@ def runs_in(entries: Iterable[LogEntry]) -> dict[tuple[str, str], LoggedRun]:
             run.over = entry.at
             run.outcome = entry.text.partition("(")[2].rpartition("),")[0] or "complete"
             undone = entry.fields.get("unfinished", "")
-            run.undone = int(undone) if undone.isdecimal() else 0
+            run.undone = int(undone) if is_number(undone) else 0
         elif entry.event == "pengine.input":
             found[entry.node, plain_name(entry.fields.get("file", ""))] = run
     return found

@@ -7,6 +7,7 @@ from cib.tree.xml import Element, add_element
 from cib.values.attribute_names import attribute_id, fail_count_name, last_failure_name
 from cib.values.scalars import node_name_key
 from ipc import exit_codes
+from ipc.digits import is_number
 from manage.ground.failure import Failure
 from manage.simulation.modifications import (
     ACTIVATING,
@@ -92,7 +93,7 @@ class _Injector:
     def _count_configuration(self) -> None:
         """Count a change of the configuration in the document's version."""
         number = self._root.get("epoch", "0")
-        self._root.set("epoch", str(int(number) + 1 if number.isdigit() else 1))
+        self._root.set("epoch", str(int(number) + 1 if is_number(number) else 1))
         self._root.set("num_updates", "0")
 
     def _section(self, tag: str) -> Element:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import msgspec
 
 from cib.values.scalars import is_false, is_true
+from ipc.digits import is_number
 from manage.ground.options import UsageError
 from pengine.simulation.carry_out import OperationFailure
 from pengine.simulation.events import AttributeWritten
@@ -67,9 +68,9 @@ def parse_operation(spec: str) -> OperationFailure:
     name, _, interval = key.rpartition("_")
     if not at or not equals or not node:
         raise UsageError(f"Invalid operation spec: {spec}: {expected}")
-    if not rc.isdigit() or int(rc) > 255:
+    if not is_number(rc) or int(rc) > 255:
         raise UsageError(f"Invalid operation spec: {spec}: the result '{rc}' is no number from 0 to 255; {expected}")
-    if not interval.isdigit():
+    if not is_number(interval):
         raise UsageError(f"Invalid operation spec: {spec}: '{interval}' is no interval in milliseconds; {expected}")
     resource, _, task = name.rpartition("_")
     if task in ("to", "from") and resource.endswith("_migrate"):

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from cib.tree.xml import Element, add_element
 from cib.values.attribute_names import attribute_id
+from ipc.digits import is_number
 from pengine.document.state import HistoryEntry, ResourceHistory
 from pengine.simulation.carry_out import DOWN
 from pengine.simulation.events import AttributeWritten, Change, HistoryWritten, NodeDown
@@ -42,7 +43,7 @@ class StatusDocument:
     def count(self) -> None:
         """Count a change of the status in the document's version."""
         number = self._root.get("num_updates", "0")
-        self._root.set("num_updates", str(int(number) + 1 if number.isdigit() else 1))
+        self._root.set("num_updates", str(int(number) + 1 if is_number(number) else 1))
 
     def node_state(self, name: str, identifier: str) -> Element:
         """Return the state of a node; one that is missing is added."""

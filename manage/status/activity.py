@@ -8,6 +8,7 @@ from cib.document import Document
 from cib.tree.xml import Element, children, clone, descendants, finder, shell_of, without_status
 from cib.values.attribute_names import base_name
 from cib.values.scalars import is_true
+from ipc.digits import is_number
 from manage.status.model import ClusterStatus
 from manage.status.reader import read_status
 
@@ -22,11 +23,11 @@ def node_is_online(cib: Element, name: str) -> bool:
     for state in [] if status is None else children(status):
         if state.get("uname") == name:
             membership = state.get("in_ccm", "").lower()
-            member = membership in ("true", "1", "yes", "on") or (membership.isdigit() and int(membership) > 0)
+            member = membership in ("true", "1", "yes", "on") or (is_number(membership) and int(membership) > 0)
             if is_true(state.get("remote_node")):
                 return member
             online = state.get("crmd", "").lower()
-            up = online == "online" or (online.isdigit() and int(online) > 0)
+            up = online == "online" or (is_number(online) and int(online) > 0)
             return member and up and state.get("join") == "member"
     return False
 

@@ -10,6 +10,7 @@ from cib.document import Document
 from cib.patches.patch import Modify, Patch
 from cib.typed.changes import NodeStateChanged, OperationRecorded, classify
 from cib.values.scalars import is_true
+from ipc.digits import is_number
 from manage.status.change_words import deeds
 from manage.status.finding import RISK, WELL, WRONG
 from manage.status.result_words import rc_text, status_text
@@ -63,7 +64,7 @@ def _of_node(change: NodeStateChanged, at: int) -> Iterator[News]:
 
 def _is_there(value: str) -> bool:
     """A flag, or since when, in seconds since the epoch."""
-    return int(value) > 0 if value.isdecimal() else is_true(value)
+    return int(value) > 0 if is_number(value) else is_true(value)
 
 
 def _of_people(patch: Patch, nodes: Document, at: int) -> Iterator[News]:

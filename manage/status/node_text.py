@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from ipc.digits import is_signed_number
 from manage.status.blocks import Block, Item
 from manage.status.model import ClusterStatus, NodeView
 from manage.status.options import ShowOptions, shown_node, shown_resource
@@ -85,7 +86,7 @@ def _attribute_line(name: str, value: str, expected: int | None) -> str:
     text = f"{name:<32}\t: {value:<10}"
     if expected is None:
         return text
-    number = int(value) if value.lstrip("-").isdigit() else 0
+    number = int(value) if is_signed_number(value) else 0
     if number <= 0:
         return f"{text}\t: Connectivity is lost"
     return f"{text}\t: Connectivity is degraded (Expected={expected})" if number < expected else text

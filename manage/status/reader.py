@@ -15,6 +15,7 @@ from cib.values.attribute_names import base_name
 from cib.values.element import Element
 from cib.values.parameter_digests import FEATURE_SET
 from cib.values.scalars import add_scores, interval_ms_or, leading_integer, score_or
+from ipc.digits import is_number
 from ipc.on_demand import on_demand
 from manage.status.model import (
     UNKNOWN,
@@ -229,7 +230,7 @@ class StatusReader:
             return None
         hosts = len(parameters.get("host_list", "").split())
         multiplier = parameters.get("multiplier", "1")
-        return hosts * int(multiplier) if multiplier.isdigit() else hosts
+        return hosts * int(multiplier) if is_number(multiplier) else hosts
 
     # --- resources
 
@@ -470,7 +471,7 @@ class StatusReader:
         for ticket in self._state.tickets:
             granted = ticket.attributes.get("last-granted", "")
             found.append(
-                TicketView(ticket.id, ticket.granted, ticket.standby, int(granted) if granted.isdigit() else None)
+                TicketView(ticket.id, ticket.granted, ticket.standby, int(granted) if is_number(granted) else None)
             )
         return found
 
@@ -521,7 +522,7 @@ def _split_key(key: str, resource: str, task: str, interval: int) -> tuple[str, 
     """Resource, task and interval of an operation key such as `db_monitor_10000`."""
     head, _, number = key.rpartition("_")
     for known in ("migrate_from", "migrate_to", task):
-        if head.endswith(f"_{known}") and number.isdigit():
+        if head.endswith(f"_{known}") and is_number(number):
             return head[: -len(known) - 1], known, int(number)
     return resource, task, interval
 
@@ -533,7 +534,7 @@ def _milliseconds(value: object) -> int:
 
 
 def _took(text: str) -> int | None:
-    return int(text) if text.isdecimal() else None
+    return int(text) if is_number(text) else None
 
 
 def read_status(data: Document | bytes, now: int | None = None, source: str = "the CIB") -> ClusterStatus:

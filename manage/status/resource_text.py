@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+from ipc.digits import is_number
 from manage.status.blocks import Block, Item, plural, when
 from manage.status.model import (
     ClusterStatus,
@@ -292,7 +293,9 @@ def _add_instance_lists(
 
 def natural(name: str) -> list[tuple[int, int, str]]:
     """A key that sorts numbers inside names as numbers, before letters."""
-    return [(0, int(part), "") if part.isdigit() else (1, 0, part.lower()) for part in re.split(r"(\d+)", name) if part]
+    return [
+        (0, int(part), "") if is_number(part) else (1, 0, part.lower()) for part in re.split(r"(\d+)", name) if part
+    ]
 
 
 def brief_items(

@@ -5,6 +5,7 @@ Instances stay where they are when that is as good as anywhere; the others fill 
 
 from __future__ import annotations
 
+from ipc.digits import is_number
 from pengine.merge_sort import merge_sort
 from pengine.placement.assigner import Assigner
 from pengine.placement.colocation_scores import (
@@ -35,7 +36,7 @@ def instance_number(resource: Resource) -> int:
 
 def _number_in_id(resource: Resource) -> int:
     tail = resource.id.rpartition(":")[2] if ":" in resource.id else resource.id.rpartition("-")[2]
-    return int(tail) if tail.isdigit() else 0
+    return int(tail) if is_number(tail) else 0
 
 
 def sort_by_number(clone: Resource) -> None:

@@ -9,6 +9,7 @@ from cib.values.posix_pattern import posix_pattern
 from cib.values.posix_syntax import PatternError
 from cib.values.rules import Rule, RuleContext, expand_submatches, passes
 from cib.values.scalars import MINUS_INFINITY, ValueFormatError, format_score, parse_score, score_or
+from ipc.digits import is_number
 from pengine.document.constraints import LocationDefinition, SetDefinition
 from pengine.run.actions import request_task
 from pengine.run.constraint_targets import expand_tags, find_constrained, is_tag, set_of
@@ -301,7 +302,7 @@ def _apply_shutdown_lock(cluster: Cluster, resource: Resource) -> None:
 
 def score_time(text: str | None, now: int) -> int:
     """Return the time at which a shutdown was requested; now where the attribute does not say."""
-    if text is None or not text.isdigit():
+    if text is None or not is_number(text):
         return now
     value = int(text)
     return value if value > 1 else now

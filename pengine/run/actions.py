@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from bisect import insort
 
+from ipc.digits import is_number
 from pengine.run.device_digests import add_device_digests
 from pengine.run.operations import find_action_operation, operation_meta
 from pengine.run.relations import (
@@ -429,7 +430,7 @@ def order_tasks(cluster: Cluster, first: Resource, first_task: str, then: Resour
 def split_key(key: str) -> tuple[str, str, int]:
     """Return (resource id, task, interval in milliseconds) of an operation's key."""
     head, _, interval = key.rpartition("_")
-    if not interval.isdigit():
+    if not is_number(interval):
         return key, "", 0
     for task in ("migrate_to", "migrate_from"):
         if head.endswith("_" + task):
