@@ -12,6 +12,7 @@ WORDS = (
     "", " ", "0", "-1", "1.5", "1e999", "nan", "inf", "-INFINITY", "4294967296", "9" * 20, "9" * 5000, "²", "٣", "ß",
     "\x00", "\x1b", "\x85", "\u2028", "\ufffe", '"', "'", "\\", "%s", "{0}", "$x", "*", "(", "[", "..", "/", ":",
     "=", "#", "İ", "a" * 300, "true", "0001-01-01", "9999-12-31 23:59:59", "P99999999Y", "n1", "text", "text-1",
+    "\r", "\n", "\t", "../..", ")", "{", "+",
 )  # fmt: skip
 VALUES = (None, True, -1, 0, 1 << 31, (1 << 63) - 1, -(1 << 63), 1e308, b"", b"<a/>", [], {})
 _WORD = re.compile(rb"[\w.]+|[^\w\s]")
@@ -19,6 +20,8 @@ _WORD = re.compile(rb"[\w.]+|[^\w\s]")
 
 def mutated(data: bytes, other: bytes, chance: Random) -> bytes:
     """`other`: a seed, from which parts are taken."""
+    if chance.random() < 0.04:
+        return _swollen(data, chance)
     with suppress(ValueError, TypeError, OverflowError, IndexError, RecursionError, etree.XMLSyntaxError):
         if data.startswith(b"<"):
             return _of_xml(data, other, chance)
@@ -26,6 +29,28 @@ def mutated(data: bytes, other: bytes, chance: Random) -> bytes:
             with suppress(msgspec.DecodeError):
                 return codec.encode(_of_value(codec.decode(data), chance))
     return _of_text(data, other, chance)
+
+
+def _swollen(data: bytes, chance: Random) -> bytes:
+    """With something very often, or very deep: neither comes of small steps, which reach no new branch."""
+    times = chance.choice((40, 300, 3000))
+    if chance.random() < 0.7:
+        start, end = chance.choice([each.span() for each in _WORD.finditer(data)] or [(0, 0)])
+        end += chance.choice((0, 0, 1, 2, chance.randrange(40)))
+        return data[:start] + data[start:end] * min(times, 12_000 // (end - start + 1)) + data[end:]
+    return deepened(data, times)
+
+
+def deepened(data: bytes, times: int) -> bytes:
+    """A message with one more field, as of a later version, in which lists are nested so many times."""
+    if data.startswith(b"{"):
+        return b'{"later":' + b"[" * times + b"]" * times + b"," + data[1:]
+    if data and 0x80 <= data[0] < 0x8F:  # a map of msgpack
+        return bytes([data[0] + 1]) + b"\xa5later" + b"\x91" * times + b"\0" + data[1:]
+    if data and 0x90 <= data[0] < 0x9F:  # an array
+        return bytes([data[0] + 1]) + data[1:] + b"\x91" * times + b"\0"
+    head, gap, body = data.partition(b"\n\n")
+    return head + gap + deepened(body, times) if body else data
 
 
 def _of_text(data: bytes, other: bytes, chance: Random) -> bytes:
@@ -67,4 +92,8 @@ def _of_value(value: object, chance: Random) -> object:
         return value
     if isinstance(value, bytes) and value.startswith(b"<"):
         return _of_xml(value, value, chance)
+    if isinstance(value, bytes) and chance.random() < 0.7:
+        return _of_text(value, value, chance)
+    if isinstance(value, str) and chance.random() < 0.4:
+        return _of_text(value.encode(), value.encode(), chance).decode()
     return chance.choice(WORDS if isinstance(value, str) and chance.random() < 0.9 else VALUES)

@@ -1,9 +1,14 @@
 """Each seed, and each input that once showed a fault, is taken or refused as its target says."""
 
+import socket
+import subprocess
+
 import pytest
 
 from manage.agents.metadata import read_metadata
-from tests.fuzz.targets import CORPUS, TARGETS, sandbox
+from tests.fuzz.mutation import deepened
+from tests.fuzz.target import CORPUS, sandbox
+from tests.fuzz.targets import TARGETS
 
 EXAMPLES_MAX = 6
 CORPUS_BYTES_MAX = 100_000
@@ -26,11 +31,34 @@ def test_the_corpus_shows_no_fault(name, tmp_path):
     examples = target.examples()
     inputs = [*target.kept(), *examples[:: len(examples) // EXAMPLES_MAX + 1]]
     assert inputs
-    with sandbox(tmp_path):
-        for data in inputs:
-            target.call(data, tmp_path)
+    for data in inputs:
+        target.give(data, tmp_path)
 
 
 def test_the_corpus_is_small_and_all_of_it_is_replayed():
     assert {path.name for path in CORPUS.iterdir()} <= set(TARGETS)
     assert sum(path.stat().st_size for path in CORPUS.glob("*/*")) < CORPUS_BYTES_MAX
+
+
+@pytest.mark.parametrize("name", ["login", "joining", "local-sockets", "privileged", "datagram", "stored-state"])
+def test_a_field_that_is_nested_thousands_deep_is_refused_like_other_nonsense(name, tmp_path):
+    TARGETS[name].give(deepened(TARGETS[name].examples()[-1], 3000), tmp_path)
+
+
+def test_an_input_reaches_nothing_beside_the_scratch_directory(tmp_path):
+    scratch, beside = tmp_path / "a", tmp_path / "ab"
+    scratch.mkdir()
+    beside.write_text("kept")
+    with sandbox(scratch):
+        (scratch / "own").write_text("new")
+        for deed in (
+            beside.read_text,
+            beside.unlink,
+            lambda: (scratch / "own").rename(beside),
+            lambda: list(tmp_path.iterdir()),
+            lambda: subprocess.run(["true"], check=False),
+            lambda: socket.gethostbyname("localhost"),
+        ):
+            with pytest.raises((PermissionError, FileNotFoundError)):
+                deed()
+    assert beside.read_text() == "kept"

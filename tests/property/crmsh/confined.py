@@ -6,9 +6,11 @@ An audit hook can't be taken away again, so that there is one for the whole proc
 from __future__ import annotations
 
 import os
+import socket
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from functools import cache
 
 _WRITES = os.O_WRONLY | os.O_RDWR | os.O_CREAT
 _CHANGES = frozenset(
@@ -17,16 +19,21 @@ _CHANGES = frozenset(
         "os.chown", "os.utime", "shutil.rmtree", "shutil.move",
     }
 )  # fmt: skip
+_MOVES = frozenset({"os.rename", "os.link", "shutil.move"})
 _STARTS = frozenset(
-    {"subprocess.Popen", "os.system", "os.exec", "os.fork", "os.posix_spawn", "os.kill", "os.killpg", "socket.connect",
-     "socket.getaddrinfo", "socket.bind"}
+    {
+        "subprocess.Popen", "os.system", "os.exec", "os.fork", "os.forkpty", "os.posix_spawn", "os.kill", "os.killpg",
+        "socket.connect", "socket.getaddrinfo", "socket.gethostbyname", "socket.gethostbyaddr", "socket.getnameinfo",
+        "socket.bind", "socket.sendto",
+    }
 )  # fmt: skip
 
 
 class _Confinement:
-    """Where something may be written; empty: everything is allowed."""
+    """Where something may be written (empty: everything is allowed), and what else may be read (empty: all)."""
 
     directory = ""
+    readable: tuple[str, ...] = ()
     installed = False
 
 
@@ -34,29 +41,37 @@ def _hook(event: str, arguments: tuple[object, ...]) -> None:
     inside = _Confinement.directory
     if not inside:
         return
-    if event in _STARTS:
+    # Linux takes orders by netlink without a connection, and so does Corosync by its libraries.
+    is_netlink = event == "socket.__new__" and arguments[1] in (socket.AF_NETLINK, socket.AF_PACKET)
+    if event in _STARTS or is_netlink or (event == "ctypes.dlopen" and arguments[0] is not None):
         raise FileNotFoundError(2, "No such file or directory", str(arguments[0] if arguments else event)[:100])
-    if event == "open":
-        path, _, flags = arguments
-        if not isinstance(flags, int) or not flags & _WRITES:
-            return
-    elif event in _CHANGES:
-        path = arguments[0]
-    else:
-        return
+    if event in _CHANGES or (event == "open" and isinstance(arguments[2], int) and arguments[2] & _WRITES):
+        paths = arguments[:2] if event in _MOVES else arguments[1:2] if event == "os.symlink" else arguments[:1]
+        for path in paths:
+            _refuse_outside(path, (inside,))
+    elif _Confinement.readable and event in ("open", "os.scandir", "os.listdir"):
+        _refuse_outside(arguments[0], (inside, *_Confinement.readable))
+
+
+def _refuse_outside(path: object, directories: tuple[str, ...]) -> None:
     if isinstance(path, (str, bytes, os.PathLike)):
         name = os.path.realpath(os.fsdecode(path))
-        if name != "/dev/null" and not name.startswith(inside):
+        if not f"{name}/".startswith((*directories, "/dev/null/", "/memfd:")):
             raise PermissionError(13, "Permission denied", name)
 
 
+@cache
+def _real(directory: str) -> str:
+    return os.path.join(os.path.realpath(directory), "")
+
+
 @contextmanager
-def confined(directory: str) -> Iterator[None]:
-    """Let what runs inside change nothing outside of a directory."""
+def confined(directory: str, readable: Sequence[str] = ()) -> Iterator[None]:
+    """Let what runs inside change nothing outside of a directory, nor read, if what is `readable` is named."""
     if not _Confinement.installed:
         sys.addaudithook(_hook)
         _Confinement.installed = True
-    _Confinement.directory = os.path.realpath(directory)
+    _Confinement.directory, _Confinement.readable = _real(directory), tuple(map(_real, readable))
     try:
         yield
     finally:
