@@ -20,7 +20,7 @@ class SimulatedRunDirectory:
     head: SavedHead | None = None
     resources: dict[str, SavedResource] = field(default_factory=dict)
     saved_at: dict[str, int] = field(default_factory=dict)
-    """When the record of a resource was written last."""
+    """When the record of a resource was written last, or dropped."""
     active_order: tuple[str, ...] = ()
     notes: dict[int, NoteOperation] = field(default_factory=dict)
     settled: list[UnfinishedOperation] = field(default_factory=list)

@@ -152,6 +152,7 @@ class ExecutorProcess(SimulatedProcess):
                 run.saved_at[effect.record.resource] = self.world.now
             case DropResource():
                 run.resources.pop(effect.resource, None)
+                run.saved_at[effect.resource] = self.world.now
             case SaveHead():
                 run.head = effect.head
             case SaveOrder():

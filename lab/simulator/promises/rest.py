@@ -103,6 +103,8 @@ class RestWatch(Watch):
                 (each.operation, each.interval_ms) for each in entries if _goes_on(each) and each.call_id > newest
             }
             record = records.get(name)
+            if (record and record.pending) or self.world.now - node.disk.run.saved_at.get(name, 0) < REST_MS:
+                continue  # a cleanup and a node's own stops end monitors while the DC is idle: the word is on its way
             known = (
                 {(each.operation.action, each.operation.interval_ms) for each in record.recurring} if record else set()
             )
