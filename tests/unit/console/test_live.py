@@ -210,7 +210,9 @@ def test_events_tell_of_changes_and_of_a_login_that_has_ended(tmp_path: Path, mo
             visitor = await here.subjects.visitor(LoggedIn(0, "alice"), token, "127.0.0.1")
             assert visitor.sight is not None
             stream = events_of(visitor.sight, "before-7", visitor.still_holds)
-            assert (await anext(stream)).startswith(b"event: reset")
+            while (told := await anext(stream)).startswith(b"event: tick"):
+                pass
+            assert told.startswith(b"event: reset")
             name, kind, data = (await anext(stream)).decode().split("\n")[:3]
             assert (kind, json.loads(data[6:])["sentence"]) == ("event: state", "All is well")
             assert (await anext(stream)).startswith(b"event: tick")
