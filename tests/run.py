@@ -6,12 +6,15 @@ usage: ./run test [--quick | --full] [--only STAGE]... [--again]
 import argparse
 import os
 import re
+import signal
 import subprocess
 import sys
 import tempfile
 import threading
 import time
-from dataclasses import dataclass, replace
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
@@ -61,6 +64,19 @@ class Stage:
     """What it takes on two cores."""
     long_s: int = 20
     """What its long tests may take together in an ordinary run, by their own estimates."""
+    beside: str = ""
+    """A stage that mostly waits. This one asks no clock, and runs on what that one leaves of the processors."""
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """What came of a stage."""
+
+    stage: Stage
+    ok: bool
+    seconds: float
+    output: str
+    unsteady: list[str]
 
 
 def pytest(*arguments: str) -> tuple[str, ...]:
@@ -89,9 +105,9 @@ def stages(full: bool) -> list[Stage]:
         ),
         Stage("slow", pytest_at_once(*IN_ONE_PROCESS, "-m", "slow and not lab"), False, 6 * factor),
         Stage("conformance", pytest_at_once("tests/conformance", each="loadfile"), False, 10, 40),
-        Stage("simulation", pytest_at_once("tests/simulation", "--timeout=0"), False, 4 * factor, 120),
         # More clusters at once than processors would make nodes miss each other's signs of life.
         Stage("lab", pytest_at_once("tests/lab", f"--ignore={INPUTS}"), False, 9 * factor, 220),
+        Stage("simulation", pytest_at_once("tests/simulation", "--timeout=0"), False, 4 * factor, 120, beside="lab"),
         Stage("inputs", pytest(INPUTS), False, 1 * factor),
     ]
 
@@ -130,79 +146,120 @@ def main() -> int:
 
 def run_stages(options: argparse.Namespace, environment: dict[str, str]) -> int:
     """Run those that are asked for, and say what came of them."""
-    results: list[tuple[Stage, bool, float]] = []
-    passed = failed = 0
-    skipped: list[str] = []
-    unsteady: list[str] = []
-    for stage in stages(options.full):
-        if (options.only and stage.name not in options.only) or (options.quick and not stage.quick):
-            continue
-        if stage.command[1:3] == ("-m", "pytest") and not any(
-            (ROOT / argument).exists() for argument in stage.command if argument.startswith("tests/")
-        ):
-            skipped.append(f"{stage.name}: there are no such tests")
-            continue
+    chosen = [
+        stage
+        for stage in stages(options.full)
+        if (not options.only or stage.name in options.only) and (stage.quick or not options.quick)
+    ]
+    outcomes: list[Outcome] = []
+
+    def of(stage: Stage) -> dict[str, str]:
+        return {**environment, "PACEKEEPER_TEST_TURNS": "" if options.full else str(stage.long_s)}
+
+    def finish(stage: Stage, process: subprocess.Popen[bytes] | None = None, log: Path | None = None) -> None:
         print(f"== {stage.name}: {' '.join(stage.command)}", flush=True)  # noqa: T201
-        environment["PACEKEEPER_TEST_TURNS"] = "" if options.full else str(stage.long_s)
         start = time.monotonic()
-        output, code = run(stage, environment)
+        output, code = wait(stage, process, log) if process and log else run(stage, stage.command, of(stage))
+        unsteady = []
         if options.again and code == 1 and (names := FAILED.findall(output)) and len(names) <= AGAIN_MAX:
             print(f"== {stage.name}, again: {' '.join(names)}", flush=True)  # noqa: T201
-            _, code = run(replace(stage, command=pytest(*names)), environment)
-            if code == 0:
-                unsteady += names
-                passed, failed = passed + len(names), failed - len(names)
-        results.append((stage, code in (0, 5), time.monotonic() - start))
-        for kind, count in re.findall(r"(\d+) (passed|failed|error)", output.rsplit("\n", 3)[-2] if output else ""):
-            passed += int(kind) if count == "passed" else 0
-            failed += int(kind) if count != "passed" else 0
-        skipped += [line.removeprefix("SKIPPED ") for line in output.splitlines() if line.startswith("SKIPPED ")]
-    report(results, {"skipped": skipped, "unsteady: failed beside others and passed alone": unsteady})
-    checks_failed = sum(not ok for _, ok, _ in results)
-    print(f"{passed} passed, {max(failed, checks_failed)} failed")  # noqa: T201
-    return 1 if checks_failed else 0
+            _, code = run(stage, pytest(*names), of(stage))
+            unsteady = names if code == 0 else []
+        outcomes.append(Outcome(stage, code in (0, 5), time.monotonic() - start, output, unsteady))
+
+    for stage in chosen:
+        if other := next((each for each in chosen if each.beside == stage.name), None):
+            with in_the_background(other, of(other)) as (process, log):
+                finish(stage)
+                finish(other, process, log)
+        elif all(outcome.stage != stage for outcome in outcomes):
+            finish(stage)
+    report(outcomes)
+    return 0 if all(outcome.ok for outcome in outcomes) else 1
 
 
-def run(stage: Stage, environment: dict[str, str]) -> tuple[str, int]:
-    """Run one stage with its output shown as it comes; returns the output and the exit code."""
+def run(stage: Stage, command: tuple[str, ...], environment: dict[str, str]) -> tuple[str, int]:
+    """Run a command with its output shown as it comes; returns the output and the exit code."""
     process = subprocess.Popen(
-        stage.command,
-        cwd=ROOT,
-        env=environment,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        errors="replace",
+        command, cwd=ROOT, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
     )
     assert process.stdout is not None
-    watch = threading.Timer(stage.minutes * 60 * HANGS, end, (process, stage.name))
+    lines = []
+    with watched(stage, process):
+        for line in process.stdout:
+            lines.append(line.decode(errors="replace"))
+            print(lines[-1], end="", flush=True)  # noqa: T201
+        return "".join(lines), process.wait()
+
+
+@contextmanager
+def in_the_background(stage: Stage, environment: dict[str, str]) -> Iterator[tuple[subprocess.Popen[bytes], Path]]:
+    """The stage at the lowest priority, and the file of its output."""
+    with tempfile.NamedTemporaryFile(prefix="pacekeeper-stage-") as log:
+        process = subprocess.Popen(
+            ("nice", "-n", "19", *stage.command),
+            cwd=ROOT,
+            env=environment,
+            stdin=subprocess.DEVNULL,
+            stdout=log,
+            stderr=subprocess.STDOUT,
+            start_new_session=True,
+        )
+        # Where Linux shares the processors among sessions, `nice` counts only within one; and each daemon has its own.
+        with suppress(OSError):
+            Path(f"/proc/{process.pid}/autogroup").write_text("19")
+        try:
+            yield process, Path(log.name)
+        finally:
+            if process.poll() is None:  # Ctrl-C does not reach another session
+                os.killpg(process.pid, signal.SIGKILL)
+                process.wait()
+
+
+def wait(stage: Stage, process: subprocess.Popen[bytes], log: Path) -> tuple[str, int]:
+    """Like `run`, for what is in the background."""
+    with watched(stage, process):
+        code = process.wait()
+    output = log.read_text(errors="replace")
+    print(output, end="", flush=True)  # noqa: T201
+    return output, code
+
+
+@contextmanager
+def watched(stage: Stage, process: subprocess.Popen[bytes]) -> Iterator[None]:
+    """End a stage that hangs."""
+
+    def end() -> None:
+        process.kill()
+        print(f"== {stage.name}: ended, as it takes {HANGS} times what it usually does")  # noqa: T201
+
+    watch = threading.Timer(stage.minutes * 60 * HANGS, end)
     watch.daemon = True
     watch.start()
-    lines = []
-    for line in process.stdout:
-        lines.append(line)
-        sys.stdout.write(line)
-        sys.stdout.flush()
-    code = process.wait()
-    watch.cancel()
-    return "".join(lines), code
+    try:
+        yield
+    finally:
+        watch.cancel()
 
 
-def end(process: subprocess.Popen[str], name: str) -> None:
-    """End a stage that hangs."""
-    process.kill()
-    print(f"== {name}: ended, as it takes {HANGS} times what it usually does")  # noqa: T201
-
-
-def report(results: list[tuple[Stage, bool, float]], lists: dict[str, list[str]]) -> None:
-    """A line for each stage, then what else is to be known."""
-    print("\n== stages")  # noqa: T201
-    for stage, ok, seconds in results:
-        print(f"{'ok' if ok else 'FAILED':7}{stage.name:12}{seconds:7.1f} s")  # noqa: T201
-    for title, lines in lists.items():
-        if lines:
-            print("\n".join((f"== {title}", *lines)))  # noqa: T201
+def report(outcomes: list[Outcome]) -> None:
+    """A line for each stage, what else is to be known, and the sums."""
+    lines = ["", "== stages"]
+    names = [outcome.stage.name for outcome in outcomes]
+    for each in outcomes:
+        after = f" after {each.stage.beside}, beside which it ran" if each.stage.beside in names else ""
+        lines.append(f"{'ok' if each.ok else 'FAILED':7}{each.stage.name:12}{each.seconds:7.1f} s{after}")
+    if skipped := [line for each in outcomes for line in re.findall(r"^SKIPPED (.*)", each.output, re.MULTILINE)]:
+        lines += ["== skipped", *skipped]
+    if unsteady := [name for each in outcomes for name in each.unsteady]:
+        lines += ["== unsteady: failed beside others and passed alone", *unsteady]
+    passed, failed = len(unsteady), -len(unsteady)
+    for each in outcomes:
+        for count, kind in re.findall(r"(\d+) (passed|failed|error)", each.output.rstrip().rpartition("\n")[2]):
+            passed += int(count) if kind == "passed" else 0
+            failed += int(count) if kind != "passed" else 0
+    lines.append(f"{passed} passed, {max(failed, sum(not each.ok for each in outcomes))} failed")
+    print("\n".join(lines))  # noqa: T201
 
 
 if __name__ == "__main__":
