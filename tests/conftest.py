@@ -1,5 +1,6 @@
 """For all tests: no result depends on how fast this machine is, and what the processes inherit that tests start."""
 
+import gc
 import os
 import signal
 from collections import deque
@@ -37,16 +38,19 @@ COPIES_LOOKED_AT = 20
 SLOW = (
     "bad_input", "differential", "property", "unit/cib/test_against_pacemaker.py", "unit/cib/test_power_cuts.py",
     "unit/console/test_command.py", "unit/console/test_drafts", "unit/console/test_hidden.py",
-    "unit/console/test_keyboard.py", "unit/console/test_past", "unit/console/test_process.py",
-    "unit/crmd/test_back_from_a_stop.py", "unit/crmd/test_chaos.py", "unit/crmd/test_daemon_deaths.py",
-    "unit/crmd/test_file_changes.py", "unit/crmd/test_journeys.py", "unit/crmd/test_legacy_files.py",
-    "unit/crmd/test_private_attributes.py", "unit/crmd/test_resets.py", "unit/crmd/test_shutdown_locks.py",
-    "unit/crmsh/test_agent_trial.py", "unit/host/test_placing.py", "unit/crmsh/test_sbd.py",
-    "unit/crmsh/test_shell_completion.py", "unit/crmsh/test_warm.py", "unit/crmsh/test_warm_tools.py",
-    "unit/heartbeat/test_command.py", "unit/heartbeat/test_daemon.py", "unit/heartbeat/test_membership.py",
-    "unit/heartbeat/test_two_nodes.py", "unit/lrmd/test_daemon.py", "unit/lrmd/test_random_lives.py",
-    "unit/options/test_effects.py", "unit/pengine/test_growth.py", "unit/test_installation.py",
-    "unit/test_no_circles.py", "wire",
+    "unit/console/test_keyboard.py", "unit/console/test_limits.py", "unit/console/test_past",
+    "unit/console/test_process.py", "unit/console/test_proxy.py", "unit/console/test_wizard_pages.py",
+    "unit/crmd/test_alert_examples.py", "unit/crmd/test_back_from_a_stop.py", "unit/crmd/test_chaos.py",
+    "unit/crmd/test_daemon_deaths.py", "unit/crmd/test_file_changes.py", "unit/crmd/test_journeys.py",
+    "unit/crmd/test_legacy_files.py", "unit/crmd/test_nobody_shuts_out_others.py",
+    "unit/crmd/test_private_attributes.py", "unit/crmd/test_remote_users.py", "unit/crmd/test_resets.py",
+    "unit/crmd/test_shutdown_locks.py", "unit/crmsh/test_agent_trial.py", "unit/crmsh/test_backups.py",
+    "unit/crmsh/test_one_document.py", "unit/crmsh/test_sbd.py", "unit/crmsh/test_shell_completion.py",
+    "unit/crmsh/test_warm.py", "unit/crmsh/test_warm_tools.py", "unit/heartbeat/test_command.py",
+    "unit/heartbeat/test_daemon.py", "unit/heartbeat/test_membership.py", "unit/heartbeat/test_two_nodes.py",
+    "unit/host/joining/test_listener.py", "unit/host/test_placing.py", "unit/lrmd/test_classic_plugins.py",
+    "unit/lrmd/test_daemon.py", "unit/lrmd/test_random_lives.py", "unit/options/test_effects.py",
+    "unit/pengine/test_growth.py", "unit/test_installation.py", "unit/test_no_circles.py", "wire",
 )  # fmt: skip
 """What starts many processes, tries many inputs or plays whole clusters: `./run test --quick` leaves it out."""
 
@@ -59,10 +63,17 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     long = {item: marker.kwargs for item in items if (marker := item.get_closest_marker("long"))}
     for item, said in long.items():
         item.add_marker(pytest.mark.slow)
-        item.add_marker(pytest.mark.timeout(max(TEST_HANGS_S, HANGS * said["seconds"])))
+        if item.config.getoption("timeout"):
+            item.add_marker(pytest.mark.timeout(max(TEST_HANGS_S, HANGS * said["seconds"])))
     items.sort(key=lambda item: item not in long)  # begun last, one would leave the other processors idle
     if seconds := os.environ.get("PACEKEEPER_TEST_TURNS"):
         _leave_to_other_runs(items, long, int(seconds))
+
+
+def pytest_collection_finish() -> None:
+    """All modules and ten thousand tests stay to the end: the collector need not look through them again and again."""
+    gc.freeze()
+    gc.set_threshold(20_000)
 
 
 def _leave_to_other_runs(items, long, seconds):
