@@ -15,7 +15,7 @@ from console.actions.orders import command_of, damage_of, title_of
 from console.picture import Picture
 from manage.comparison import differences
 from manage.configuration.commit import touched_names
-from manage.configuration.removed_while_running import sentence
+from manage.configuration.removed_while_running import fate_of, not_configured
 from manage.configuration.sections import primitives
 from manage.configuration.show import text_of
 from manage.configuration.working_copy import WorkingCopy
@@ -102,8 +102,9 @@ def _preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
     new = [plan for plan in after.supposed_plans if plan not in before]
     changed = {subject_of(plan) for plan in new}
     gone = [plan for plan in picture.supposed_plans if plan not in later and subject_of(plan) not in changed]
-    if stopped := [] if known.damage or reading.live is None else _let_go(picture, after):
-        known = replace(known, damage=sentence(stopped), confirm=stopped[0])
+    if names := [] if known.damage or reading.live is None else _let_go(picture, after):
+        fate = fate_of(names, trial.document, after.summary).of_all if after.is_whole else not_configured(names)
+        known = replace(known, damage=fate, confirm=names[0])
     return replace(
         known,
         interrupts=tuple(interrupting[plan] for plan in new if plan in interrupting),

@@ -7,8 +7,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from cib.disk.archive_listing import archived
+from cib.document import Document
 from cib.requests import Request
-from cib.tree.xml import children, parse_xml, to_line
+from cib.tree.xml import Element, children, clone, parse_xml, to_line
 from cib.typed.initial import empty_document
 from crmd.client import ClientError
 from crmsh.caller.opening import file_backend, live_backend, open_backend
@@ -21,7 +22,7 @@ from ipc.directories import NodeDirectories
 from ipc.whole_files import read_whole
 from manage.backend import Backend, BackendError
 from manage.comparison import configuration_differences
-from manage.configuration.removed_while_running import let_go, sentence
+from manage.configuration.removed_while_running import fate_of, let_go
 from manage.ground.errors import did_you_mean
 from manage.ground.packing import read_file
 
@@ -119,9 +120,7 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
     if configuration is None:
         raise CommandError(f"the shadow CIB '{name}' has no configuration")
     live = DryRunBackend(_active()) if session.dry_run else _active()
-    names = let_go(parse_xml(live.read()), configuration)
-    # a script went through a shadow copy to have it so
-    if names and not session.dry_run and not session.confirm(f"{sentence(names)}. Commit?", default=True):
+    if not session.dry_run and not _lets_go(session, parse_xml(live.read()), configuration):
         raise CommandError(f"'{name}' was not written")
     request = Request(op="replace", section="configuration", xml=to_line(configuration).encode())
     try:
@@ -132,6 +131,19 @@ def commit(session: ShellSession, arguments: list[str]) -> None:
         session.out("\n".join(live.lines()))
         return
     session.info(f"committed '{name}' shadow CIB to the cluster")
+
+
+def _lets_go(session: ShellSession, cib: Element, configuration: Element) -> bool:
+    """Whether what runs by the live `cib`, and is not in the configuration, may be left out. It uses `cib` up."""
+    if not (names := let_go(cib, configuration)):
+        return True
+    cib.replace(next(cib.iterfind("configuration")), clone(configuration))
+    fate = fate_of(names, Document(cib))
+    # a script went through a shadow copy to have it so
+    agreed = session.confirm(f"{fate.of_all}. Commit?", default=True)
+    if agreed and fate.of_those_left:
+        session.warning(fate.of_those_left)
+    return agreed
 
 
 def diff(session: ShellSession, arguments: list[str]) -> None:

@@ -14,7 +14,7 @@ from manage.configuration.before_commit import agents_reports, consequences, pro
 from manage.configuration.commit import Conflict
 from manage.configuration.commit import commit as write
 from manage.configuration.images_check import check_images
-from manage.configuration.removed_while_running import left_running, sentence
+from manage.configuration.removed_while_running import fate_of, let_go
 from manage.language.words import split_words
 
 if TYPE_CHECKING:
@@ -97,14 +97,16 @@ def _lets_go(session: ShellSession, force: bool) -> bool:
     """Name what runs and would be left out, and ask. Returns whether somebody agreed; raises CommandError."""
     copy = session.copy
     names = stopped_by(copy, session.backend)
-    left = left_running(copy.base, copy.document) if session.backend.live and (names or copy.let_go) else ""
-    if left and (force or not names):
-        session.warning(left)
-    fate = left or sentence(names)
-    if names and not force and not session.confirm(f"{fate}. Commit?"):
+    gone = let_go(copy.base, copy.root) if session.backend.live and copy.let_go else names
+    if not gone:
+        return False
+    fate = fate_of(gone, copy.document)
+    if names and not force and not session.confirm(f"{fate.of_all}. Commit?"):
         copy.note_refusal()
         way = "'crm -F'" if session.by_line else "'commit force'"
-        raise CommandError(f"not committed: {fate}; stop first what is to go, or use {way}")
+        raise CommandError(f"not committed: {fate.of_all}; stop first what is to go, or use {way}")
+    if fate.of_those_left:
+        session.warning(fate.of_those_left)
     return bool(names)
 
 

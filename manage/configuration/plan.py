@@ -9,7 +9,7 @@ from cib.document import Document
 from manage.simulation.explanation import explain
 from manage.simulation.plans import interrupts, plans
 from manage.simulation.standstill import Standstill, standstills
-from manage.simulation.summary import summarize
+from manage.simulation.summary import TransitionSummary, summarize
 from manage.simulation.text import TextWriter
 from pengine.explain import resource as engine
 from pengine.explain.values import PartView
@@ -35,10 +35,9 @@ def without_will(sentence: str) -> str:
     return sentence.removeprefix(_WILL)
 
 
-def stops_of(data: Document | bytes) -> set[str]:
-    """The resources that would be stopped somewhere, without the numbers of instances."""
-    stops = (each for each in summarize(_outcome_of(data).cluster).resources if each.change == "Stop")
-    return {each.resource.partition(":")[0] for each in stops}
+def summary_of(data: Document | bytes) -> TransitionSummary:
+    """What would be done, as values."""
+    return summarize(_outcome_of(data).cluster)
 
 
 def scores_of(data: Document | bytes) -> list[str]:

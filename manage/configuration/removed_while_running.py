@@ -4,13 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from msgspec import Struct
+
 from cib.configuration import cluster_options, fencing_devices
 from cib.document import Document
 from cib.errors import CibError
 from cib.tree.xml import Element
-from manage.configuration.plan import stops_of
+from cib.values.attribute_names import base_name
+from manage.configuration.plan import summary_of
 from manage.configuration.sections import primitives
+from manage.simulation.summary import TransitionSummary
 from manage.status.activity import active_among
+from manage.status.reader import read_status
 
 
 def let_go(before: Element, after: Element, agreed: Collection[str] = ()) -> list[str]:
@@ -23,29 +28,50 @@ def let_go(before: Element, after: Element, agreed: Collection[str] = ()) -> lis
     return active_among(before, gone) if gone else []
 
 
-def sentence(names: list[str]) -> str:
-    """What will become of them."""
-    verb, pronoun = ("runs and is", "it") if len(names) == 1 else ("run and are", "them")
-    return f"{', '.join(names)} {verb} not in the new configuration: the cluster will stop {pronoun}"
+class Fate(Struct, frozen=True):
+    """What becomes of resources that are let go, in sentences without a full stop."""
+
+    of_all: str
+    of_those_left: str = ""
+    """Only those that the cluster would not stop; empty where it stops all."""
 
 
-def left_running(before: Element, after: Document) -> str:
-    """A sentence about those that the cluster would not stop under the new configuration; empty where it stops all."""
-    names = let_go(before, after.root)
+def fate_of(names: list[str], after: Document, decision: TransitionSummary | None = None) -> Fate:
+    """Ask the policy engine about the new document, unless its `decision` is at hand."""
     try:
-        stops = stops_of(after) if names else set()
+        decision = decision or summary_of(after)
     except CibError:
-        return ""
+        return Fate(not_configured(names))
+    stops = {base_name(each.resource) for each in decision.resources if each.change == "Stop" and not each.blocked}
+    stopped = [name for name in names if name in stops]
+    stopping = f"{not_configured(stopped)}: the cluster will stop {'it' if len(stopped) == 1 else 'them'}"
     if not (left := [name for name in names if name not in stops]):
-        return ""
-    options = cluster_options(after)
-    if options.maintenance_mode:
-        cause = "until maintenance-mode ends"
-    elif not options.stop_removed_resources:
-        cause = "because of stop-removed-resources=false"
-    elif options.stonith_enabled and not fencing_devices(after):
-        cause = "since nothing is stopped while fencing is enabled without a device (stonith-enabled=false ends that)"
-    else:
-        cause = "since the cluster can stop nothing there now"
+        return Fate(stopping)
     verb = "is not in the new configuration, and goes" if len(left) == 1 else "are not in the new configuration, and go"
-    return f"{', '.join(left)} {verb} on running, {cause}"
+    staying = f"{', '.join(left)} {verb} on running, {_cause(left, after)}"
+    return Fate(f"{stopping}; {staying}" if stopped else staying, staying)
+
+
+def not_configured(names: list[str]) -> str:
+    """All that can be said without the policy engine."""
+    return f"{', '.join(names)} {'runs and is' if len(names) == 1 else 'run and are'} not in the new configuration"
+
+
+def _cause(left: list[str], after: Document) -> str:
+    options = cluster_options(after)
+    if not options.stop_removed_resources:
+        return "because of stop-removed-resources=false"
+    if options.maintenance_mode:
+        return "until maintenance-mode ends"
+    if options.stonith_enabled and not fencing_devices(after):
+        return "since nothing is stopped while fencing is enabled without a device (stonith-enabled=false ends that)"
+    status = read_status(after)
+    views = [each for view in status.resources for each in view.primitives() if base_name(each.id) in left]
+    places = {node.name for view in views for node in view.nodes}
+    if resting := [node.name for node in status.nodes if node.maintenance and node.name in places]:
+        return f"until the maintenance of {', '.join(resting)} ends"
+    if any(not view.managed and not view.failed for view in views):
+        return (
+            "because rsc_defaults leave it unmanaged" if len(left) == 1 else "because rsc_defaults leave them unmanaged"
+        )
+    return "since the cluster can stop nothing there now"

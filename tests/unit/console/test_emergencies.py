@@ -197,6 +197,18 @@ def test_what_removes_a_service_that_runs_needs_its_name_whatever_the_order_is_c
     at_night(tmp_path, WELL, play)
 
 
+def test_a_removal_promises_no_stop_that_the_cluster_would_not_make(tmp_path: Path) -> None:
+    async def play(_here: House, person: Person) -> None:
+        draft = (await person.browser.post("/api/v1/drafts", headers=FROM_HERE)).headers["location"]
+        await person.browser.delete(f"{draft}/objects/web", headers=FROM_HERE)
+        shown = (await person.browser.get(f"{draft}/effects")).json()["preview"]
+        told = "web is not in the new configuration, and goes on running, because of stop-removed-resources=false"
+        assert (shown["damage"], shown["confirm"], shown["interrupts"]) == (told, "web", [])
+
+    kept = '<nvpair id="kept" name="stop-orphan-resources" value="false"/></cluster_property_set>'
+    at_night(tmp_path, WELL.replace("</cluster_property_set>", kept, 1), play)
+
+
 def test_who_fences_the_node_that_answers_him_or_one_out_of_reach_knows_it_before(tmp_path: Path) -> None:
     async def play(here: House, person: Person) -> None:
         assert "n1 is the node that answers you" in await person.opens("/act?action=node.fence&name=n1")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import re
 from pathlib import Path
 from typing import cast
 
@@ -129,3 +130,47 @@ def test_what_the_new_configuration_would_not_stop_is_told_also_to_who_forces(ci
     refused = on_cluster(cib, "configure", "erase", *lines, "commit")
     assert (refused.cib, told in refused.err, "will stop" in refused.err) == (TWO_NODES, bool(lines), False)
     assert told in on_cluster(cib, "configure", "erase", *lines, "commit", force=True).err
+
+
+DB_ON_BETA = """\
+<node_state id="beta" uname="beta" in_ccm="true" crmd="online" join="member" expected="member"><lrm id="beta">
+<lrm_resources><lrm_resource id="db" class="ocf" provider="heartbeat" type="Dummy">
+<lrm_rsc_op id="db_last_0" operation_key="db_start_0" operation="start" call-id="7" rc-code="0" op-status="0"
+ interval="0" transition-key="4:1:0:x" transition-magic="0:0;4:1:0:x"/>
+</lrm_resource></lrm_resources></lrm></node_state>
+"""
+ALL = "vip, web, db"
+LEFT = f"{ALL} are not in the new configuration, and go on running"
+
+
+@pytest.mark.parametrize(
+    ("line", "told"),
+    [
+        (NO_FENCING, f"{ALL} run and are not in the new configuration: the cluster will stop them"),
+        ("property stop-orphan-resources=false", f"{LEFT}, because of stop-removed-resources=false"),
+        ("property maintenance-mode=true", f"{LEFT}, until maintenance-mode ends"),
+        ("rsc_defaults is-managed=false", f"{LEFT}, because rsc_defaults leave them unmanaged"),
+        ("rsc_defaults maintenance=true", f"{LEFT}, because rsc_defaults leave them unmanaged"),
+        (
+            "node beta: beta attributes maintenance=on",
+            "vip, web run and are not in the new configuration: the cluster will stop them; "
+            "db is not in the new configuration, and goes on running, until the maintenance of beta ends",
+        ),
+    ],
+)
+@pytest.mark.parametrize("way", ["configure", "shadow"])
+def test_the_question_tells_what_the_policy_engine_decides(
+    cib: Path, monkeypatch: pytest.MonkeyPatch, way: str, line: str, told: str
+) -> None:
+    cib.write_text(re.sub(r'<node_state id="beta".*', DB_ON_BETA, TWO_NODES))
+    monkeypatch.setenv("CIB_file", str(cib))
+    monkeypatch.setenv("CIB_shadow_dir", str(cib.parent))
+    questions: list[str] = []
+    session = ShellSession(Cluster(str(cib)), display="plain", out_stream=io.StringIO(), err_stream=io.StringIO())
+    session.path, session.interactive = [LEVEL], True
+    session.ask = lambda question: questions.append(question) or ("n" if "new configuration" in question else "y")
+    lines = ["configure", "erase", NO_FENCING, line, "commit"]
+    for each in lines if way == "configure" else ["cib new trial", *lines, "up", "cib commit trial"]:
+        run_line(session, each)
+    assert questions[-1] == f"{told}. Commit? (y/n) "
+    assert 'primitive id="db"' in cib.read_text()
