@@ -34,7 +34,7 @@ def sealing_with(data: bytes, keys: AuthKeys, number: int) -> bytes:
         return data
     lines = data.splitlines(keepends=True)
     place = next(index for index, line in enumerate(lines) if _first_word(line).rstrip(b"0123456789") == b"auth")
-    lines[place] = re.sub(rb"(auth\s+)\d+", rb"\g<1>" + str(number).encode(), lines[place], count=1)
+    lines[place] = re.sub(rb"(auth\s*)\d+", rb"\g<1>" + str(number).encode(), lines[place], count=1)
     return b"".join(lines)
 
 
