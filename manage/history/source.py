@@ -40,6 +40,8 @@ NESTING_MAX = 4
 """So many directories may stand above those of the nodes."""
 UNPACKED_BYTES_MAX = 4 << 30
 """A packed report that holds more is refused: it would fill the disk."""
+_ZIP, _ZSTD, _COMPRESSED = b"PK\3\4", b"\x28\xb5\x2f\xfd", (b"BZh", b"\x1f\x8b", b"\xfd7zXZ")
+"""How such files begin."""
 
 
 class NodeLogs(Struct, frozen=True):
@@ -163,21 +165,23 @@ def _node_files(directory: Path) -> NodeLogs:
 
 def unpack(path: Path, into: Path) -> None:
     """Unpack a report; nothing leaves the directory, and what would fill the disk is refused. Raises Failure."""
-    size = 0
+    size, head = 0, b""
     try:
-        for name, length, changed_at, content in _zipped(path) if _is_zip(path) else _tarred(path):
+        with path.open("rb") as file:
+            head = file.read(6)
+        if head.startswith(_ZSTD):
+            raise Failure(exit_codes.DATA_ERROR, f"{path} is packed by zstd: 'tar xf' it, and name the directory")
+        for name, length, changed_at, content in _zipped(path) if head.startswith(_ZIP) else _tarred(path):
             size += length
             if size > UNPACKED_BYTES_MAX:
                 raise Failure(exit_codes.DATA_ERROR, f"{path} holds more than {UNPACKED_BYTES_MAX >> 30} GiB")
             _write(into, name, changed_at, content)
     except (OSError, EOFError, tarfile.TarError, zipfile.BadZipFile, zlib.error, RuntimeError) as error:
         # RuntimeError: a zip file that needs a password, or a compression that Python lacks.
-        raise Failure(exit_codes.DATA_ERROR, f"{path} is no packed report (tar or zip): {error}") from None
-
-
-def _is_zip(path: Path) -> bool:
-    with path.open("rb") as file:
-        return file.read(4) == b"PK\3\4"
+        what = "is no packed report (tar or zip)"
+        if head.startswith((_ZIP, *_COMPRESSED)):
+            what += ", or one that is cut short or damaged"
+        raise Failure(exit_codes.DATA_ERROR, f"{path} {what}: {error}") from None
 
 
 def _tarred(path: Path) -> Iterator[tuple[str, int, float, IO[bytes]]]:

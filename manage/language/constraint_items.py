@@ -37,6 +37,8 @@ def score_text(token: Token, or_attribute: bool) -> str:
         return _SCORE_WORDS[text.lower()]
     if re.match(r"[+-]?\d+$", text) or or_attribute:
         return text
+    if re.match("[\u2010-\u2015\u2212]", text):
+        raise TransformError(f"'{text}' is not a score: {text[0]} is no minus sign here, write -", token)
     raise TransformError(f"'{text}' is not a score: expected a whole number, inf or -inf", token)
 
 

@@ -15,7 +15,7 @@ from manage.language.grammar_tables import kept_in, load_tables
 from manage.language.keywords import KEYWORDS, OBJECT_WORDS, OTHER_WORDS
 from manage.language.objects import ConfigurationObject, RawXml
 from manage.language.parser import END, Parser, Tables, UnexpectedWord
-from manage.language.pasted import false_quote, why_not_first
+from manage.language.pasted import begins_other_remark, false_quote, why_not_first
 from manage.language.syntax_tree import Token
 from manage.language.translation import to_object
 from manage.language.words import UnbalancedQuote, Word, split_words
@@ -55,6 +55,8 @@ def parse_words(words: list[Word], line: str) -> ConfigurationObject:
     keyword = OTHER_WORDS.get(head, head)
     if keyword not in KEYWORDS:
         why = why_not_first(head) or did_you_mean(head, OBJECT_WORDS)
+        if head == "crm":
+            why = ": this line is for a shell; here it goes without 'crm configure'"
         message = f"'{words[0].text}' is not a kind of object{why}"
         raise LanguageError("", message, line, words[0].start, words[0].end, syntax=True)
     parser = Parser(_tables(), keyword)
@@ -112,6 +114,8 @@ def _refuse_false_quote(words: list[Word], keyword: str, line: str) -> None:
 def _why_not(word: str, accepted: list[str]) -> str:
     if word.startswith("#"):
         return ": a remark needs a line of its own"
+    if begins_other_remark(word):
+        return ": a remark begins with #, and needs a line of its own"
     if word.startswith("="):
         return ": write NAME=VALUE without spaces"
     why = f": expected {_listed(expected)}" if (expected := terminals.labels(accepted)) else ""

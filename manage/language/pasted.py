@@ -9,11 +9,16 @@ _OTHER_QUOTES = re.compile("^[\u2018-\u201f\u00ab\u00bb\u2033]|[\u201c-\u201f\u0
 
 def why_not_first(word: str) -> str:
     """What is in the way at the beginning of a line, to stand behind a refusal; empty: nothing of that kind."""
-    if word.startswith(_OTHER_REMARKS):
+    if begins_other_remark(word):
         return ": a remark begins with #"
     if _PROMPT.fullmatch(word):
         return ": this is a prompt that was copied with the command; take it away, and the '>' before continued lines"
     return ""
+
+
+def begins_other_remark(word: str) -> bool:
+    """Whether remarks begin so in other languages."""
+    return word.startswith(_OTHER_REMARKS)
 
 
 def false_quote(value: str) -> str:

@@ -1,5 +1,6 @@
 """Files as guides print them and as other programs leave them."""
 
+import bz2
 import io
 import tarfile
 import zipfile
@@ -11,9 +12,11 @@ from cib.schema import validate_root
 from cib.tree.xml import ParseError, parse, parse_xml
 from crmd.classic.haresources import parse_haresources
 from heartbeat.config.authkeys import parse_authkeys
+from heartbeat.config.authkeys_editing import sealing_with
 from heartbeat.config.ha_cf import parse_ha_cf
 from heartbeat.config.links import Bcast
 from manage.ground.errors import LanguageError
+from manage.ground.failure import Failure
 from manage.history.source import open_source
 from manage.language.doubts import doubts
 from manage.language.parse import parse_line
@@ -40,6 +43,15 @@ def test_the_joined_log_of_a_report_makes_no_node_of_it(tmp_path, kind, above):
         source.give_up()
 
 
+@pytest.mark.parametrize(
+    ("data", "why"), [(bz2.compress(b"report" * 99)[:30], "cut short"), (b"\x28\xb5\x2f\xfd....", "packed by zstd")]
+)
+def test_a_report_that_cannot_be_unpacked_is_told_with_the_cause(tmp_path, data, why):
+    (tmp_path / "report").write_bytes(data)
+    with pytest.raises(Failure, match=why):
+        open_source(str(tmp_path / "report"))
+
+
 @pytest.mark.parametrize(("rc", "status", "read"), [(-2, 2, 1), (-1, 4, 1), (7, 0, 7), (-1, -1, -1)])
 def test_a_result_below_zero_is_a_failure_unless_it_is_pending(rc, status, read):
     entry = parse_xml(f'<lrm_rsc_op id="d_stop_0" operation="stop" rc-code="{rc}" op-status="{status}"/>')
@@ -62,6 +74,10 @@ def test_the_usual_name_of_a_set_may_lack_its_colon(start):
         ("> params ip=192.0.2.1", "this is a prompt"),
         ("; the address", "a remark begins with #"),
         ("//the address", "a remark begins with #"),
+        ("primitive a Dummy // the address", "a remark begins with #"),
+        ("crm configure primitive a Dummy", "this line is for a shell"),
+        ("location l a \u2212inf: n1", "is no minus sign"),
+        ("colocation c \u2013100: a b", "is no minus sign"),
         ("primitive s lsb:heartbeat:worker", "expected lsb:worker"),
         ("primitive s systemd:heartbeat:worker", "expected systemd:worker"),
         ("primitive s stonith:heartbeat:external/ssh", "expected stonith:external/ssh"),
@@ -98,6 +114,12 @@ def test_an_apostrophe_in_a_text_is_no_false_quote():
 
 def test_auth_needs_no_blank():
     assert parse_authkeys(b"auth1\n1 sha256 s3cret\n", Path("authkeys")).keys is not None
+
+
+def test_the_key_to_seal_with_is_changed_in_such_a_file_too():
+    data = b"auth1\n1 sha256 s3cret\n2 sha256 an0ther\n"
+    changed = sealing_with(data, parse_authkeys(data, Path("authkeys")).keys, 2)
+    assert changed == data.replace(b"auth1", b"auth2")
 
 
 def test_udp_is_bcast():
