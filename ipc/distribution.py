@@ -35,15 +35,16 @@ SUSE = Family("SUSE", "SUSE", "zypper", "/etc/sysconfig")
 FAMILIES = (DEBIAN, UBUNTU, FEDORA, RHEL, SUSE)
 
 _ALL_AGENTS = "resource-agents-base resource-agents-extra"
+_ALL_DEVICES = "fence-agents-base fence-agents-extra"
 _PACKAGES = {
     "apache2": {"Fedora": "httpd"},
     "awscli": {"Ubuntu": "", "Fedora": "awscli2", "SUSE": "aws-cli"},  # Ubuntu has a snap
     "drbd-utils": {"Fedora": "drbd-utils drbd-pacemaker"},
-    "fence-agents-aws": {"Debian": "fence-agents"},
-    "fence-agents-azure-arm": {"Debian": "fence-agents python3-azure"},
-    "fence-agents-gce": {"Debian": "fence-agents"},
-    "fence-agents-kdump": {"Debian": "fence-agents"},
-    "fence-agents-sbd": {"Debian": "fence-agents"},
+    "fence-agents-aws": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
+    "fence-agents-azure-arm": {"Debian": "fence-agents python3-azure", "Ubuntu": f"{_ALL_DEVICES} python3-azure"},
+    "fence-agents-gce": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
+    "fence-agents-kdump": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
+    "fence-agents-sbd": {"Debian": "fence-agents", "Ubuntu": _ALL_DEVICES},
     "kdump-tools": {"Fedora": "/usr/bin/kdumpctl", "SUSE": "kdump"},  # of kexec-tools in RHEL 9, later of kdump-utils
     "nfs-kernel-server": {"Fedora": "nfs-utils"},
     "postgresql": {"Fedora": "postgresql-server", "SUSE": "postgresql-server"},
