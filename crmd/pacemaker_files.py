@@ -81,7 +81,9 @@ def show(root: Path, store: Path) -> None:
             _put(there, SIGNATURE, _SIGNED)
             os.fsync(there)
         _put(there, DOCUMENT, (store / DOCUMENT).read_bytes())
-        wanted, linked = set(filter(ARCHIVE.match, os.listdir(store))), set(filter(ARCHIVE.match, names))
+        # The store's newest is the present version. Who restores Pacemaker's newest takes the last change back.
+        numbered = sorted((int(found[1]), found[0]) for found in map(ARCHIVE.match, os.listdir(store)) if found)
+        wanted, linked = {name for _, name in numbered[:-1]}, set(filter(ARCHIVE.match, names))
         for name in linked - wanted:
             os.unlink(name, dir_fd=there)
         for name in wanted - linked:

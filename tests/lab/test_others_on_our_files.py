@@ -63,8 +63,9 @@ def pcs_goes_back(site: Site) -> None:
         return site.do("crm_resource -r a -g fake").strip()
 
     site.do("pcs config backup /lab/saved")
-    number = site.do("pcs config checkpoint").splitlines()[-1].split()[1].rstrip(":")
     site.do("pcs resource update a fake=2")
+    site.says("cat /var/lib/pacemaker/cib/cib.xml", 'name="fake" value="2"')
+    number = site.do("pcs config checkpoint").splitlines()[-1].split()[1].rstrip(":")
     assert "fake=1" in site.do(f"pcs config checkpoint view {number}")
     site.do(f"pcs config checkpoint diff {number} live; pcs config checkpoint restore {number}")
     assert fake() == "1"

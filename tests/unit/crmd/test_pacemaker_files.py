@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 from pathlib import Path
 
 import pytest
@@ -66,10 +67,12 @@ def test_the_configuration_and_its_archives_are_there_and_pacemakers_come_back(m
     machine.start()
     shown = machine.theirs / "cib.xml"
     assert (shown.is_symlink(), shown.stat().st_mode & 0o777) == (False, 0o600)
-    assert shown.read_bytes() == (machine.ours / "cib.xml").read_bytes() == machine.files()["cib-0.raw"]
+    assert shown.read_bytes() == (machine.ours / "cib.xml").read_bytes()
+    assert [content for name, content in machine.files().items() if name.endswith(".raw")] == []
+    shutil.copy(machine.ours / "cib-0.raw", machine.ours / "cib-10.raw")
     (machine.ours / "cib-0.raw").rename(machine.ours / "cib-7.raw")
     show(machine.root, machine.ours)
-    assert sorted(machine.files()) == ["cib-7.raw", "cib.xml", SIGNATURE, "shadow.mine"]
+    assert sorted(machine.files()) == ["cib-7.raw", "cib.xml", SIGNATURE, "shadow.mine"], "all but the present one"
     give_back(machine.root)
     assert machine.files() == before
     assert os.listdir(machine.theirs.parent) == ["cib"]
