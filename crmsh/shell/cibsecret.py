@@ -89,6 +89,8 @@ def _refuse(command: str, of: Secret, known: str | None, value: list[str]) -> No
         raise Failure(exit_codes.CONFIG, f"{what} is not kept in files")
     if command == "set" and known not in (None, "", MARK, *value):
         raise Failure(exit_codes.CONFIG, f"the CIB has another value for {what}: delete or stash that first")
+    if command == "unstash" and known != MARK:
+        raise Failure(exit_codes.NO_SUCH, f"{what} is not kept in files")
     if command == "stash" and not known:
         raise Failure(exit_codes.NO_SUCH, f"{what} has no value")
     if command == "stash" and known == MARK:

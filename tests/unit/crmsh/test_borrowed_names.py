@@ -37,6 +37,7 @@ def test_cibsecret_moves_a_value_with_the_exit_codes_that_scripts_know(cib: Path
     assert capsys.readouterr().out == "192.0.2.10\n"
     assert cibsecret.main(["unstash", "vip", "ip"]) == exit_codes.OK
     assert 'name="ip" value="192.0.2.10"' in cib.read_text()
+    assert cibsecret.main(["unstash", "vip", "ip"]) == exit_codes.NO_SUCH
     assert cibsecret.main(["burn", "vip", "ip"]) == exit_codes.USAGE
 
 
