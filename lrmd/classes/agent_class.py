@@ -8,6 +8,7 @@ from typing import Protocol
 
 from lrmd.messages import AgentName, OcfExit, Operation, OperationStatus
 
+_NAME_BYTES_MAX = 255
 _READ_BYTES = 64 * 1024
 
 
@@ -61,7 +62,8 @@ def paths(variable: str | None) -> list[Path]:
 
 def is_name(text: str) -> bool:
     """Whether this may be the name of an agent's file."""
-    return bool(text) and "/" not in text and not text.startswith(".") and "\0" not in text
+    fits = 0 < len(text.encode(errors="replace")) <= _NAME_BYTES_MAX  # for a longer one `Path.is_file` raises
+    return fits and "/" not in text and not text.startswith(".") and "\0" not in text
 
 
 def executable(agent: AgentName, path: Path) -> str:

@@ -83,6 +83,6 @@ class ClassicPlugins:
             text = f"it is no fence agent (fence_*); plugins of the classic stack need the package {PACKAGE}"
             raise AgentNotFound(agent, text)
         file = self._directory / "external" / name if external else self._directory / "stonith2" / f"{name}.so"
-        if not file.is_file() or (name in _NO_DEVICES and not external):
+        if not is_name(file.name) or not file.is_file() or (name in _NO_DEVICES and not external):
             raise AgentNotFound(agent, f"it is no fence agent (fence_*), and {PACKAGE} has no such plugin: {file}")
         return executable(agent, command)

@@ -82,7 +82,7 @@ def units() -> list[str]:
 
 def is_there(unit: str) -> bool:
     """Whether the cluster has started this unit, or found it running, and not stopped it."""
-    return path_of(unit).exists()
+    return os.path.exists(path_of(unit))  # which takes a name of any length
 
 
 @contextlib.contextmanager

@@ -326,3 +326,17 @@ def test_a_secret_is_never_looked_for_outside_of_its_directory(tmp_path: Path, n
     for resource, parameter in (("r", name), (name, "passwd")):
         with pytest.raises(NoSecret):
             secret_path(directories, resource, parameter)
+
+
+@pytest.mark.parametrize("length", [246, 254, 256, 5000])
+@pytest.mark.parametrize(
+    "agent",
+    ["ocf:heartbeat:{}", "ocf:{}:Dummy", "lsb:{}", "heartbeat:{}", "systemd:{}", "service:{}", "stonith:fence_{}",
+     "stonith:{}", "stonith:external/{}"],
+)  # fmt: skip
+def test_a_name_that_no_file_can_have_is_that_of_no_agent(tmp_path: Path, agent: str, length: int) -> None:
+    agents = finder(tmp_path)
+    for name in ("ocf/resource.d/heartbeat", "fence"):
+        (tmp_path / name).mkdir(parents=True, exist_ok=True)
+    with pytest.raises(AgentNotFound):
+        agents.prepare(operation(agent.format("a" * length), "meta-data"))
