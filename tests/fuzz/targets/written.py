@@ -152,7 +152,7 @@ def language(data, scratch):
     from manage.configuration.verify import verify_cib
     from manage.configuration.working_copy import WorkingCopy
     from manage.ground.errors import LanguageError
-    from manage.ground.failure import Failure
+    from manage.ground.failure import Failure, is_about_characters
     from tests.unit.crmsh.samples import TWO_NODES
 
     copy = WorkingCopy.from_bytes(TWO_NODES.encode())
@@ -161,6 +161,10 @@ def language(data, scratch):
         load_objects(copy, [each.thing for each in entries], "update", [each.remarks for each in entries])
     except (Failure, LanguageError):
         return
+    except ValueError as error:
+        if is_about_characters(error):  # which shell, tools and console tell as such
+            return
+        raise
     verify_cib(copy.text.encode())
     parse_text(text_of(copy, copy.objects(), obscure=()), "shown")
 
