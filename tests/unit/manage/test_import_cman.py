@@ -290,6 +290,12 @@ def test_the_vote_and_the_resets_of_a_quorum_disk_are_left_to_a_person():
     assert "arbiter" not in Imported(conf(service(), disk)).said
 
 
+def test_the_steps_for_sbd_are_those_of_the_manual():
+    said = Imported(conf(service(), '<quorumd device="/dev/disk/by-id/scsi-1-part1"/>')).said
+    steps = [line for line in block("fencing.md", "## Through a shared disk").commands if line != "crm sbd status"]
+    assert re.search(".*".join(re.escape(f"'{step}'") for step in steps), said)
+
+
 def test_sbd_becomes_the_last_level_in_the_place_of_a_quorum_disk():
     text = conf(service(), DEVICES + '<quorumd label="q"/>', fence=BY_STRIP)
     made = Imported(text, cib(resources='<primitive id="own" class="stonith" type="fence_sbd"/>'))
