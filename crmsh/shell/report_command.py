@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import BinaryIO
+from typing import BinaryIO, Literal
 
 from cib.configuration import remote_nodes
 from crmsh.levels.framework import CommandError, ShellSession
@@ -163,8 +163,15 @@ def _put(top: Path, target: Path, request: ReportRequest) -> None:
             shutil.rmtree(target)
         top.replace(target)
         return
+    _pack(top, target, "w:bz2")
+    if request.for_crmsh and request.replace and not request.analysis:
+        # The history of crmsh 4.4 looks for the first, that of crmsh 5 for this one, and both call alike.
+        _pack(top, target.with_suffix(".gz"), "w:gz")
+
+
+def _pack(top: Path, target: Path, mode: Literal["w:bz2", "w:gz"]) -> None:
     packed = top.parent / target.name
-    with tarfile.open(packed, "w:bz2") as archive:
+    with tarfile.open(packed, mode) as archive:
         archive.add(top, top.name)
     packed.chmod(0o600)
     packed.replace(target)

@@ -15,6 +15,7 @@ from pathlib import Path
 import msgspec
 
 from cib.disk.archive_listing import archived
+from cib.tree.xml import MalformedXml, parse_xml, to_text
 from crmd.incidents.files import DIRECTORY, IncidentFiles
 from crmsh.tools.crm_mon import status_text
 from heartbeat.config.corosync_conf import readable
@@ -124,6 +125,8 @@ class NodePart:
                 return
         else:
             self._tell("crm_mon.txt", lambda: status_text(backend))
+            with suppress(MalformedXml):
+                data = to_text(parse_xml(data)).encode()  # grep, diff and crmsh's history read it by lines
         data = self._masking.document(data)
         (self._into / "cib.xml").write_bytes(data)
         self._tell("configuration.txt", lambda: configuration_text(data))

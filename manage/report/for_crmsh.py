@@ -2,7 +2,7 @@
 
 crmsh knows few forms of time, and finds transitions and events by the words of Pacemaker 1.1. So each line gets a `T`
 in its time, and those words as one more field: it stays one line, which our own history reads as before.
-Sources: logtime.py, logparser.py and log_patterns.py of crmsh 4.4.
+Sources: logtime.py, logparser.py and log_patterns.py of crmsh 4.4 and 5.0.
 """
 
 from __future__ import annotations
@@ -28,6 +28,8 @@ DESCRIPTION = "description.txt"
 _OWN_TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.\d+)? \S+ ")
 _ACTIONS = re.compile(r"(\d+) action")
 _DC_VERSION = re.compile(rb'(<nvpair (?=[^>]*name="dc-version")[^>]*value=")')
+_CONTROLLER = "pacemaker-controld"
+"""crmsh 5 wants this name before a transition; 4.4 wants `crmd`, which our line has."""
 _LEVELS = {"warning": "WARN:", "error": "ERROR:", "critical": "CRIT:"}
 _ALSO_NAMED = {"versions.txt": "sysinfo.txt", "configuration.txt": "cib.txt"}
 
@@ -82,12 +84,12 @@ class _Wording:
         if entry.event == "transition.begins" and number in self._inputs:
             counted = _ACTIONS.search(entry.text)
             self._actions[number] = int(counted[1]) if counted else 0
-            yield f"Processing graph {number} derived from {self._inputs[number]}"
+            yield f"{_CONTROLLER} Processing graph {number} derived from {self._inputs[number]}"
         elif entry.event == "transition.over" and number in self._actions:
             undone = int(entry.fields.get("unfinished", 0))
             counts = f"Complete={max(self._actions.pop(number) - undone, 0)}, Incomplete={undone}"
             end = "Complete" if "(complete)" in entry.text else "Stopped"
-            yield f"Transition {number} ({counts}, Source={self._inputs[number]}): {end}"
+            yield f"{_CONTROLLER} Transition {number} ({counts}, Source={self._inputs[number]}): {end}"
         elif order is not None and (entry.event == "order" or entry.event in FAILURES):
             if is_event(entry):
                 yield f"({base_name(order['resource'])})[{order['task']}]"

@@ -107,6 +107,15 @@ cd {Path(__file__).parents[3]} && eval "exec {sys.executable} -m crmsh.shell.${{
     assert sorted(path.name for path in (tmp_path / "outage").iterdir()) == ["alpha", "analysis.txt"]
 
 
+def test_crmsh_5_finds_its_archive_and_the_version_on_a_line_of_its_own(cib: Path, tmp_path: Path) -> None:
+    cib.write_text(re.sub(r">\s+<", "><", cib.read_text()))  # as the controller gives it
+    assert not run(cib, f"report -S -M -Z -Q -f 'Sun Mar  1 10:00:00 2026' {tmp_path}/live").failed
+    for packing in ("bz2", "gz"):
+        with tarfile.open(tmp_path / f"live.tar.{packing}", f"r:{packing}") as archive:
+            lines = archive.extractfile(f"live/{HERE}/cib.xml").readlines()
+        assert [line.count(b"<") for line in lines if b"dc-version" in line] == [1]
+
+
 def test_an_existing_report_is_replaced_only_where_that_is_asked_for(cib: Path, tmp_path: Path) -> None:
     (tmp_path / "outage.tar.bz2").write_text("precious")
     assert "exists: name another destination, or replace it with -Z" in run(cib, f"report -S -M {tmp_path}/outage").err
@@ -235,9 +244,9 @@ def test_crmshs_history_gets_a_report_in_its_words_that_ours_reads_too(cib: Path
     lines = (tmp_path / "live" / HERE / "ha-log.txt").read_text().splitlines()
     assert all(line.startswith("2026-03-01T10:00:0") and line.split()[1] == HERE for line in lines[:-1])
     assert re.findall(r'crmsh="(.*) "\]', "\n".join(lines)) == [
-        "Processing graph 1 derived from pengine/pe-input-0.bz2",
+        "pacemaker-controld Processing graph 1 derived from pengine/pe-input-0.bz2",
         "(db)[start]",
-        "Transition 1 (Complete=2, Incomplete=0, Source=pengine/pe-input-0.bz2): Complete",
+        "pacemaker-controld Transition 1 (Complete=2, Incomplete=0, Source=pengine/pe-input-0.bz2): Complete",
         f"memb: {HERE} ERROR:",
     ]
     plain, adapted = (
