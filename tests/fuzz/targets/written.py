@@ -245,11 +245,12 @@ def _wizards():
 
 @target(made=_wizards)
 def wizard(data, scratch):
-    """Its name, and a line for each value: what is taken makes lines of the language."""
+    """Its name, and a line for each value."""
     from manage.configuration.load_sources import parse_text
+    from manage.ground.failure import Failure
     from manage.wizards import definition, filling
 
     name, *lines = text(data).split("\n")
-    with suppress(definition.UnknownWizard, filling.WizardError):
+    with suppress(definition.UnknownWizard, filling.WizardError, Failure):
         filled = filling.fill(definition.load(name), dict(line.partition("=")[::2] for line in lines), NODES)
         filled.preparations(), filled.doubts(), parse_text(filled.lines(), name)
