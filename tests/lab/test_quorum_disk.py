@@ -1,0 +1,45 @@
+"""What the preview of a cluster.conf tells a person to do for its quorum disk's vote, typed as it stands there."""
+
+import re
+
+import pytest
+
+from tests.lab.debian_site import machines
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
+NODES, THIRD = ("node1", "node2"), "node3"
+CLUSTER = """<cluster name="old"><clusternodes>
+<clusternode name="node1"/><clusternode name="node2"/></clusternodes>
+<quorumd device="/dev/quorum"><heuristic program="ping -c1 -w1 {router}"/></quorumd>
+<rm><service name="shop"/></rm></cluster>"""
+PREVIEW = "crm configure import - --dry-run"
+
+
+def quoted(preview: str, beginning: str) -> list[str]:
+    """What stands in quotes in the remark that begins so."""
+    (remark,) = re.findall(rf"- {beginning}.*", preview.replace("\n#     ", " "))
+    return re.findall(r"(?<!\w)'(.*?)'(?!\w)", remark)
+
+
+@pytest.mark.long(seconds=90, watches=("manage/importing/cman/quorum_disk.py",))
+def test_an_arbiter_or_an_address_takes_the_place_of_its_vote() -> None:
+    with machines(3, packages=["openssh-server"]) as site:
+        site.allow_ssh()
+        site.install()
+        site.form(NODES)
+        address = site[THIRD].address
+        preview = site.do(PREVIEW, stdin=CLUSTER.format(router=address))
+
+        line, reload = quoted(preview, "without an arbiter")
+        site.everywhere(f"echo {line} >>/etc/ha.d/ha.cf; {reload}", NODES)
+        site.says("heartbeat status", f"ping {address}: answers")
+
+        steps = quoted(preview.replace("NAME", THIRD).replace("ADDRESS", address), "for the vote")
+        copy, enable, line, restart = steps
+        site.do(copy)
+        site.do(f"pacekeeper {enable}", THIRD)  # Debian's heartbeat has the name there
+        site.everywhere(f"echo {line} >>/etc/ha.d/ha.cf", NODES)
+        for name in NODES:
+            site.do(restart, name)
+        for name in NODES:
+            site.says("heartbeat status", f"arbiter {THIRD}: answers", on=name)
