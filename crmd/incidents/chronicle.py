@@ -53,6 +53,8 @@ class Chronicle:
         self._unwatched: dict[str, int] = {}
         """Since when nobody knows of a service that was served."""
         self._absent: set[str] = set()
+        self._unmissed: set[str] = set()
+        """Nodes that were switched off before they were missed. Until then looks show them as they were."""
         self._occasion = Occasion(0, "")
         self._drill: DrillMark | None = None
         self._to_be_reset = ""
@@ -91,12 +93,17 @@ class Chronicle:
             self._fact(fact)
         for name in self._away.keys() - {each.name for each in services}:
             self._switched_off(name, at)
+        self._unmissed &= {node for each in services for part in each.parts for node in part.nodes}
         for service in services:
-            self._compare(service, at, changed_at)
+            if not (service.name in self._away and self._away[service.name][1].lost_with in self._unmissed):
+                self._compare(service, at, changed_at)
         self._services, self._parts = {}, {}
         self._learn(services)
         self._places = {
-            part.name: set(part.nodes) for each in services if each.state != "unknown" for part in each.parts
+            part.name: set(part.nodes) - self._unmissed
+            for each in services
+            if each.state != "unknown"
+            for part in each.parts
         }
         self._down_until = {
             each.name: at - LATE_MS if each.is_found_down or each.state == "off" else self._down_until.get(each.name, 0)
@@ -134,6 +141,7 @@ class Chronicle:
                 if fact.node == self._to_be_reset and fact.node in self._absent:
                     self._to_be_reset = ""
                 self._absent.discard(fact.node)
+                self._unmissed.discard(fact.node)
             case NodeLost():
                 text, is_meant = f"{fact.node} lost ({fact.why})", fact.node == self._to_be_reset
                 incident = self._trouble(fact.at, text, node=fact.node, is_meant=is_meant)
@@ -155,6 +163,8 @@ class Chronicle:
         if fact.is_off:
             was_lost = any(step.text.startswith(f"{fact.node} lost") for step in incident.steps)
             is_back = was_lost and fact.node not in self._absent  # before its device has answered
+            if not was_lost and fact.node not in (*self._absent, self._node):
+                self._unmissed.add(fact.node)
             self._node_gone(incident, fact.node, fact.at - TOGETHER_MS)
             if is_back:
                 self._absent.discard(fact.node)

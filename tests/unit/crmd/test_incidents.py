@@ -56,6 +56,15 @@ def test_a_lost_node_is_told_with_its_fencing_and_what_was_away():
     assert chronicle.open == []
 
 
+def test_a_node_that_is_fenced_before_it_is_missed_is_one_outage():
+    chronicle = watching()
+    assert look(chronicle, [Fenced(100_000, "n3", "n3 fenced", True)], mail("n3"), 100_250) == []
+    assert look(chronicle, [], mail("n3"), 101_000) == []
+    facts = [NodeLost(102_000, "n3", 99_000, SILENT), done(103_000, "start", "n2", took=500)]
+    (incident,) = look(chronicle, facts, mail("n2"), 103_250)
+    assert incident.outages == [Outage("mail", 93_000, 100_000, 102_500, 103_000, ("n2",), "n3")]
+
+
 def test_a_recovery_between_two_looks_is_not_missed():
     facts = [done(10_000, "monitor", "n3", "it does not run"), done(10_050, "stop", "n3"), done(10_200, "start", "n3")]
     (incident,) = look(watching(), facts, mail("n3", "troubled"), 10_300)
