@@ -1,6 +1,6 @@
 """How long `crm cluster drill` takes for all single losses of a large cluster.
 
-usage: python -m bench.drill [--nodes N] [--primitives N]
+usage: python -m bench.drill [--nodes N] [--primitives N] [--strategy NAME]
 
 The whole command on a file, in a process of its own as on a node: the DC does nothing for it but hand out the document.
 The cluster has resources of every common kind (see bench.generated), a fifth of them cloned to all nodes.
@@ -17,7 +17,7 @@ import time
 from pathlib import Path
 
 from bench.figures import machine, say
-from bench.generated import mixed
+from bench.generated import mixed, with_room
 
 
 def main() -> int:
@@ -25,11 +25,13 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m bench.drill", description=__doc__)
     parser.add_argument("--nodes", type=int, default=32)
     parser.add_argument("--primitives", type=int, default=2000)
+    parser.add_argument("--strategy", default="default", choices=("default", "utilization", "balanced", "minimal"))
     options = parser.parse_args()
     say(machine())
     with tempfile.TemporaryDirectory() as directory:
         file = Path(directory, "cib.xml")
-        file.write_text(mixed(options.nodes, options.primitives, fencing=True))
+        document = mixed(options.nodes, options.primitives, fencing=True)
+        file.write_text(document if options.strategy == "default" else with_room(document, options.strategy))
         command = [str(Path(sys.executable).with_name("crm")), "cluster", "drill", "--json"]
         begun = time.monotonic()
         done = subprocess.run(command, env=os.environ | {"CIB_file": str(file)}, stdout=subprocess.PIPE, check=False)

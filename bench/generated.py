@@ -5,6 +5,7 @@ prefers a node.
 """
 
 import random
+import re
 from collections.abc import Iterator
 from hashlib import md5
 from typing import Literal
@@ -69,6 +70,20 @@ def mixed(nodes: int, primitives: int, situation: Situation = "idle", *, fencing
     made.add_clones(range(cloned, primitives))
     states = "".join(made.state(number, name, situation) for number, name in enumerate(made.nodes, 1))
     return made.document(states, defaults=_STICKY)
+
+
+def with_room(document: str, strategy: str) -> str:
+    """One of these with a placement strategy: each primitive needs memory, and each node has enough."""
+
+    def memory(owner: str, amount: int) -> str:
+        pair = f'<nvpair id="{owner}-memory" name="memory" value="{amount}"/>'
+        return f'<utilization id="{owner}-utilization">{pair}</utilization>'
+
+    option = f'<nvpair id="opt-strategy" name="placement-strategy" value="{strategy}"/></cluster_property_set>'
+    head, _, status = document.replace("</cluster_property_set>", option).partition("<status>")
+    head = re.sub(r'(<node id="\d+" uname="(\w+)")/>', lambda at: f"{at[1]}>{memory(at[2], 100_000)}</node>", head)
+    head = re.sub(r'<primitive id="(r(\d+))"[^>]*>', lambda at: at[0] + memory(at[1], 1 + int(at[2]) % 7 * 10), head)
+    return f"{head}<status>{status}"
 
 
 def _plain(primitives: int, nodes: int) -> "_Cluster":

@@ -26,7 +26,8 @@ def beside(graph: Graph, cluster: Cluster, components: Components, busy: Collect
     held: set[str] = set()
     for one in busy:
         component = _component_of(one.resource, cluster, components)
-        if component is None or components.ambiguous or not may_rest(cluster):
+        shares_room = cluster.options.placement_strategy != "default"  # what is in flight may be making some
+        if component is None or components.ambiguous or shares_room or not may_rest(cluster):
             return msgspec.structs.replace(graph, synapses=())
         held.add(component.name)
     nodes = {one.node for one in busy}

@@ -40,6 +40,7 @@ from pengine.transition.graph_builder import build_graph
 from pengine.transition.internal_orderings import (
     add_anticolocation_orderings,
     add_internal_orderings,
+    add_load_points,
     insert_internal_orderings,
 )
 from pengine.transition.order_constraints import unpack_order
@@ -127,7 +128,9 @@ def decide(cluster: Cluster, *, complete: bool = False) -> None:
     # Most orderings are those that resources have by their nature; where some may rest, they are made for the others.
     later = not complete and may_rest(cluster)
     requests = len(cluster.ordering_requests)
-    if not later:
+    if later:
+        add_load_points(cluster)
+    else:
         add_internal_orderings(cluster)
     add_anticolocation_orderings(cluster)
     check_configuration_changes(cluster)

@@ -10,6 +10,7 @@ their configuration, their history, their failures, their promotion scores, or a
 | options, defaults, tags, tickets, nodes, quorum | likewise; a difference lets nothing be left out |
 | the state of all nodes, as the run itself finds it | the same |
 | how many resources each node has by then | only where it mattered; then what the others take must be as before |
+| the room that is left on its nodes by then | under a placement strategy, in each run: see `claims` |
 | the time, attributes of nodes | by nothing: what depends on them is never remembered |
 
 Whatever does not fit into this is decided about as a whole. The result is always that of a whole run, which a property
@@ -23,14 +24,19 @@ from copy import copy
 
 from cib.values.attribute_names import base_name
 from pengine.document.state import ClusterState, NodeStatus
+from pengine.resting.claims import room_only_shrinks
 from pengine.resting.components import Components
 from pengine.resting.remembered_components import NodeFacts, Rest, gone_nodes, node_facts, rests_of
+from pengine.resting.resources import may_rest
 from pengine.resting.state_changes import changed_resources, same_configuration, same_surroundings
 from pengine.run.leaving_instances import Departure
 from pengine.run.left_out import LeftOut
 from pengine.run.working import Cluster
 from pengine.scheduler import Outcome, finish
 from pengine.status.cluster import read_cluster
+
+_TRIES = 4
+"""What has lost its room is woken, and may take that of others in turn: after so many runs all is decided about."""
 
 
 class SuccessiveDecisions:
@@ -90,7 +96,9 @@ class SuccessiveDecisions:
         self._remember(cluster, components)
         return outcome
 
-    def _decide_part(self, state: ClusterState, now: int, components: Components, awake: set[str]) -> Outcome | None:
+    def _decide_part(
+        self, state: ClusterState, now: int, components: Components, awake: set[str], tries: int = _TRIES
+    ) -> Outcome | None:
         """Decide about some components; None where the others can't be left out after all."""
         resting = {name: rest for name, rest in self._resting.items() if name not in awake}
         if not resting:
@@ -117,6 +125,11 @@ class SuccessiveDecisions:
         outcome = finish(cluster)
         if any(node.online and not before.online for node, before in zip(cluster.nodes, nodes, strict=False)):
             return None  # a remote node or guest comes up now, and everything has to be probed there
+        if cluster.options.placement_strategy != "default" and not (may_rest(cluster) and room_only_shrinks(cluster)):
+            return None
+        if crowded := cluster.left_out.crowded:
+            woken = {name for name, rest in resting.items() if any(one.name in crowded for one in rest.left_out)}
+            return self._decide_part(state, now, components, awake | woken, tries - 1) if tries > 1 else None
         if any(rest.by_load for rest in resting.values()):
             # Those that are awake now were so before, or they rested: what did they take then?
             before = dict(self._taken)

@@ -14,7 +14,7 @@ from pengine.placement.unassignment import assign_nowhere
 from pengine.placement.utilization import sort_resources
 from pengine.run.leaving_instances import Departure
 from pengine.run.ledger import set_score
-from pengine.run.left_out import LeftOut
+from pengine.run.left_out import LeftOut, Place
 from pengine.run.printed_text import ORIGINAL, REMAINING, FreeCapacity, say
 from pengine.run.relations import Colocation
 from pengine.run.working import BundleReplica, Cluster, Node, Resource
@@ -56,8 +56,7 @@ def assign_resources(cluster: Cluster) -> None:
     assigner = ClusterAssigner(cluster)
     find_usable_nodes(cluster)
     find_guests(cluster)
-    if cluster.options.placement_strategy != "default":
-        sort_resources(cluster)
+    ranks = sort_resources(cluster) if cluster.options.placement_strategy != "default" else {}
     _tell_capacities(cluster, ORIGINAL)
     if any(node.is_remote_kind for node in cluster.nodes):
         for resource in cluster.resources:
@@ -68,15 +67,17 @@ def assign_resources(cluster: Cluster) -> None:
             if not (resource.is_connection and not resource.placement.unassigned):
                 assigner.assign(resource, None, True)
     else:
-        _assign_among(cluster, assigner, cluster.left_out)
+        _assign_among(cluster, assigner, cluster.left_out, ranks)
     _tell_capacities(cluster, REMAINING)
 
 
-def _assign_among(cluster: Cluster, assigner: ClusterAssigner, left_out: LeftOut) -> None:
+def _assign_among(cluster: Cluster, assigner: ClusterAssigner, left_out: LeftOut, ranks: dict[str, Place]) -> None:
     """Assign all resources as if what is left out were assigned among them; note what each of them takes."""
     nodes = cluster.nodes_by_index
     places = [
-        None if resource.removed else left_out.place_of(resource.id, resource.priority)
+        None
+        if resource.removed and not ranks
+        else left_out.place_of(resource.id, resource.priority, ranks.get(resource.id, ()))
         for resource in cluster.resources
     ]  # found before priorities change on account of roles
     for resource, place in zip(cluster.resources, places, strict=True):

@@ -217,15 +217,16 @@ def sort_nodes(
 def best_nodes(cluster: Cluster, scores: list[int], active: Node | None) -> list[Node]:
     """Return the nodes that have the best of the scores, in the order in which they are taken; while assigning.
 
-    An unavailable node is as bad as a banned one. None are left out where the strategy weighs what nodes have left.
+    An unavailable node is as bad as a banned one. Where the strategy weighs what nodes have left, and
+    several are the best, none are left out.
     """
     strategy = cluster.options.placement_strategy
-    if strategy == "balanced":
-        return sorted_by(cluster, scores, active)
     usable = cluster.usable
     best = max(scores, default=ABSENT)
     if best > MINUS_INFINITY and scores.count(best) == 1 and usable[scores.index(best)]:
         return [cluster.nodes_by_index[scores.index(best)]]
+    if strategy == "balanced":
+        return sorted_by(cluster, scores, active)
     best = ABSENT
     tied: list[int] = []
     for index, score in enumerate(scores):

@@ -6,7 +6,6 @@ Source: Pacemaker Explained, "Utilization and placement strategy".
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY, MINUS_INFINITY
-from pengine.merge_sort import merge_sort
 from pengine.placement.colocation_scores import (
     PLACE,
     add_matching_scores,
@@ -20,6 +19,7 @@ from pengine.placement.node_choice import (
     sort_nodes,
 )
 from pengine.run.ledger import ban
+from pengine.run.left_out import Place, Standing
 from pengine.run.working import (
     Cluster,
     Node,
@@ -41,16 +41,20 @@ def has_room(node: Node, needs: dict[str, int]) -> bool:
 
 def ban_insufficient_nodes(cluster: Cluster, resource: Resource) -> Node | None:
     """Ban a primitive from nodes without room; return the most capable node where none has room for all."""
-    usable = [node for node in cluster.nodes if resource.placement.allowed.scores[node.index] >= 0 and node.available()]
+    scores = resource.placement.allowed.scores
+    usable = [node for node in cluster.nodes if scores[node.index] >= 0 and node.available()]
     needs = _sum_of(_colocated(resource))
     best: Node | None = None
-    if any(has_room(node, needs) for node in usable):
-        too_small = [node for node in usable if not has_room(node, needs)]
-    else:
+    short = {node for name, value in needs.items() for node in usable if node.utilization.get(name, 0) < value}
+    too_small = [node for node in usable if node in short] if short else []
+    if len(too_small) == len(usable):
         too_small = [node for node in usable if not has_room(node, resource.utilization)]
         for node in usable:
             if best is None or compare_capacities(node, best) < 0:
                 best = node
+    here = _score_on(scores, current_node(resource))
+    if best is not None or any(scores[node.index] >= here for node in too_small):
+        cluster.short_of_room.add(resource.outermost().id)
     for node in too_small:
         ban(cluster, resource, node, "utilization", node.name)
     return best
@@ -127,23 +131,36 @@ def _add_needs(resource: Resource, counted: list[Resource], needs: dict[str, int
 # The order in which resources choose
 
 
-def sort_resources(cluster: Cluster) -> None:
-    """Put top-level resources into the order in which they choose under a placement strategy."""
+def sort_resources(cluster: Cluster) -> dict[str, Place]:
+    """Put top-level resources into the order in which they choose under a placement strategy; return their ranks."""
     indices = list(range(len(cluster.nodes_by_index)))
     global_scores = [node.score for node in cluster.nodes_by_index]
     nodes = sort_nodes(cluster, indices, global_scores, None, cluster.options.placement_strategy)
-    tables = {id(resource): _fresh_table(cluster, resource) for resource in cluster.resources}
+    order = [node.index for node in nodes]
+    ranked = []
+    for resource in cluster.resources:
+        standing = cluster.standings[resource.id] = _standing(cluster, resource)
+        ranked.append((standing.rank(order, cluster.usable), resource))
+    ranked.sort(key=lambda each: (-each[1].priority, each[0]))
+    cluster.resources = [resource for _, resource in ranked]
+    if cluster.left_out is not None:
+        cluster.left_out.rank(order, cluster.usable)
+    return {resource.id: rank for rank, resource in ranked}
 
-    def compare(left: Resource, right: Resource) -> int:
-        if left.priority != right.priority:
-            return -1 if left.priority > right.priority else 1
-        return _compare_by_scores(left, tables[id(left)], right, tables[id(right)], nodes)
 
-    cluster.resources = merge_sort(cluster.resources, compare)
-
-
-def _fresh_table(cluster: Cluster, resource: Resource) -> list[int]:
+def _standing(cluster: Cluster, resource: Resource) -> Standing:
     own = resource.children[-1] if resource.kind == GROUP else resource
+    table = _fresh_table(cluster, resource, own)
+    scores = [MINUS_INFINITY if score == ABSENT else score for score in table]
+    colocations = this_with_colocations(own)
+    # Those that are decided about have their scores for the nodes as they are, whatever they follow.
+    follows = bool(colocations) and all(
+        score == MINUS_INFINITY for score, usable in zip(scores, cluster.usable, strict=True) if not usable
+    )
+    return Standing(_score_on(table, current_node(resource)), scores, follows)
+
+
+def _fresh_table(cluster: Cluster, resource: Resource, own: Resource) -> list[int]:
     scores = own.placement.allowed.scores[:]
     if not any_available(cluster, scores):
         return scores
@@ -164,21 +181,6 @@ def _fresh_table(cluster: Cluster, resource: Resource) -> list[int]:
     resource.placement.guard = False
     own.placement.guard = False
     return scores
-
-
-def _compare_by_scores(
-    left: Resource, left_scores: list[int], right: Resource, right_scores: list[int], nodes: list[Node]
-) -> int:
-    left_current, right_current = current_node(left), current_node(right)
-    left_score = _score_on(left_scores, left_current)
-    right_score = _score_on(right_scores, right_current)
-    if left_score != right_score:
-        return -1 if left_score > right_score else 1
-    for node in nodes:
-        left_score, right_score = _score_on(left_scores, node), _score_on(right_scores, node)
-        if left_score != right_score:
-            return -1 if left_score > right_score else 1
-    return 0
 
 
 def _score_on(scores: list[int], node: Node | None) -> int:

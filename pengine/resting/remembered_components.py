@@ -9,10 +9,11 @@ import msgspec
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, base_name
 from cib.values.scalars import INFINITY, score_or
 from pengine.document.constraints import LocationDefinition
+from pengine.resting.claims import claiming, room_only_shrinks
 from pengine.resting.components import Component, Components
 from pengine.resting.succession import Succession
 from pengine.run.leaving_instances import Departure
-from pengine.run.left_out import LeftOutResource
+from pengine.run.left_out import LeftOutResource, Place
 from pengine.run.working import Cluster, Node, Resource, is_ban
 from pengine.status.failcounts import expected_rc
 from pengine.vocabulary import CLONE, GROUP, PRIMITIVE
@@ -128,12 +129,7 @@ class Rest:
             if self.strength != LOOSE or not ((node.online and not node.pending) or node.unclean):
                 return None
             leaving.add(node.index)
-        left_out = [
-            LeftOutResource(
-                one.name, one.place, {index: count for index, count in one.taken.items() if index not in indices}
-            )
-            for one in self.left_out
-        ]
+        left_out = [one.without(indices) for one in self.left_out]
         return Rest(self.component, left_out, self.by_load, self.strength, self.succession, frozenset(leaving))
 
     def released(self, index: int) -> Rest:
@@ -157,16 +153,24 @@ def rests_of(
         members = [resource for resource in resources if resource is not None and resource.work.resting]
         if len(members) < len(resources) or any(_is_device(resource) for resource in members):
             continue
-        left_out = []
-        for resource in members:
-            place = (-score_or(resource.meta.get("priority")), components.positions[resource.id])
-            left_out.append(LeftOutResource(resource.id, place, cluster.taken.get(resource.id, {})))
+        left_out = _left_out(cluster, components, members)
+        if left_out is None:
+            continue
         by_load = any(resource.id in cluster.asked_for_load for resource in members)
         strength = _strength(component, members, left_out[0].taken, nodes)
+        if strength == FRAGILE and cluster.options.placement_strategy != "default":
+            continue  # where it goes may depend on which other nodes have room
         if strength == EVERYWHERE and _is_loose(cluster, members[0]):
             strength = LOOSE
         found[name] = Rest(component, left_out, by_load, strength, Succession(members[0]))
     return found
+
+
+def _left_out(cluster: Cluster, components: Components, members: list[Resource]) -> list[LeftOutResource] | None:
+    places: list[Place] = [(-score_or(one.meta.get("priority")), components.positions[one.id]) for one in members]
+    if cluster.options.placement_strategy != "default":
+        return claiming(cluster, members, places)
+    return [LeftOutResource(one.id, at, cluster.taken.get(one.id, {})) for one, at in zip(members, places, strict=True)]
 
 
 def _strength(component: Component, members: list[Resource], taken: dict[int, int], nodes: list[NodeFacts]) -> int:
@@ -252,6 +256,7 @@ def _may_remember(cluster: Cluster, components: Components) -> bool:
         or options.shutdown_lock
         or options.health_strategy != "none"
         or options.priority_fencing_delay_s
+        or (options.placement_strategy != "default" and not room_only_shrinks(cluster))
     )
 
 

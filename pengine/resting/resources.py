@@ -62,7 +62,6 @@ def may_rest(cluster: Cluster) -> bool:
         cluster.quorate
         and not cluster.unfencing
         and not options.stop_all_resources
-        and options.placement_strategy == "default"
         and not cluster.state.operation_defaults.has_rules
         and (cluster.fence_device_exists or not options.fencing_enabled)
         # What may have to wait for a fencing in vain is stopped, even if it would only have stayed.

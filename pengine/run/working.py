@@ -24,7 +24,7 @@ from pengine.options import Options, options_of
 from pengine.run.action import Action, Edge
 from pengine.run.leaving_instances import Departure
 from pengine.run.ledger import Ledger
-from pengine.run.left_out import LeftOut
+from pengine.run.left_out import LeftOut, Standing
 from pengine.run.node_values import NodeValues
 from pengine.run.printed_text import PrintedText
 from pengine.run.relations import (
@@ -404,6 +404,7 @@ class Cluster:
         "ledger",
         "left_out",
         "listings",
+        "load_points",
         "locations",
         "maintenance_possible",
         "node_by_id",
@@ -429,6 +430,8 @@ class Cluster:
         "restart_containers",
         "sanitized",
         "score_rows",
+        "short_of_room",
+        "standings",
         "state",
         "taken",
         "tickets",
@@ -474,6 +477,12 @@ class Cluster:
         """What is in those instances, by the name that the history has for it and the index of the node."""
         self.asked_for_load: set[str] = set()
         """Outermost resources during whose assignment it mattered how many resources nodes had already."""
+        self.short_of_room: set[str] = set()
+        """Outermost resources for which it mattered that a node had too little room."""
+        self.standings: dict[str, Standing] = {}
+        """By outermost resource, under a placement strategy."""
+        self.load_points: dict[str, set[int]] = {}
+        """By outermost resource the indices of the nodes on which it has to wait until room is made."""
         self.preference_steps = 0
         """How often what a resource would like was passed on along a colocation."""
         self.operation_settings: dict[tuple[int, int, str, int], dict[str, str]] = {}

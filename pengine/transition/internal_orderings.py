@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from cib.values.scalars import MINUS_INFINITY
 from pengine.placement.instances import instance_number
 from pengine.run.actions import global_pseudo_action, operation_key, order_tasks, request_ordering
@@ -9,7 +11,9 @@ from pengine.run.relations import (
     Colocation,
 )
 from pengine.run.working import (
+    Action,
     Cluster,
+    Node,
     Resource,
 )
 from pengine.transition.bundle_orderings import (
@@ -115,22 +119,56 @@ def _add_for_primitive(cluster: Cluster, resource: Resource) -> None:
         _order_with_launcher(cluster, resource, resource.launcher)
 
 
+def add_load_points(cluster: Cluster) -> None:
+    """Make the actions that stand for room having been made on a node, also for what will turn out to rest."""
+    if cluster.options.placement_strategy == "default":
+        return
+    by_name = sorted(cluster.nodes, key=lambda node: node.name)
+    made: set[int] = set()
+    for outermost in cluster.resources:
+        indices = cluster.load_points[outermost.id] = set()
+        for resource in _with_utilization(outermost):
+            if len(indices) == len(by_name):
+                break
+            for node in (*resource.found.running_on, *(one for one in by_name if cluster.entry_exists(resource, one))):
+                indices.add(node.index)
+                if node.index not in made:
+                    made.add(node.index)
+                    _load_point(cluster, node)
+    for index in sorted(cluster.left_out.load_points() - made) if cluster.left_out is not None else ():
+        _load_point(cluster, cluster.nodes_by_index[index])
+
+
+def _with_utilization(resource: Resource) -> Iterator[Resource]:
+    """Yield the managed primitives that need room, in the order in which `_add_for` comes to them."""
+    if resource.kind == PRIMITIVE and resource.managed and resource.utilization:
+        yield resource
+    parts = sorted(resource.children, key=instance_number) if resource.kind == CLONE else resource.children
+    if resource.kind == BUNDLE:
+        of_replicas = (part for one in resource.replicas for part in (one.container, one.ip, one.connection))
+        parts = [part for part in (*of_replicas, resource.bundled) if part is not None]
+    for part in parts:
+        yield from _with_utilization(part)
+
+
+def _load_point(cluster: Cluster, node: Node) -> Action:
+    stopped = global_pseudo_action(cluster, f"load_stopped_{node.name}")
+    if stopped.node is None:
+        stopped.place(node)
+        stopped.clear(OPTIONAL)
+    return stopped
+
+
 def _order_load(cluster: Cluster, resource: Resource) -> None:
     """Nothing may start on a node before what leaves it has made room."""
     for node in resource.found.running_on:
-        stopped = global_pseudo_action(cluster, f"load_stopped_{node.name}")
-        if stopped.node is None:
-            stopped.place(node)
-            stopped.clear(OPTIONAL)
+        stopped = _load_point(cluster, node)
         key = operation_key(resource.id, "stop")
         request_ordering(cluster, resource, key, None, None, stopped.key, stopped, IF_ON_SAME_NODE_OR_TARGET)
-    for node in sorted(
-        (node for node in cluster.nodes if cluster.entry_exists(resource, node)), key=lambda node: node.name
-    ):
-        stopped = global_pseudo_action(cluster, f"load_stopped_{node.name}")
-        if stopped.node is None:
-            stopped.place(node)
-            stopped.clear(OPTIONAL)
+    chosen = resource.placement.assigned
+    nodes = cluster.nodes if resource.placement.unassigned else [chosen] if chosen is not None else []
+    for node in sorted((node for node in nodes if cluster.entry_exists(resource, node)), key=lambda node: node.name):
+        stopped = _load_point(cluster, node)
         for task in ("start", "migrate_to"):
             key = operation_key(resource.id, task)
             request_ordering(cluster, None, stopped.key, stopped, resource, key, None, IF_ON_SAME_NODE_OR_TARGET)
@@ -236,6 +274,8 @@ def _add_for_shrinking(cluster: Cluster, clone: Resource) -> None:
     """Order the stops alone: a clone of which some instances have to go, and no more, has nothing else to do."""
     order_tasks(cluster, clone, "stop", clone, "stopped", UNRUNNABLE_FIRST_BLOCKS)
     for instance in sorted((instance for instance in clone.children if not instance.work.resting), key=instance_number):
+        for resource in _with_utilization(instance) if cluster.options.placement_strategy != "default" else ():
+            _order_load(cluster, resource)
         if instance.kind == GROUP:
             _add_for_leaving_group(cluster, instance)
         order_tasks(cluster, clone, "stop", instance, "stop", THEN_IMPLIES_FIRST_GRAPHED)

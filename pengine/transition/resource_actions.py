@@ -87,6 +87,8 @@ def _create_stops(cluster: Cluster, collective: Resource) -> None:
     stopped = pseudo_action(cluster, collective, "stopped", in_clone, True)
     if not in_clone:
         stopped.priority = INFINITY
+        for instance in collective.children if collective.settings.promotable else ():
+            instance.priority = collective.priority  # it served as promotion score until now
 
 
 class _InstanceStates:

@@ -1,0 +1,73 @@
+"""What is remembered of a component under a placement strategy, where all resources compete for room.
+
+It can be left out only if it would have its nodes whenever its turn came, as long as they have room for it. Whether
+they have is seen in each run (`LeftOut.crowded`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pengine.run.left_out import Claim, LeftOutResource, Place
+from pengine.run.working import Cluster, Resource
+from pengine.vocabulary import CLONE, GROUP, PRIMITIVE
+
+
+def room_only_shrinks(cluster: Cluster) -> bool:
+    """Say whether no resource of a run adds to what its node has, so that what fits late has fitted earlier."""
+    return all(value >= 0 for resource in cluster.by_id.values() for value in resource.utilization.values())
+
+
+def claiming(cluster: Cluster, members: list[Resource], places: list[Place]) -> list[LeftOutResource] | None:
+    """Return what stands for the outermost resources of a component that rests; None where it can't be left out."""
+    primaries = _primaries(members)
+    if primaries is None or any(one.id in cluster.asked_for_load or one.id in cluster.short_of_room for one in members):
+        return None
+    found = []
+    for resource, place in zip(members, places, strict=True):
+        taken: dict[int, int] = {}
+        used: dict[int, dict[str, int]] = {}
+        for primitive in _below(resource):
+            if primitive.kind == PRIMITIVE and (node := primitive.placement.assigned) is not None:
+                taken[node.index] = taken.get(node.index, 0) + 1
+                there = used.setdefault(node.index, {})
+                for name, value in primitive.utilization.items():
+                    there[name] = there.get(name, 0) + value
+        standing = cluster.standings[resource.id]
+        # The node that a clone counts as being on is another one when an instance has gone.
+        if resource.kind == CLONE and any(standing.scores[index] != standing.here for index in taken):
+            return None
+        load_points = frozenset(cluster.load_points.get(resource.id, ()))
+        claim = Claim(standing, used if any(used.values()) else {}, primaries.get(resource.id), load_points)
+        found.append(LeftOutResource(resource.id, place, taken, claim))
+    return found
+
+
+def _primaries(members: list[Resource]) -> dict[str, str] | None:
+    """Return what each has to be with, where one chooses for all that follow it; None where their order may matter."""
+    primaries: dict[str, str] = {}
+    for member in members:
+        for resource in _below(member):
+            if resource.kind == GROUP and not resource.settings.collocated:
+                return None
+            for colocation in (each for each in resource.this_with if each.explicit):
+                if resource is not member or member.id in primaries or colocation.node_attribute != "#uname":
+                    return None
+                primaries[member.id] = colocation.primary.outermost().id
+    rooted: set[str] = set()
+    for name in primaries:
+        path: set[str] = set()
+        reached = name
+        while reached in primaries and reached not in rooted:
+            if reached in path:
+                return None
+            path.add(reached)
+            reached = primaries[reached]
+        rooted |= path
+    return primaries
+
+
+def _below(resource: Resource) -> Iterator[Resource]:
+    yield resource
+    for child in resource.children:
+        yield from _below(child)

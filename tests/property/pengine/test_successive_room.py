@@ -1,0 +1,149 @@
+"""Under a placement strategy too, decisions that leave out what rests are those about the whole document.
+
+The clusters are of what can be left out, with about as much room as they need.
+"""
+
+from __future__ import annotations
+
+from random import Random
+
+import pytest
+from lxml import etree
+
+from bench.generated import mixed
+from cib.document import Document
+from cib.errors import CibError
+from manage.simulation.status_document import write_changes
+from pengine.scheduler import Outcome, schedule
+from pengine.simulation.carry_out import simulate
+from pengine.successive import SuccessiveDecisions
+from pengine.unpack import LiveDocument, unpack
+from tests.differential.generate import generate
+from tests.property.pengine.clones import add_clones
+from tests.property.pengine.test_incremental import NOW, versioned
+from tests.property.pengine.test_resting import calm, decision, disturb
+from tests.property.pengine.test_successive import move_node, patch_to, told
+from tests.seeds import try_seeds
+
+CLUSTERS = 40
+STEPS = 12
+
+
+def put(element, tag, **values):
+    holder = etree.SubElement(element, tag, id=f"{element.get('id', element.tag)}-room-{len(element)}")
+    for name, value in values.items():
+        etree.SubElement(holder, "nvpair", id=f"{holder.get('id')}-{name}", name=name, value=str(value))
+    return holder
+
+
+def large(chance: Random) -> Document:
+    """In small, with more ties and preferences."""
+    document = versioned(mixed(chance.randint(2, 4), chance.randint(6, 20), fencing=chance.random() < 0.7).encode())
+    root = document.root
+    root.find(".//nvpair[@name='resource-stickiness']").set("value", chance.choice(("0", "1", "100", "1000", "1000")))
+    names = [each.get("id") for each in root.iterfind("configuration/resources/*")]
+    nodes = [each.get("uname") for each in root.iterfind("configuration/nodes/node")]
+    constraints = root.find("configuration/constraints")
+    every = root.xpath("configuration/resources//*[self::primitive or self::group][not(ancestor::clone)]/@id")
+    for number in range(chance.randrange(5)):
+        one, other = chance.sample(every, 2)
+        etree.SubElement(
+            constraints, "rsc_colocation", {"id": f"with{number}", "rsc": one, "with-rsc": other, "score": "INFINITY"}
+        )
+    for number in range(chance.randrange(6)):
+        score = chance.choice(("1", "100", "1000", "2000", "INFINITY", "-INFINITY"))
+        etree.SubElement(
+            constraints,
+            "rsc_location",
+            id=f"at{number}",
+            rsc=chance.choice(names),
+            node=chance.choice(nodes),
+            score=score,
+        )
+    for each in root.findall("configuration/resources/*"):
+        if chance.randrange(6) == 0:
+            each.insert(0, put(each, "meta_attributes", **chance.choice(({"priority": 5}, {"allow-migrate": "true"}))))
+    return document
+
+
+def with_room(seed: int, chance: Random) -> Document:
+    if seed % 3:
+        document = large(chance)
+    else:
+        document = versioned(generate(seed, basic=seed % 2 == 0))
+        add_clones(document, chance)
+        calm(document, fencing=chance.random() < 0.5)
+    root = document.root
+    strategy = chance.choice(("utilization", "balanced", "minimal"))
+    put(root.find("configuration/crm_config"), "cluster_property_set", **{"placement-strategy": strategy})
+    nodes, needed = root.findall("configuration/nodes/node"), 0
+    for each in root.findall("configuration/resources//primitive"):
+        if chance.randrange(5):
+            memory = chance.randrange(4) if chance.randrange(200) else -2
+            put(each, "utilization", memory=memory, **({"cpu": 1} if chance.randrange(3) == 0 else {}))
+            needed += memory * (len(nodes) if each.xpath("ancestor::clone") else 1)
+    for each in nodes:
+        put(
+            each,
+            "utilization",
+            memory=int(needed / len(nodes) * chance.choice((1, 1.3, 1.6, 3))),
+            cpu=chance.choice((4, 30, 30)),
+        )
+    return document
+
+
+def said(outcome: Outcome, names) -> dict[str, object]:
+    """The actions that stand for room on a node come in any order."""
+    found = told(outcome, names)
+    keys = {
+        each.actions[0].id: (each.actions[0].task_key, each.actions[0].node_name or "")
+        for each in outcome.graph.synapses
+    }
+    rows = [
+        (keys[each.actions[0].id], priority, sorted(keys.get(one, ("", "")) for one in each.inputs), fields)
+        for each, (_, priority, _, fields) in zip(outcome.graph.synapses, found["graph"], strict=True)
+    ]
+    found["graph"] = sorted(rows, key=lambda row: row[0][0] if row[0][0].startswith("load_stopped") else "")
+    return found
+
+
+def follow(seed: int) -> int:
+    """Compare the decisions about a random cluster while it lives; return how many resources were left out."""
+    chance = Random(seed)
+    document = with_room(seed, chance)
+    live, decisions, shorter = LiveDocument(Document.from_bytes(document.to_bytes())), SuccessiveDecisions(), 0
+    for number in range(STEPS):
+        try:
+            state = unpack(Document.from_bytes(document.to_bytes()))
+            whole = schedule(state, NOW, complete=True)
+        except CibError:
+            return shorter
+        assert decision(schedule(state, NOW)) == decision(whole), f"seed {seed}, step {number}"
+        outcome = decisions.decide(live.state(), NOW)
+        shorter += len(whole.cluster.by_id) - len(outcome.cluster.by_id)
+        names = outcome.placements.keys()
+        assert said(outcome, names) == said(whole, names), f"seed {seed}, step {number}"
+        assert [each.utilization.get("memory", 0) for each in outcome.cluster.nodes] == [
+            each.utilization.get("memory", 0) for each in whole.cluster.nodes
+        ], f"seed {seed}, step {number}"
+        after = document.copy()
+        if number % 3 != 2:
+            write_changes(after.root, simulate(whole.cluster, whole.graph).changes)
+        elif chance.randrange(4):
+            move_node(after, chance)
+        else:
+            disturb(after, chance, number)
+        try:
+            live.take(patch_to(document, after))
+        except CibError:
+            return shorter
+        document = after
+    return shorter
+
+
+@pytest.mark.long(
+    seconds=25, watches=("pengine/resting", "pengine/run/left_out.py", "pengine/placement/utilization.py")
+)
+def test_what_has_its_room_is_left_out_and_the_decision_is_that_about_the_whole() -> None:
+    follow(136)  # an instance that leaves had its promotion score as the priority of its stop
+    assert try_seeds(follow, CLUSTERS) > 10 * CLUSTERS
