@@ -2,6 +2,13 @@
 
 import itertools
 import json
+import os
+import pty
+import re
+import signal
+import subprocess
+import sys
+from pathlib import Path
 
 import pytest
 
@@ -138,6 +145,24 @@ def test_the_shell_reads_ha_cf_and_is_content_with_a_sound_cluster(file, tmp_pat
     assert "ha.cf: deadtime 5 s, initdead 10 s, stop-grace 5 s, arbiter" in ran.out
 
 
+@long(5)
+def test_a_terminal_is_shown_the_progress_and_ctrl_c_tells_what_was_played(file):
+    ours, theirs = pty.openpty()
+    command = [Path(sys.executable).with_name("crm"), "cluster", "drill", "--random", "100", "--seed", "1"]
+    environment = os.environ | {"CIB_file": str(file(NODES + DEVICE + WEB))}
+    with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=theirs, text=True) as drill:
+        os.close(theirs)
+        with open(ours, "rb", buffering=0) as terminal:
+            shown = b""
+            while shown.count(b"0 %: 0 found") < 2:  # the second one follows the first seed
+                shown += terminal.read(100)
+            (simulator,) = Path(f"/proc/{drill.pid}/task/{drill.pid}/children").read_text().split()
+            drill.send_signal(signal.SIGINT)
+            out, _ = drill.communicate()
+    assert (drill.returncode, Path("/proc", simulator).exists()) == (130, False)
+    assert re.match(r"Nothing found in .* faults?, seeds? 1", out)
+
+
 @pytest.mark.parametrize(
     "words",
     ["--random", "--random 0", "--random nan", "--random 1e3", "--random 10001", "--seed -1", "--seed 1 n1",
@@ -236,6 +261,7 @@ def on_corosync(quorum):
         (DEVICE + "primitive web ocf:pacekeeper:Dummy", {}, "unnoticed", "no monitor"),
         (DEVICE + FILES + "colocation with inf: db fs", {}, "order", "before fs is started"),
         (DEVICE + FILES + "group g db fs", {}, "order", "before fs is started"),
+        (DEVICE + WEB, on_corosync("two_node: 1\nwait_for_all: 0\n"), "restless", "is fenced again and again"),
         (DEVICE + WEB, {"fencings_ms": {"n1": 100_000, "n2": 100_000}}, "timeout", "the fencing of"),
     ],
 )  # fmt: skip
