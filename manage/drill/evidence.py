@@ -18,7 +18,7 @@ from crmd.incidents.starts import TASKS, Starts, Timed
 from crmd.messages import FencingChecked
 from heartbeat.config.corosync_conf import BadConf, parse
 from heartbeat.config.ha_cf import read_ha_cf
-from heartbeat.corosync import ring_files
+from heartbeat.corosync import library, ring_files
 from heartbeat.messages import Status
 from ipc.directories import NodeDirectories, other_corosync_conf
 from manage.actions.other_nodes import AT_ONCE
@@ -48,6 +48,7 @@ class Evidence(Struct, frozen=True):
     stop_grace_ms: int = 0
     arbiter: str = ""
     """On Corosync: the host of the quorum device."""
+    is_arbiter_silent: bool = False
     votes: Votes | None = None
     """None: counted as by our own engine, which on Corosync means that its file was not read."""
 
@@ -85,11 +86,12 @@ def with_ha_cf(evidence: Evidence) -> Evidence:
     config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
     if config is None:
         return evidence
-    evidence = replace(evidence, stop_grace_ms=config.stop_grace)
+    evidence, status = replace(evidence, stop_grace_ms=config.stop_grace), evidence.messaging
     if config.engine == "heartbeat":
         arbiter = config.arbiter.name if config.arbiter is not None else ""
-        return replace(evidence, deadtime_ms=evidence.deadtime_ms or config.deadtime, arbiter=arbiter)
-    status = evidence.messaging
+        is_silent = dict(status.processes if status else ()).get(f"arbiter {arbiter}", "").startswith("no answer")
+        deadtime_ms = evidence.deadtime_ms or config.deadtime
+        return replace(evidence, deadtime_ms=deadtime_ms, arbiter=arbiter, is_arbiter_silent=is_silent)
     if status is None:
         return evidence
     try:
@@ -98,7 +100,18 @@ def with_ha_cf(evidence: Evidence) -> Evidence:
         return evidence
     votes = of_corosync(conf, status.node_ids)
     arbiter = conf.get("quorum.device.net.host", "of Corosync") if votes.device else ""
-    return replace(evidence, deadtime_ms=status.deadtime_ms, votes=votes, arbiter=arbiter)
+    evidence = replace(evidence, deadtime_ms=status.deadtime_ms, votes=votes, arbiter=arbiter)
+    try:
+        counted = library.within(_counted)
+    except library.CorosyncError:  # it answers only root, and whom its files name
+        return evidence
+    is_silent = bool(votes.device) and library.VoteFlag.QDEVICE_CAST_VOTE not in counted.flags
+    return replace(evidence, votes=replace(votes, expected=counted.expected), is_arbiter_silent=is_silent)
+
+
+def _counted() -> library.Votes:
+    with library.Votequorum() as votequorum:
+        return votequorum.votes()
 
 
 def in_status(document: Document) -> Iterator[Timed]:

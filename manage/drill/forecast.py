@@ -19,7 +19,7 @@ from crmd.recorded.fencing_link import devices_of
 from manage.configuration.fencing_check import devices_for, unreached_nodes
 from manage.drill.durations import Durations
 from manage.drill.evidence import Evidence, in_status, replica_on
-from manage.drill.rehearsal import RISING, Deed, Ending, Rehearsal
+from manage.drill.rehearsal import RISING, Deed, Ending, Rehearsal, side_by_side
 from manage.drill.votes import TWO_NODES, Votes
 from manage.ground.failure import Failure
 from manage.simulation.explanation import because, ways_out
@@ -71,6 +71,8 @@ class Fate(Struct, frozen=True):
     arrivals: tuple[Arrival, ...] = ()
     why: str = ""
     """It stays down."""
+    hosts: dict[str, str] = {}
+    """Of the nodes in `after` that are containers of a bundle: where these are then."""
 
 
 class Loss(Struct, frozen=True):
@@ -130,17 +132,24 @@ class Forecaster:
         except CibError as error:
             raise Failure(error.rc, error.text, error.details) from None
         self._cluster = cluster = self.rehearsal.cluster
-        self._votes = evidence.votes or Votes()
         self._primitives = {each.base_id: each for each in cluster.by_id.values() if not each.children}
         self._voters = [node.name for node in cluster.nodes if not node.is_remote_kind]
+        self._votes = evidence.votes or Votes()
+        self._arbiter = "" if evidence.is_arbiter_silent else evidence.arbiter
+        """That can be counted on."""
+        if evidence.is_arbiter_silent:
+            self._votes = self._votes.without_device(self._voters)
         self.nodes = [node.name for node in cluster.nodes if node.online and not node.is_guest]
         """Those that can be lost."""
         self._members = [name for name in self.nodes if name in self._voters]
+        bundles = (each for each in cluster.by_id.values() if each.replicas)
+        self._containers = {one.node.name: one.container.id for each in bundles for one in each.replicas if one.node}
+        """By the nodes that they are."""
         self._served = [each for each in self.rehearsal.services if each.is_served]
         self._fences = cluster.options.fencing_enabled
         self._fencing = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
         self._durations = Durations(in_status(document), evidence, self._fencing)
-        self._unreached = self._unreached_without("") if self._fences else []
+        self._unreached = self._unreached_without(()) if self._fences else []
 
     def forecast(self, *, pairs: bool | None = None) -> Forecast:
         """`pairs` None: where the cluster is small."""
@@ -182,6 +191,10 @@ class Forecaster:
     def _rehearse(self, lost: Collection[str], *, quorate: bool) -> Ending:
         return self.rehearsal.lose(lost, self._durations.of, quorate=quorate, unfenceable=self._unreached)
 
+    def keeps_quorum(self, *lost: str) -> bool:
+        """Whether the other members have it without these nodes."""
+        return self._has_quorum([name for name in self._members if name not in lost])
+
     def _has_quorum(self, left: Collection[str]) -> bool:
         if len(left) == len(self._members) or not self._cluster.quorate:
             return self._cluster.quorate
@@ -191,6 +204,8 @@ class Forecaster:
         """What would leave enough members when so many are lost."""
         if away := [name for name in self._voters if name not in self._members]:
             return f"bring {some(away)} back"
+        if self._evidence.is_arbiter_silent and self._evidence.votes is not None:
+            return self._mend_arbiter()
         if len(self._voters) == 1:
             return "add a node ('crm cluster add')"
         if len(self._voters) == 2 * lost and self._evidence.votes is not None:
@@ -198,6 +213,9 @@ class Forecaster:
         if len(self._voters) > 2 * lost:
             return "the same number of votes for each node in corosync.conf"
         return f"{2 * lost + 1} nodes keep quorum without {lost}: 'crm cluster add'"
+
+    def _mend_arbiter(self) -> str:
+        return f"see why {self._evidence.arbiter} does not answer"
 
     def _judged(self, lost: tuple[str, ...], ending: Ending) -> Loss:
         fates, going_on = self._fates(lost, ending)
@@ -250,7 +268,7 @@ class Forecaster:
                     _catch_up(each.resource, each.node),
                 )
         status = self._evidence.messaging
-        if status is not None and len(self._voters) == len(self._members) == TWO_NODES and not self._evidence.arbiter:
+        if status is not None and len(self._voters) == len(self._members) == TWO_NODES and not self._arbiter:
             pings = [link for link in status.links if link.name.startswith("ping ")]
             is_alone = all(name in lost for name in self._members if name != status.node)
             if is_alone and pings and not any(link.peers_heard for link in pings):
@@ -280,10 +298,15 @@ class Forecaster:
             hit = [part for part in service.parts if not _untouched(part, ending, deeds.get(part.name, ()))]
             if not hit and nodes == set(service.nodes) - ending.gone:
                 continue
-            rising = (deed for part in hit for deed in deeds.get(part.name, ()) if deed.task in RISING)
-            arrivals = tuple(dict.fromkeys(map(self._arrival, rising)))
             after = tuple(sorted(nodes, key=node_name_key))
-            fate = Fate(service.name, service.nodes, after, _away_ms(hit, ending, deeds, unnoticed_ms), arrivals)
+            containers = {name: self._containers[name] for name in after if name in self._containers}
+            hosts = {name: min(ending.places.of(each, promoted=False), default="") for name, each in containers.items()}
+            # A container is the same node on any host, and may never have been started on this one.
+            risen = (*(containers.values() if hit else ()), *(part.name for part in hit))
+            rising = (deed for name in risen for deed in deeds.get(name, ()) if deed.task in RISING)
+            arrivals = tuple(dict.fromkeys(map(self._arrival, rising)))
+            away_ms = _away_ms(hit, ending, deeds, unnoticed_ms)
+            fate = Fate(service.name, service.nodes, after, away_ms, arrivals, hosts=hosts)
             (fates if hit else going_on).append(fate)
         return fates, going_on
 
@@ -350,15 +373,17 @@ class Forecaster:
 
     # all else
 
-    def _unreached_without(self, device: str) -> list[str]:
-        left = tuple(each for each in self._fencing.devices if each.id != device)
+    def _unreached_without(self, devices: Collection[str]) -> list[str]:
+        left = tuple(each for each in self._fencing.devices if each.id not in devices)
         return unreached_nodes(replace(self._fencing, devices=left), self._voters, self.nodes)
 
     def _of_devices(self) -> Iterator[Loss]:
+        failed = {one.device for each in self._evidence.checks for one in each.answers if not one.ok}
         for device in self._fencing.devices if self._fences else ():
-            bare = [name for name in self._unreached_without(device.id) if name not in self._unreached]
+            before = self._unreached_without(failed - {device.id}) if failed else self._unreached
+            bare = [name for name in self._unreached_without({*failed, device.id}) if name not in before]
             checks = [each for each in self._evidence.checks if any(one.device == device.id for one in each.answers)]
-            is_good = all(one.ok for each in checks for one in each.answers if one.device == device.id)
+            is_good = device.id not in failed
             said = "not asked" if not checks else "answered" if is_good else "failed"
             troubles = [] if is_good else [("it failed the last time that it was asked", _MEND_DEVICE)]
             if bare:
@@ -390,17 +415,15 @@ class Forecaster:
         """These members live on, and hear neither this node nor, for all that is known here, each other."""
         near = [name for name in self._members if name not in cut]
         policy = self._cluster.quorum_policy
-        if len(self._members) == TWO_NODES and all(self._has_quorum([name]) for name in self._members):
-            return self._split_of_two(mend)
+        if sum(self._has_quorum(side) for side in (near, *([name] for name in cut))) > 1:
+            return self._race(mend)
         if self._has_quorum(near):
             found, remark = self.of_nodes(*cut), f"{some(cut)} is heard on no other link"
         elif winner := next((name for name in cut if self._has_quorum([name])), None):
             found = self.of_nodes(*(name for name in self._members if name != winner))
             remark = f"the nodes lose each other, and {winner} has quorum"
         else:
-            with paused_collector():
-                fates, _ = self._fates((), self._rehearse((), quorate=False))
-            found = Loss("link", (), WRONG if any(not each.after for each in fates) else WELL, tuple(fates))
+            found = self._without_quorum([near, *([name] for name in cut)])
             remark = f"no part of the cluster has quorum: no-quorum-policy is {policy}"
             if policy == "ignore" and self._fences:
                 return _troubled(found, WRONG, [(f"{remark}, and all have each other fenced", mend)])
@@ -411,26 +434,38 @@ class Forecaster:
             return _troubled(found, WRONG, [(remark, mend), (twice, "fencing: 'crm cluster fence-setup'")])
         return _troubled(found, RISK, [(remark, mend)])
 
-    def _split_of_two(self, mend: str) -> Loss:
-        """Which of the two goes on is a race, and so no place is foretold."""
+    def _without_quorum(self, sides: list[list[str]]) -> Loss:
+        """Each side decides by itself. What has to wait for a stop on another one, which nobody can fence, runs on."""
+        policy = self._cluster.quorum_policy
+        if policy == "ignore" or (sides[1:] and len(self._members) > PAIRS_UP_TO):  # a whole decision for each side
+            return Loss("link", (), WELL if policy in ("ignore", "freeze") else WRONG)
+        with paused_collector():
+            lost = ([name for name in self._members if name not in side] for side in sides)
+            fates, _ = self._fates((), side_by_side([self._rehearse(each, quorate=False) for each in lost]))
+        return Loss("link", (), WRONG if any(not each.after for each in fates) else WELL, tuple(fates))
+
+    def _race(self, mend: str) -> Loss:
+        """Of two nodes, or with a quorum device, any part may be the one that goes on: no place is foretold."""
         loss, lose = Loss("link", (), WELL), "the nodes lose each other, and"
         if self._fences and all(name in self._unreached for name in self._members):
             remark = f"{lose} neither can have the other fenced: nothing is recovered until somebody acts"
             return _troubled(loss, RISK, [(remark, mend), (remark, "fencing devices: 'crm cluster fence-setup'")])
-        if self._evidence.arbiter and (self._fences or self._cluster.quorum_policy not in ("ignore", "freeze")):
+        if self._arbiter and (self._fences or self._cluster.quorum_policy not in ("ignore", "freeze")):
             remark = f"{lose} the arbiter chooses one; neither goes on if it is reached over this link, too"
             return _troubled(loss, RISK, [(remark, mend)])
         if self._fences:
             return _troubled(loss, RISK, [(f"{lose} one has the other fenced", mend)])
         remark = f"{lose} without fencing both may start everything"
-        way = "'crm configure property no-quorum-policy=stop'" if self._evidence.arbiter else "an arbiter"
+        way = "'crm configure property no-quorum-policy=stop'" if self._arbiter else "an arbiter that answers"
         return _troubled(loss, WRONG, [(remark, mend), (remark, f"fencing, or {way}")])
 
     def _of_arbiter(self) -> Iterator[Loss]:
-        if not self._evidence.arbiter or not (self._votes.device or len(self._voters) == TWO_NODES):
+        if not self._evidence.arbiter or (self._evidence.votes is None and len(self._voters) != TWO_NODES):
             return
         loss = Loss("arbiter", (self._evidence.arbiter,), WELL)
-        if self._votes.device:
+        if self._evidence.is_arbiter_silent:
+            yield _troubled(loss, RISK, [("it does not answer now, and no row counts on it", self._mend_arbiter())])
+        elif self._votes.device:
             yield self._without_device(loss)
         elif self._fences:
             yield loss
@@ -439,13 +474,9 @@ class Forecaster:
             yield _troubled(loss, RISK, [(remark, "fencing: 'crm cluster fence-setup'")])
 
     def _without_device(self, loss: Loss) -> Loss:
-        """Corosync goes on expecting the votes of its quorum device."""
-        expected = self._votes.expected or self._votes.of(self._voters) + self._votes.device
-        votes = replace(self._votes, device=0, expected=expected)
+        votes = self._votes.without_device(self._voters)
         if not votes.suffice(self._members, self._members, self._voters):
-            with paused_collector():
-                fates, _ = self._fates((), self._rehearse((), quorate=False))
-            loss = replace(loss, level=WRONG if any(not each.after for each in fates) else WELL, fates=tuple(fates))
+            loss = replace(self._without_quorum([self._members]), kind=loss.kind, names=loss.names)
             return _troubled(loss, RISK, [("the members have no quorum without it", self._more_nodes(0))])
         rests = ([name for name in self._members if name != lost] for lost in self._members)
         if all(votes.suffice(left, self._members, self._voters) for left in rests):

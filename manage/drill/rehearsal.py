@@ -5,7 +5,7 @@ Each loss begins with what is remembered of the present (`pengine.successive`), 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
 from heapq import heappop, heappush
 
 from msgspec import Struct
@@ -178,6 +178,22 @@ class Rehearsal:
         )
         attributes = state.attributes if quorate else state.attributes | {"have-quorum": "0", "no-quorum-panic": "1"}
         return _changed(replace(state, source=None, node_status=status, attributes=attributes), failures)
+
+
+def side_by_side(endings: Sequence[Ending]) -> Ending:
+    """Of the parts of a split cluster, each of which takes the others for lost, as one."""
+
+    def joined(*, promoted: bool) -> dict[str, frozenset[str]]:
+        found = {}
+        for name in {name for each in endings for name in each.places.active}:
+            known = [(each.places.of(name, promoted=promoted), each.gone) for each in endings]
+            anywhere = frozenset().union(*(nodes for nodes, _ in known))
+            found[name] = anywhere.intersection(*(nodes | gone for nodes, gone in known))
+        return found
+
+    places = Places(joined(promoted=False), joined(promoted=True))
+    deeds = [deed for each in endings for deed in each.deeds if deed.node not in each.gone]
+    return Ending(places, deeds, [name for each in endings for name in each.fenced], frozenset(), False, [])
 
 
 def _places(cluster: Cluster) -> Places:

@@ -23,7 +23,7 @@ def cells(loss: Loss, now: int) -> tuple[str, ...]:
 
 def service_cells(fate: Fate, now: int) -> tuple[str, ...]:
     """Under `SERVICES_HEAD`."""
-    places = some(fate.before), some(fate.after) or "nowhere"
+    places = some(fate.before), some(_places(fate)) or "nowhere"
     return fate.service, *places, _away([fate]), _started(fate.arrivals, now), _replica(fate.arrivals)
 
 
@@ -34,7 +34,7 @@ def then(loss: Loss) -> str:
     targets: dict[str, list[str]] = {}
     fates = (*loss.fates, *loss.going_on)
     for fate in fates:
-        targets.setdefault(some(fate.after, 2), []).append(fate.service)
+        targets.setdefault(some(_places(fate), 2), []).append(fate.service)
     if len(targets) > 2:
         return f"{len(fates)} services to {len({node for each in fates for node in each.after})} nodes"
     unmoved = "nothing moves" if loss.kind != "link" or loss.level == WELL else "not certain"
@@ -80,6 +80,10 @@ def columns(rows: Sequence[Sequence[str]]) -> list[str]:
     """Cells below each other; an empty one is a dash."""
     widths = [max(len(cell) for cell in column) for column in zip(*rows, strict=True)]
     return ["  ".join((c or "-").ljust(width) for c, width in zip(row, widths, strict=True)).rstrip() for row in rows]
+
+
+def _places(fate: Fate) -> list[str]:
+    return [f"{name} on {fate.hosts[name]}" if fate.hosts.get(name) else name for name in fate.after]
 
 
 def _below(loss: Loss) -> Iterator[str]:

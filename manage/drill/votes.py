@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from cib.values.scalars import leading_integer
 from heartbeat.config.corosync_conf import Section
@@ -40,6 +41,10 @@ class Votes(Struct, frozen=True):
         if 2 * has == expected:
             return next((name for name in self.tie_breakers if name in members), None) in left
         return 2 * has > expected
+
+    def without_device(self, voters: Collection[str]) -> Votes:
+        """Corosync goes on expecting the votes of a quorum device that gives none."""
+        return replace(self, device=0, expected=self.expected or self.of(voters) + self.device)
 
     def of(self, nodes: Collection[str]) -> int:
         """The votes that these have together."""

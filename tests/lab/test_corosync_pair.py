@@ -54,6 +54,7 @@ class Pair:
     def start(self, *names: str) -> None:
         self.lab.start(names)
         for name in names if self.has_device else ():
+            self.says(name, "corosync-quorumtool -s", "Total votes")  # until then Corosync lets no client in
             self.lab[name].run(["sh", "-c", "pgrep -x corosync-qdevic || corosync-qdevice"])
 
     def mend(self) -> None:

@@ -11,9 +11,10 @@ import sys
 
 import pytest
 
+from lab.namespaces.remote_machines import add_machine
 from tests import manual
-from tests.lab import debian_site
-from tests.lab.conftest import ClusterMaker, TestCluster
+from tests.lab import debian_site, test_bundles
+from tests.lab.conftest import ClusterMaker, TestCluster, ha_cf
 
 WATCHED = ("manage/drill/real", "crmd/drill_mark.py", "crmd/dc/drill_watch.py", "crmd/daemon/drill_undo.py")
 pytestmark = [pytest.mark.lab, pytest.mark.long(seconds=60, watches=WATCHED)]
@@ -85,7 +86,9 @@ def check_passed(cluster: TestCluster, drill: subprocess.Popen[str], kind: str) 
     assert row["before"] == row["at_end"] == ["node1"] != row["without"] == row["foretold"]
     (client,) = told["clients"]
     assert client["asked"] == f"{ADDRESS} port 8080"
-    assert client["away"]["at_most_ms"] + client["away_on_return"]["at_most_ms"] > 0
+    assert min(row["away"]["at_most_ms"], row["away_on_return"]["at_most_ms"], client["times"] - 1) > 0
+    # A move in good order may fall between two questions; what waits for a lost node can't.
+    assert kind != "reset" or client["away"]["at_most_ms"] >= 1000
     assert told["unasked"]["service"] == "its parameters name no address"
     assert {
         (each["steps"][0]["text"], each.get("is_planned"))
@@ -106,6 +109,49 @@ def test_a_node_goes_and_comes_back_as_foretold(make_cluster: ClusterMaker, kind
     assert [each[1:] for each in cluster.lab.fencings] == [("reboot", "node1")] * (kind == "reset")
     assert configuration(cluster) == before
     assert "2 (2 planned)" in crm(cluster, "history availability shop")
+
+
+def drilled(cluster: TestCluster, line: str, on: str) -> dict[str, dict]:
+    """The services of a drill that has passed."""
+    done = cluster.lab[on].run(["crm", "cluster", "drill", "-y", "--json", *line.split()], check=False)
+    assert done.stdout and json.loads(done.stdout)["verdict"] == "passed", done.stdout + done.stderr  # noqa: PT018
+    return {each["service"]: each for each in json.loads(done.stdout)["services"]}
+
+
+def test_a_remote_node_is_moved_and_no_more(make_cluster: ClusterMaker) -> None:
+    cluster = make_cluster(2, start=False)
+    lab = cluster.lab
+    lab.write_cluster_files(ha_cf(cluster.names), f"auth 1\n1 aes256-gcm {'5a' * 32}\n")
+    machine = add_machine(lab, "far")
+    machine.boot()
+    lab.start(cluster.names)
+    machine.start()
+    cluster.wait_running(on="node2")
+    crm(cluster, "resource param power set pcmk_host_list 'node1 node2 far'")
+    lines = f"{machine.lines()}location there service 1000: far\n"
+    lab["node2"].run(["crm", "-F", "-w", "configure", "load", "update", "-"], stdin=lines)
+    cluster.wait("it runs there", lambda seen: seen.idle and seen.placements.get("two") == "far", on="node2")
+    before = configuration(cluster)
+    assert "there is only --move" in crm(cluster, "cluster drill -y --reset far", code=1)
+    row = drilled(cluster, "--move far", "node2")["service"]
+    assert (row["before"], row["foretold"], row["without"], row["at_end"]) == (["far"], ["node1"], ["node1"], ["far"])
+    assert (configuration(cluster), lab.fencings) == (before, [])
+
+
+def test_bundles_and_a_live_migration_end_as_foretold(make_cluster: ClusterMaker) -> None:
+    cluster = test_bundles.with_podman(make_cluster)
+    node = cluster.lab["node2"]
+    lines = "primitive vm ocf:pacekeeper:Dummy meta allow-migrate=true\nlocation vm-home vm 100: node1\n"
+    test_bundles.configure(node, test_bundles.PLAIN + lines + "location b-home b 1000: node1\n")
+    assert test_bundles.wait_for_roles(cluster, node, "Started") == ["node1"]
+    assert "never started or promoted there: b-podman-0 on node2" in crm(cluster, "cluster drill node1")
+    rows = drilled(cluster, "--move node1", "node2")
+    assert rows["vm"]["foretold"] == rows["vm"]["without"] == ["node2"]
+    assert rows["vm"]["foretold_away_ms"] == rows["vm"]["away"]["at_most_ms"] == 0
+    assert rows["b"]["foretold"] == rows["b"]["without"] == ["b-0"]
+    assert "b to b-0 on node2" in crm(cluster, "cluster drill node1")
+    cluster.lab.power_cut("node1")
+    cluster.lab.wait_for("the takeover", lambda: test_bundles.replicas(node) == [("Started", "node2")])
 
 
 def test_it_does_not_begin_where_more_would_happen(make_cluster: ClusterMaker) -> None:

@@ -15,7 +15,7 @@ from lab.simulator.stage import Stage
 from manage.drill import text
 from manage.drill.evidence import Evidence
 from manage.drill.forecast import Forecaster
-from manage.drill.votes import of_corosync
+from manage.drill.votes import Votes, of_corosync
 from stonith.messages import DeviceAnswer
 from tests.simulation.test_remote_nodes import REMOTES, running
 from tests.unit.crmd.stack import cib, dummy, group, option, running_cluster
@@ -258,6 +258,13 @@ def test_a_split_of_three(policy, stonith, second, level, then, reason):
     assert "is not heard on eth1" in loss.mends[0]
 
 
+@LONG
+def test_without_quorum_it_runs_on_what_waits_for_a_stop_beyond_the_split():
+    rules = prefers("a", "n2") + prefers("b", "n3") + '<rsc_order id="after" first="a" then="b"/>'
+    document = document_of(staged(dummy("a"), dummy("b"), rules=rules))
+    assert forecast_of(document, messaging=hearing(("bcast eth0", ("n2", "n3"))))["link eth0"].down == ["b"]
+
+
 @pytest.mark.parametrize(("arbiter", "level"), [("", "wrong"), ("third", "risk")])
 def test_a_split_of_two_without_fencing_needs_an_arbiter(arbiter, level):
     document = document_of(staged(dummy("a"), nodes=TRIO[:2], stonith=False))
@@ -285,3 +292,26 @@ def test_on_corosync_votes_are_counted_as_its_file_says(quorum, survived):
     assert [name for name in TRIO[:2] if not losses[name].down] == survived
     assert losses["link ring0"].level == ("risk" if survived else "wrong")
     assert not votes.device or losses["arbiter qnetd"].remarks == ("until it is back, the loss of a node ends quorum",)
+
+
+def test_an_arbiter_that_is_silent_is_not_counted_on(pair):
+    known = {"messaging": hearing(("ring0 10.0.0.1", ("n2",))), "arbiter": "third", "is_arbiter_silent": True}
+    own, on_corosync = forecast_of(pair, **known), forecast_of(pair, votes=Votes(two_node=False, device=1), **known)
+    assert (own["arbiter third"].level, own["n1"].down) == ("risk", [])
+    assert own["link ring0"].remarks == ("the nodes lose each other, and one has the other fenced",)
+    assert (on_corosync["n1"].down, on_corosync["n1"].mends) == (["a", "b"], ("see why third does not answer",))
+
+
+def test_whom_a_quorum_device_chooses_of_three_is_not_foretold():
+    document, links = document_of(staged(dummy("a"))), hearing(("ring0 10.0.0.1", ("n2", "n3")))
+    loss = forecast_of(document, messaging=links, arbiter="third", votes=Votes(two_node=False, device=2))["link ring0"]
+    assert (text.then(loss), loss.fenced) == ("not certain", ())
+
+
+@pytest.mark.parametrize(("answers", "level"), [(True, "well"), (False, "risk")])
+def test_a_device_that_failed_stands_in_for_no_other(pair, answers, level):
+    document = pair.copy()
+    device = document.root.find(".//primitive[@id='fence']")
+    device.addnext(device.makeelement("primitive", {**device.attrib, "id": "spare"}))
+    checks = (FencingChecked(1, "n2", (DeviceAnswer("spare", "", answers, "", 5),), NOW),)
+    assert forecast_of(Document.from_bytes(document.to_bytes()), checks=checks)["device fence"].level == level

@@ -27,6 +27,7 @@ from pengine.run.working import Cluster, Node, Resource
 from pengine.vocabulary import STOPPED
 
 ANSWERS_HOLD_S = 3600
+_NO_QUORUM = "the others would have no quorum without {}: 'crm cluster drill' says what mends that"
 _NO_SCORE = "no promotion score"
 _MEANT_TO_LAG = ("STREAMING|ASYNC", "STREAMING|POTENTIAL")
 """What pgsql notes of a standby that follows, and that no commit waits for."""
@@ -72,6 +73,7 @@ def readiness(
     objections = [
         *_of_cluster(state),
         *_of_node(cluster, node, mark, is_heeded=is_heeded),
+        *([] if mark.kind == "move" or present.keeps_quorum(node.name) else [_NO_QUORUM.format(node.name)]),
         *(f"{each.name} is missing" for each in cluster.nodes if each is not node and _is_missing(each)),
         *(f"{each.name} {each.text}" for each in services if not each.is_served),
         *(f"{each.service} would stay down{each.why and ': '}{each.why}" for each in loss.fates if not each.after),

@@ -23,6 +23,7 @@ from manage.drill.real import clients, report
 from manage.drill.real.course import CALM_MS, PATIENCE_MS, Act, Course, Sight
 from manage.drill.real.machine import WayBack
 from manage.drill.real.readiness import is_recent, readiness
+from manage.drill.votes import Votes
 from pengine.explain.service_values import Service, ServicePart
 from stonith.messages import DeviceAnswer
 from tests.unit.crmd.stack import cib, dummy, running_cluster
@@ -106,6 +107,7 @@ def test_each_kind_is_foretold(document, kind):
         ({"test": replace(GOOD, out_of_reach=["n2"])}, "nothing can fence n2"),
         ({"test": replace(GOOD, answers={"n1": (DeviceAnswer("pdu", "", False, "no", 1),)})}, "pdu does not answer"),
         ({"change": set_node_attribute("n2", "standby", "on")}, "a would stay down"),
+        ({"test": replace(GOOD, unasked={"n1": "no answer"})}, "n1 asked no device"),
         ({"change": set_node_attribute("n1", "maintenance", "on")}, "n1 is in maintenance"),
         ({"change": set_transient_attribute("n1", "standby", "off")}, "a standby would not count"),
         ({"change": set_transient_attribute("n2", "shutdown", "1")}, "n2 is missing"),
@@ -115,6 +117,14 @@ def test_what_speaks_against_it(document, given, said):
     change(document, *([given["change"]] if "change" in given else []))
     ready = readiness(document, given.get("state", STATE), Evidence(), given.get("test", GOOD), given.get("mark", MARK))
     assert said in "\n".join(ready.objections)
+
+
+@pytest.mark.parametrize("kind", drill_mark.KINDS)
+@pytest.mark.parametrize("is_silent", [True, False])
+def test_no_node_goes_that_the_others_need_for_quorum(document, kind, is_silent):
+    evidence = Evidence(arbiter="qnetd", is_arbiter_silent=is_silent, votes=Votes(two_node=False, device=1))
+    objections = readiness(document, STATE, evidence, GOOD, replace(MARK, kind=kind)).objections
+    assert ("no quorum without n1" in str(objections)) == bool(objections) == (is_silent and kind != "move")
 
 
 @pytest.mark.parametrize(("data", "objects"), [("STREAMING|SYNC", False), ("DISCONNECT", True)])
