@@ -11,7 +11,6 @@ from contextlib import closing, suppress
 import msgspec
 
 from crmd.client import names_server
-from crmsh.caller.frame import INTERRUPTED
 from crmsh.caller.opening import live_backend
 from crmsh.caller.shadow_copies import shadow_path
 from crmsh.levels.framework import CommandError, ShellSession
@@ -54,7 +53,7 @@ def drill_at_random(session: ShellSession, arguments: list[str]) -> None:
     if tally.found:
         raise CommandError(f"the drill has found {len(tally.found)} thing{'s' * (len(tally.found) > 1)} to look at")
     if not is_whole:
-        raise CommandError("the drill was interrupted", rc=INTERRUPTED)
+        raise CommandError("the drill was interrupted")
     if not tally.faults:
         raise CommandError("no service has come up, so that no fault was played", rc=exit_codes.CONFIG)
 

@@ -117,6 +117,7 @@ class DrilledCluster(SimulatedCluster):
         self.chain: list[Event] = []
         self.chains.append(self.chain)
         self.deeds: list[Deed] = []
+        self.booted_at: dict[str, int] = {}
         self.is_busy = False
         self.is_spoilt = False
         """Something was found that explains whatever follows."""
@@ -175,6 +176,7 @@ class DrilledCluster(SimulatedCluster):
             return
         if machine.powered and machine.boots > 1:
             self.tell_event(f"{who} has booted")
+            self.booted_at[who] = self.world.now
             if self._counted("boot", who) <= FENCED_MAX:
                 self.stirred_at = self.world.now
         elif not machine.powered and self.power.has_power(who):

@@ -196,7 +196,11 @@ class _Course:
         if any(not each.powered and cluster.power.has_power(each.name) for each in machines):
             return True
         state = dc.controller_state() if (dc := self._dc()) is not None else None
-        return state is None or not state.idle or any(self._missing(each) for each in self._judged())
+        if state is None or not state.idle or any(self._missing(each) for each in self._judged()):
+            return True
+        # One that has booted and hears nobody shows only after initdead whether it leaves the others alone.
+        since = self._world.now - cluster.scenario.initdead_ms - self._quiet_ms
+        return any(cluster.booted_at.get(name, since) > since for name in cluster.machines.keys() - state.members)
 
     # -- what is true ----------------------------------------------------------------------------------------------
 

@@ -159,7 +159,7 @@ def test_a_terminal_is_shown_the_progress_and_ctrl_c_tells_what_was_played(file)
             (simulator,) = Path(f"/proc/{drill.pid}/task/{drill.pid}/children").read_text().split()
             drill.send_signal(signal.SIGINT)
             out, _ = drill.communicate()
-    assert (drill.returncode, Path("/proc", simulator).exists()) == (130, False)
+    assert (drill.returncode, Path("/proc", simulator).exists()) == (1, False)
     assert re.match(r"Nothing found in .* faults?, seeds? 1", out)
 
 
