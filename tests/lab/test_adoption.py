@@ -44,6 +44,22 @@ quorum {
 }
 """
 """As `pcs cluster setup shop node1 node2` has it, with the names of the hosts."""
+WITHOUT_NODELIST = """\
+totem {
+  version: 2
+  token: 12000
+  interface {
+    ringnumber: 0
+    bindnetaddr: 172.16.20.0
+    mcastaddr: 239.255.1.1
+  }
+}
+quorum {
+  provider: corosync_votequorum
+  expected_votes: 2
+}
+"""
+"""Only Corosync 2 starts with such a file."""
 CIB = """\
 <cib validate-with="pacemaker-3.7" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config>
 <cluster_property_set id="options"><nvpair id="o1" name="stonith-enabled" value="false"/>
@@ -221,7 +237,8 @@ def test_rings_of_ipv6_come_over() -> None:
 
 
 @pytest.mark.long(seconds=70, watches=("host/adopting/co",))
-def test_a_ring_whose_file_has_only_addresses_comes_over() -> None:
+@pytest.mark.parametrize("has", ["only addresses", "no nodelist"])
+def test_a_ring_whose_file_tells_little_of_its_nodes_comes_over(has: str) -> None:
     with machines() as site:
         entries = "".join(f"  node {{\n    ring0_addr: {site.lab[name].address}\n  }}\n" for name in site.names)
         totem = "totem {\n  version: 2\n  transport: udpu\n  token: 12000\n}\n"
@@ -230,5 +247,8 @@ def test_a_ring_whose_file_has_only_addresses_comes_over() -> None:
         serving = site.wait_running("web")
         site.do("/usr/sbin/crm_resource --wait")
         before = site.do("cat /run/nginx.pid", serving)
+        if has == "no nodelist":
+            site.everywhere(f"echo '{WITHOUT_NODELIST}' >/etc/corosync/corosync.conf")
+        site.do("pacekeeper crm cluster adopt --dry-run")
         come_over(site)
         assert site.do("cat /run/nginx.pid", serving) == before
