@@ -99,7 +99,7 @@ def main() -> int:
         parser.error("the sums are kept by commit: this has to be a checkout in which all *.py are committed")
     deadline, broken = time.monotonic() + options.seconds, False
     while campaign.faults < options.faults and (left := deadline - time.monotonic()) > 0:
-        results = run_many(OF_STORMS[campaign.seeds :][: 4 * options.jobs], options.jobs, left)
+        results = run_many(OF_STORMS[campaign.seeds :][: 16 * options.jobs], options.jobs, left)
         campaign.add(commit, results)
         broken |= any(result.broken for result in results)
         write(options.file, campaign)
