@@ -76,6 +76,7 @@ class ControllerProcess(SimulatedProcess):
 
     def __init__(self, machine: SimulatedMachine) -> None:
         super().__init__(machine)
+        machine.cluster.invariants.orders.controller_begins(machine.name)
         self.state: ClusterState | None = None
         self.idle_since: int | None = None
         """Since when it says that nothing is left to do."""
@@ -117,9 +118,9 @@ class ControllerProcess(SimulatedProcess):
         if duration_ms > self.machine.cluster.scenario.deadtime_ms:
             self.dispatch(Paused(duration_ms))
 
-    def has_seen(self, node: str) -> bool:
-        """Whether a node was in a view of this controller."""
-        return self.core._member.membership.last_seen(node) > 0  # noqa: SLF001
+    def last_seen(self, node: str) -> int:
+        """The life in which a node was last in a view of this controller; 0: never."""
+        return self.core._member.membership.last_seen(node)  # noqa: SLF001
 
     def lives(self) -> dict[str, int]:
         """The members of its view, each with its generation."""

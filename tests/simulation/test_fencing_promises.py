@@ -16,12 +16,13 @@ NODES = ("n1", "n2", "n3")
 
 class Controller:
     stalled = False
+    life = 1
 
     def __init__(self, *strangers: str) -> None:
         self.strangers = strangers
 
-    def has_seen(self, node: str) -> bool:
-        return node not in self.strangers
+    def last_seen(self, node: str) -> int:
+        return 0 if node in self.strangers else self.life
 
 
 @dataclass(eq=False)
@@ -35,9 +36,11 @@ class Node:
     controller: Controller = field(default_factory=Controller)
     executor: object = field(default_factory=object)
     messaging: object = field(default_factory=object)
+    cluster: object = None
+    dc: str = "n1"
 
     def controller_state(self) -> object:
-        return SimpleNamespace(dc="n1", view=4, members=self.members)
+        return SimpleNamespace(dc=self.dc, view=4, members=self.members)
 
     def lose_power(self) -> None:
         self.powered = False
@@ -50,7 +53,9 @@ class History:
     def __init__(self) -> None:
         self.world = World(1)
         self.watch = FencingWatch(self.world, Scenario(1, NODES, True, ()))
-        self.n1, self.n2, self.n3 = (Node(name) for name in NODES)
+        self.n1, self.n2, self.n3 = nodes = [Node(name) for name in NODES]
+        for node in nodes:
+            node.cluster = SimpleNamespace(machines={each.name: each for each in nodes})
 
     def wait(self, duration_ms: int) -> None:
         self.world.now = Milliseconds(self.world.now + duration_ms)
@@ -91,6 +96,23 @@ def test_a_second_reset_is_right_where(why: str) -> None:
         history.n2.controller = Controller("n3")
     history.wait(KNOWN_MS)
     history.watch.begins(history.n2, history.n3)
+
+
+def test_a_second_reset_is_right_where_a_later_life_is_heard_of_after_a_pause() -> None:
+    history = History()
+    history.reset(history.n3)
+    history.n1.controller.life = 2
+    history.wait(KNOWN_MS)
+    history.watch.begins(history.n1, history.n3)
+
+
+def test_a_second_reset_is_right_where_a_dc_asks_for_it_that_never_saw_the_node() -> None:
+    history = History()
+    history.reset(history.n3)
+    history.n1.dc = history.n2.dc = "n2"
+    history.n2.controller = Controller("n3")
+    history.wait(KNOWN_MS)
+    history.watch.begins(history.n1, history.n3)
 
 
 def test_resets_without_end_break_it() -> None:

@@ -39,6 +39,8 @@ class _Reset:
     """The target's boots when the device began."""
     life: SimulatedProcess | None
     """The target's messaging layer then, if it was in a view with who asked: a new life needs no boot."""
+    seen: int
+    """The life in which who asked had seen it last, then. Views that piled up in a pause may tell of a later one."""
     outlived: bool = False
     """Whether it was in a view in a later life when the power was cut. Nobody can know that this one is over, too."""
     confirmed: int | None = None
@@ -76,22 +78,24 @@ class FencingWatch(Watch):
             text = f"{by.name} has {target.name} fenced again, which {done.by.name} had fenced, and which is off since"
             self.fail(9, text)
         life = target.messaging if _sees(by, target) else None
-        reset = _Reset(by, by.controller, by.executor, self.world.now, target.boots, life)
+        reset = _Reset(by, by.controller, by.executor, self.world.now, target.boots, life, _last_seen(by, target.name))
         self._under_way.setdefault(target.name, []).append(reset)
 
     def _knows(self, by: SimulatedMachine, target: str, done: _Reset) -> bool:
         """Whether whoever has a node fenced could have heard of the reset before, and that it ended the last life.
 
         Who has not seen the node himself can't know that: another one's word may be about an earlier life.
+        It is the DC that asks, whoever runs the agent.
         """
         return (
             done.confirmed is not None
-            and by.controller is not None
-            and by.controller.has_seen(target)
+            and _last_seen(by, target) > 0
+            and _last_seen(done.by, target) == done.seen
             and not done.outlived
             and self.world.now - done.confirmed >= KNOWN_MS
             and done.controller is done.by.controller
             and _together(by, done.by)
+            and _last_seen(_dc_of(by), target) > 0
         )
 
     def performed(self, target: SimulatedMachine) -> None:
@@ -138,6 +142,16 @@ class FencingWatch(Watch):
             if alive and self.world.now - reset.began >= KNOWN_MS and _together(node, reset.by):
                 text = f"something is started on {node.name}, whose reset by {reset.by.name} began at {reset.began} ms"
                 self.fail(9, text)
+
+
+def _last_seen(node: SimulatedMachine, other: str) -> int:
+    return node.controller.last_seen(other) if node.controller is not None else 0
+
+
+def _dc_of(node: SimulatedMachine) -> SimulatedMachine:
+    state = node.controller_state()
+    assert state is not None
+    return node.cluster.machines[state.dc]
 
 
 def _sees(node: SimulatedMachine, other: SimulatedMachine) -> bool:

@@ -23,8 +23,14 @@ class OrderWatch(Watch):
     def __init__(self, world: World, scenario: Scenario, membership: MembershipWatch) -> None:
         super().__init__(world, scenario)
         self._membership = membership
-        self._acting: dict[tuple[ViewId, int], str] = {}
+        self._acting: dict[tuple[ViewId, int], tuple[str, int]] = {}
+        """The DC of a round, and when its first order was taken."""
         self._newest: dict[str, OrderStamp] = {}
+        self._born: dict[str, int] = {}
+
+    def controller_begins(self, node: str) -> None:
+        """It knows of no round."""
+        self._born[node] = self.world.now
 
     def forwarded(self, node: str, order: Execute | Cancel | Forget, serves: str) -> None:
         """A member gives an order to its executor; `serves`: the DC that it says it serves, empty for none."""
@@ -58,8 +64,11 @@ class OrderWatch(Watch):
             self.fail(2, f"{node} takes an order of a view in which it never was: {stamp}")
         if stamp.dc not in view.names:
             self.fail(2, f"{node} takes an order of {stamp.dc}, which is not in {view}")
-        dc = self._acting.setdefault((view_id(view), stamp.round), stamp.dc)
-        if dc != stamp.dc:
+        term = (view_id(view), stamp.round)
+        dc, since = self._acting.setdefault(term, (stamp.dc, self.world.now))
+        if dc != stamp.dc and min(self._born[dc], self._born[stamp.dc]) > since:
+            self._acting[term] = (stamp.dc, self.world.now)  # the first is dead, and the second never knew of it
+        elif dc != stamp.dc:
             self.fail(2, f"{node} is ordered by {stamp.dc} and {dc}, both DC of {view}, round {stamp.round}")
 
     def _has_quorum(self, node: str, order: Execute) -> None:

@@ -149,11 +149,12 @@ class ResourceWatch(Watch):
 
         Only fencing ends a migration whose source is lost: without it the guest may come between any look and a start.
         A DC that hears of that has it looked for; the next DC knows nothing of it.
+        A device may run on both sides of a split; a start of it that is pending on a lost node is ordered again.
         """
         one = (node, operation.resource)
         stop, start = self._overtook.get(one), _transition(operation)
         raced = not self.scenario.fencing and stop is not None and (stop == start or stop[1] != start[1])
-        if one not in self._lied and not raced:
+        if one not in self._lied and not raced and operation.agent.standard != "stonith":
             self.fail(
                 6, f"{operation.resource} is started on {node}, where it runs already ({operation.transition_key})"
             )
