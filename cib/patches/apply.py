@@ -11,6 +11,7 @@ from cib.tree.digest import filtered_digest
 from cib.tree.elements import Tree
 from cib.tree.xml import Element, is_comment
 from cib.values.version import VERSION_ATTRIBUTES, CibVersion
+from ipc.digits import is_number
 
 
 def apply_patch(tree: Tree, patch: Patch, *, with_digest: bool = True) -> None:
@@ -46,7 +47,9 @@ def check_versions(current: CibVersion, source: CibVersion | None, target: CibVe
 
 def _set_target(tree: Tree, patch: Patch) -> None:
     if patch.source is None or patch.target is None:
-        tree.set_attribute(tree.root, "num_updates", str(int(tree.root.get("num_updates", "0")) + 1))
+        if not is_number(updates := tree.root.get("num_updates", "0").strip()):
+            raise PatchError(f"the patch leads to num_updates={updates!r}, which is no number")
+        tree.set_attribute(tree.root, "num_updates", str(int(updates) + 1))
         return
     for name, number in zip(VERSION_ATTRIBUTES, patch.target, strict=True):
         if tree.root.get(name, "0") != str(number):
