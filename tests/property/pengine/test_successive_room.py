@@ -30,7 +30,7 @@ STEPS = 12
 
 
 def put(element, tag, **values):
-    holder = etree.SubElement(element, tag, id=f"{element.get('id', element.tag)}-room-{len(element)}")
+    holder = etree.SubElement(element, tag, id=f"room-{element.get('id', element.tag)}-{len(element)}")
     for name, value in values.items():
         etree.SubElement(holder, "nvpair", id=f"{holder.get('id')}-{name}", name=name, value=str(value))
     return holder
