@@ -23,6 +23,8 @@ from lab.simulator.scenario import OF_STORMS
 ROOT = Path(__file__).parents[2]
 FILE = ROOT / "tests/simulation/campaign.json"
 GOAL = 1_000_000
+BATCH = 16
+"""Seeds for each process between two writes of the sums, at which the processes wait for each other."""
 COVERED = {
     "hit": "kinds of faults",
     "struck": "states in which a daemon was killed or stopped",
@@ -99,7 +101,7 @@ def main() -> int:
         parser.error("the sums are kept by commit: this has to be a checkout in which all *.py are committed")
     deadline, broken = time.monotonic() + options.seconds, False
     while campaign.faults < options.faults and (left := deadline - time.monotonic()) > 0:
-        results = run_many(OF_STORMS[campaign.seeds :][: 16 * options.jobs], options.jobs, left)
+        results = run_many(OF_STORMS[campaign.seeds :][: BATCH * options.jobs], options.jobs, left)
         campaign.add(commit, results)
         broken |= any(result.broken for result in results)
         write(options.file, campaign)

@@ -27,6 +27,7 @@ def test_it_goes_on_with_the_next_seed_and_sums_up_over_versions(tmp_path, monke
         return campaign.main()
 
     monkeypatch.setattr(campaign, "run_many", run_many)
+    monkeypatch.setattr(campaign, "BATCH", 4)
     assert (run("one", 40), run("two", 70), run("three", 70)) == (0, 1, 0)
     assert ran == list(OF_STORMS[:8])
     assert campaign.read(tmp_path / "sums") == campaign.Campaign(
