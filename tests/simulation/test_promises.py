@@ -71,13 +71,30 @@ def test_an_order_of_an_earlier_view_breaks_promise_2() -> None:
         invariants.orders.taken("n1", start(4, "n2"), told_view=5)
 
 
-def test_two_dcs_of_one_round_break_promise_2() -> None:
+def after_an_order_of_n1(*restarted: str) -> Invariants:
     invariants = watched()
     for node in BOTH.names:
+        invariants.orders.controller_begins(node)
         invariants.membership.installed(node, BOTH)
     invariants.orders.taken("n1", start(4, "n1"), told_view=4)
+    invariants.orders.world.now += 1
+    for node in restarted:
+        invariants.orders.controller_begins(node)
+    return invariants
+
+
+@pytest.mark.parametrize("restarted", [(), ("n1",), ("n2",)])
+def test_two_dcs_of_one_round_break_promise_2(restarted) -> None:
+    invariants = after_an_order_of_n1(*restarted)
     with pytest.raises(InvariantBroken, match=r"promise 2 .* both DC"):
         invariants.orders.taken("n2", start(4, "n2"), told_view=4)
+
+
+def test_a_round_that_no_controller_remembers_has_one_dc_anew() -> None:
+    invariants = after_an_order_of_n1("n1", "n2")
+    invariants.orders.taken("n2", start(4, "n2"), told_view=4)
+    with pytest.raises(InvariantBroken, match=r"promise 2 .* both DC"):
+        invariants.orders.taken("n1", start(4, "n1"), told_view=4)
 
 
 def test_a_start_in_a_minority_breaks_promise_2() -> None:
