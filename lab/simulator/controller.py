@@ -76,7 +76,7 @@ class ControllerProcess(SimulatedProcess):
 
     def __init__(self, machine: SimulatedMachine) -> None:
         super().__init__(machine)
-        machine.cluster.invariants.orders.controller_begins(machine.name)
+        machine.cluster.invariants.orders.controller_begins(machine.name, self)
         self.state: ClusterState | None = None
         self.idle_since: int | None = None
         """Since when it says that nothing is left to do."""

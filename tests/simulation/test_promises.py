@@ -1,5 +1,7 @@
 """What breaks a promise, one small history each."""
 
+from types import SimpleNamespace
+
 import pytest
 from msgspec.structs import replace
 
@@ -71,15 +73,15 @@ def test_an_order_of_an_earlier_view_breaks_promise_2() -> None:
         invariants.orders.taken("n1", start(4, "n2"), told_view=5)
 
 
-def after_an_order_of_n1(*restarted: str) -> Invariants:
+def after_an_order_of_n1(*restarted: str, dead: str = "") -> Invariants:
     invariants = watched()
     for node in BOTH.names:
-        invariants.orders.controller_begins(node)
+        invariants.orders.controller_begins(node, SimpleNamespace(alive=node != dead, born_at=0))
         invariants.membership.installed(node, BOTH)
     invariants.orders.taken("n1", start(4, "n1"), told_view=4)
     invariants.orders.world.now += 1
     for node in restarted:
-        invariants.orders.controller_begins(node)
+        invariants.orders.controller_begins(node, SimpleNamespace(alive=True, born_at=1))
     return invariants
 
 
@@ -90,8 +92,9 @@ def test_two_dcs_of_one_round_break_promise_2(restarted) -> None:
         invariants.orders.taken("n2", start(4, "n2"), told_view=4)
 
 
-def test_a_round_that_no_controller_remembers_has_one_dc_anew() -> None:
-    invariants = after_an_order_of_n1("n1", "n2")
+@pytest.mark.parametrize("restarted", [("n1", "n2"), ("n2",)])
+def test_a_round_that_no_controller_remembers_has_one_dc_anew(restarted) -> None:
+    invariants = after_an_order_of_n1(*restarted, dead="n1")
     invariants.orders.taken("n2", start(4, "n2"), told_view=4)
     with pytest.raises(InvariantBroken, match=r"promise 2 .* both DC"):
         invariants.orders.taken("n1", start(4, "n1"), told_view=4)

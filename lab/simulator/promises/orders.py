@@ -9,6 +9,7 @@ from lab.simulator.promises.broken import Watch
 from lrmd.messages import Cancel, Execute, Forget, OrderStamp
 
 if TYPE_CHECKING:
+    from lab.simulator.process import SimulatedProcess
     from lab.simulator.promises.membership import MembershipWatch
     from lab.simulator.scenario import Scenario
     from lab.simulator.world import World
@@ -26,11 +27,11 @@ class OrderWatch(Watch):
         self._acting: dict[tuple[ViewId, int], tuple[str, int]] = {}
         """The DC of a round, and when its first order was taken."""
         self._newest: dict[str, OrderStamp] = {}
-        self._born: dict[str, int] = {}
+        self._controllers: dict[str, SimulatedProcess] = {}
 
-    def controller_begins(self, node: str) -> None:
+    def controller_begins(self, node: str, controller: SimulatedProcess) -> None:
         """It knows of no round."""
-        self._born[node] = self.world.now
+        self._controllers[node] = controller
 
     def forwarded(self, node: str, order: Execute | Cancel | Forget, serves: str) -> None:
         """A member gives an order to its executor; `serves`: the DC that it says it serves, empty for none."""
@@ -66,10 +67,12 @@ class OrderWatch(Watch):
             self.fail(2, f"{node} takes an order of {stamp.dc}, which is not in {view}")
         term = (view_id(view), stamp.round)
         dc, since = self._acting.setdefault(term, (stamp.dc, self.world.now))
-        if dc != stamp.dc and min(self._born[dc], self._born[stamp.dc]) > since:
-            self._acting[term] = (stamp.dc, self.world.now)  # the first is dead, and the second never knew of it
-        elif dc != stamp.dc:
+        if dc == stamp.dc:
+            return
+        first, second = self._controllers[dc], self._controllers[stamp.dc]
+        if (first.alive and first.born_at <= since) or second.born_at <= since:
             self.fail(2, f"{node} is ordered by {stamp.dc} and {dc}, both DC of {view}, round {stamp.round}")
+        self._acting[term] = (stamp.dc, self.world.now)  # the first is dead, and the second never knew of it
 
     def _has_quorum(self, node: str, order: Execute) -> None:
         """Two nodes have rules of their own; what they may do is decided by fencing."""
