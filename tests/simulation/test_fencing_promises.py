@@ -115,6 +115,20 @@ def test_a_second_reset_is_right_where_a_dc_asks_for_it_that_never_saw_the_node(
     history.watch.begins(history.n1, history.n3)
 
 
+def test_a_second_reset_is_right_where_the_executor_died_before_the_answer() -> None:
+    history = History()
+    history.watch.begins(history.n1, history.n3)
+    history.n1.executor = object()
+    history.n3.lose_power()
+    history.watch.ended(history.n1, history.n3, ok=True)
+    history.wait(KNOWN_MS)
+    history.watch.begins(history.n1, history.n3)
+    history.watch.ended(history.n1, history.n3, ok=True)
+    history.wait(KNOWN_MS)
+    with pytest.raises(InvariantBroken, match="fenced again"):
+        history.watch.begins(history.n1, history.n3)
+
+
 def test_resets_without_end_break_it() -> None:
     history = History()
     for _ in range(CHAIN_MAX):

@@ -109,11 +109,11 @@ class FencingWatch(Watch):
             self.fail(9, f"{target.name} was fenced {CHAIN_MAX + 1} times in a row before anything was started there")
 
     def ended(self, by: SimulatedMachine, target: SimulatedMachine, *, ok: bool) -> None:
-        """The device answers."""
+        """The device answers; to nobody, where the executor that ran its agent has died."""
         resets = self._under_way.get(target.name, [])
         for reset in [reset for reset in resets if reset.by is by]:
             resets.remove(reset)
-            if ok:
+            if ok and reset.executor is by.executor:
                 reset.confirmed = self.world.now
                 self._newest[target.name] = reset
 
