@@ -207,10 +207,7 @@ class NodeRegister:
                 requests += self._execution.inside(name, request.table, parts)
                 names.append(name)
             elif entry.phase is JoinPhase.GONE and name not in over and not self._was_fenced(entry.member):
-                requests += self._cib.controller_gone(name)
-                if self._is_new_life(entry.member, rows.get(name)):
-                    # From now on it is recorded as a member, and nothing would tell that they are of another life.
-                    requests += self._begin_life(name, None)
+                requests += self._without_controller(entry.member, rows.get(name))
         self._first_record = False
         present = {entry.member.name for entry in self._join.members}
         for name, row in rows.items():
@@ -228,6 +225,13 @@ class NodeRegister:
             member.recorded = True
             self._execution.take_over(told[name], member.request.table, now)
         self._resets_changed(over, now)  # also by what was told while members joined
+
+    def _without_controller(self, member: Member, row: NodeRow | None) -> list[CibRequest]:
+        name = member.name
+        if self._is_new_life(member, row):
+            # From now on it is recorded as a member, and nothing would tell that its attributes are of another life.
+            return [*self._cib.controller_gone(name, let_go=False), *self._begin_life(name, None)]
+        return self._cib.controller_gone(name, let_go=self._leaves(row) and SHUTDOWN in self._cib.transient(name))
 
     def _was_fenced(self, member: Member) -> bool:
         return self._execution.fencings.fenced.get(member.name) == member.generation

@@ -505,14 +505,15 @@ class CibView:
         doubtful = "member" if row is not None and row.held else None
         return [self._update(name, in_ccm=0, crmd=0, join="down", expected="down" if clean else doubtful)]
 
-    def controller_gone(self, name: str) -> list[Request]:
+    def controller_gone(self, name: str, *, let_go: bool) -> list[Request]:
         """A node is in the view, but nobody takes orders there.
 
-        What runs there is not known. It was to be a member, so the policy engine calls it unclean.
+        What runs there is not known. It was to be a member, so the policy engine calls it unclean; unless it was
+        `let_go` with nothing left to stop.
         """
         row = self.node_row(name)
         since = row.in_ccm if row is not None and row.in_ccm else self.wall
-        return [self._update(name, in_ccm=since, crmd=0, join="down", expected="member")]
+        return [self._update(name, in_ccm=since, crmd=0, join="down", expected="down" if let_go else "member")]
 
     def expect_down(self, name: str) -> list[Request]:
         """A member has nothing left to do and will leave."""

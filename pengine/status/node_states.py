@@ -93,9 +93,12 @@ def _online_with_fencing(cluster: Cluster, node: Node, attributes: dict[str, str
     join = attributes.get("join")
     expected = attributes.get("expected")
     if node.shutdown:
-        if cluster.state.as_run and since == 0 and expected == "member":
-            # Its history may lack what it had in flight, and what has migrated to it.
-            fence_node(cluster, node, "peer is no longer part of the cluster", priority_delay=True)
+        # Until it is let go its history may lack what is in flight, was cleaned up, or has migrated to it.
+        if cluster.state.as_run and expected == "member":
+            if since == 0:
+                fence_node(cluster, node, "peer is no longer part of the cluster", priority_delay=True)
+            elif online <= 0:
+                fence_node(cluster, node, "peer process is no longer available")
         return online > 0
     if since < 0:
         fence_node(cluster, node, "peer has not been seen by the cluster")

@@ -7,7 +7,7 @@ from cib.settings import set_property
 from crmd.controller import Controller
 from crmd.events import ExecutorConnected, ExecutorGone, ToHeartbeat
 from crmd.member.follower import SILENCE_TIMER
-from crmd.messages import ApplyCib, CibApplied
+from crmd.messages import ApplyCib, CibApplied, CleanupResource
 from crmd.states import State
 from heartbeat.messages import ClusterSettings
 from ipc.timers import TimerFired
@@ -85,6 +85,41 @@ def test_a_crmd_that_does_not_come_back_gets_its_node_fenced() -> None:
     cluster.settle()
 
     assert [target for _, target in cluster.fence_log] == ["n3"]
+    everything_runs_once(cluster)
+
+
+@pytest.mark.parametrize("victim", ["n1", "n2"])
+def test_a_leaving_node_whose_crmd_is_gone_is_fenced_though_its_history_is_empty(victim: str) -> None:
+    cluster = running_cluster("n1", "n2", "n3", cib=cib(dummy("a"), dummy("b"), dummy("c"), stonith=True))
+    (resource,) = (each for each in "abc" if cluster.where(each) == [victim])
+    cluster.results[victim, resource, "monitor"] = (-1, 15_000)
+    cluster.ask("n3", CleanupResource(1, "", victim, refresh=True))
+    cluster.run(100)
+    cluster.stop_node(victim)
+    cluster.run(100)
+    cluster.kill_controller(victim, restart_ms=None)
+    cluster.run(100)
+    cluster.tell_peers(victim, "gone")
+    cluster.run(10_000)
+
+    assert [target for _, target in cluster.fence_log] == [victim]
+    everything_runs_once(cluster)
+
+
+def test_a_node_that_was_let_go_is_not_fenced_when_its_crmd_ends_long_before_its_goodbye() -> None:
+    cluster = three(stonith=True)
+    cluster.goodbye_ms = 20_000
+    cluster.stop_node("n3")
+    cluster.run(2_000)
+    assert cluster.told("order.leave")
+    cluster.kill_controller("n3", restart_ms=None)
+    cluster.run(100)
+    cluster.tell_peers("n3", "gone")
+    cluster.run(10_000)
+    cluster.kill_controller(cluster.acting_dc())
+    cluster.run(20_000)
+
+    assert cluster.fence_log == []
     everything_runs_once(cluster)
 
 
