@@ -125,10 +125,13 @@ class NodeRegister:
             self._execution.abort(f"the reset of {name} is over", now)
 
     def _may_run_something(self, name: str) -> bool:
-        """Whether the CIB does not say that the node is down, or that it left something running before."""
+        """Whether the CIB does not say that the node is down, or that it left something running before.
+
+        The history of one that said goodbye lacks the stops that it made without its controller.
+        """
         row = self._cib.node_row(name)
         is_up = row is None or row.in_ccm or row.online or row.expected_member
-        return bool(is_up) or any(mark.node == name for mark in self._cib.left_running())
+        return bool(is_up or self._cib.history(name)) or any(mark.node == name for mark in self._cib.left_running())
 
     def _learn_down(self, name: str, now: Milliseconds) -> None:
         life = self._resets.last_seen(name)

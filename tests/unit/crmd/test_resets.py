@@ -42,6 +42,26 @@ def test_the_dc_is_fenced_once_for_a_stop_that_failed_on_it(report_ms: int, succ
     assert [(each.target, each.state, each.executed_by) for each in history] == [("n2", "success", "n1")]
 
 
+def test_a_reset_counts_for_a_node_that_said_goodbye_meanwhile() -> None:
+    """Its executor has stopped everything with no controller to tell of it, so its history says that it runs."""
+    cluster = three(stonith=True)
+    assert cluster.where("a") == ["n2"]
+    cluster.fence_ms = 3000
+    cluster.kill_controller("n2", restart_ms=None)
+    cluster.run(100)
+    cluster.tell_peers("n2", "gone")
+    cluster.run(1000)
+    cluster.power_cut("n3")
+    cluster.install("n1", left=("n2", "n3"))
+    cluster.run(10_000)
+    cluster.boot("n3")
+    cluster.install("n1", "n3")
+    cluster.run(10_000)
+
+    assert [target for _, target in cluster.fence_log] == ["n2"]
+    everything_runs_once(cluster)
+
+
 def come_back(cluster: Stage, name: str) -> None:
     cluster.boot(name)
     cluster.install(*cluster.names)
