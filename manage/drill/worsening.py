@@ -56,8 +56,8 @@ def is_worse(now: DrillAnswer, before: DrillAnswer | None) -> bool:
         return now.level == WRONG
     if now.level != before.level:
         return LEVELS.index(now.level) < LEVELS.index(before.level)
-    if now.level == WRONG:
-        return not set(now.down) <= set(before.down)
+    if now.level == WRONG:  # what a split leaves running changes with each move, and what mends it does not
+        return now.kind != "link" and not set(now.down) <= set(before.down)
     return now.remarks > before.remarks or _is_slower(now, before)
 
 

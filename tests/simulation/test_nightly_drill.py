@@ -95,6 +95,8 @@ RISK, WRONG = replace(WELL, level="risk"), replace(WELL, level="wrong", down=("a
         (WELL, replace(WELL, away_ms=49_000), False),
         (WELL, replace(WELL, away_ms=50_000), True),
         (replace(WELL, away_ms=0), replace(WELL, away_ms=50_000), False),
+        (replace(WRONG, kind="link"), replace(WRONG, kind="link", down=("a", "b")), False),
+        (replace(RISK, kind="link"), replace(WRONG, kind="link"), True),
         (None, RISK, False),
         (None, replace(WRONG, kind="pair"), False),
         (WRONG, replace(WRONG, kind="pair", down=("a", "b")), False),
