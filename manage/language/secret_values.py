@@ -56,7 +56,9 @@ def _assignments(patterns: tuple[str, ...]) -> re.Pattern[str]:
     # Names are short; a bound keeps long lines of logs from taking long.
     words = [re.escape(each).replace(r"\*", r"[\w-]{0,64}") for each in patterns]
     return re.compile(
-        rf"(?<![\w-])((?:{'|'.join(words)})[\"']?\s*[=:]\s*)(?:\"[^\"]*\"|'[^']*'|[^\s\"',;]+)", re.IGNORECASE
+        r"(?!(?-i:NOPASSWD): /)"  # sudoers(5): what may be run as root has to be seen
+        rf"(?<![\w-])((?:{'|'.join(words)})[\"']?\s*[=:]\s*)(?:\"[^\"]*\"|'[^']*'|[^\s\"',;]+)",
+        re.IGNORECASE,
     )
 
 

@@ -583,3 +583,9 @@ def test_pending_changes_are_neither_committed_nor_dropped(files):
     path, command = files
     ran = run(path, "configure", "property maintenance-mode=true", command.removeprefix("configure "), "diff")
     assert ("others are pending" in ran.err, "maintenance-mode" in ran.out, "IPaddr2" in ran.cib) == (True, True, False)
+
+
+def test_the_preview_shows_what_sudo_is_to_allow_and_no_password() -> None:
+    preview = account_of(imported(instance('notify_master "/bin/tell passwd=hidden"'))[0])
+    assert 'hacluster ALL = (root) NOPASSWD: /etc/keepalived/notify-web ""' in preview
+    assert "hidden" not in preview
