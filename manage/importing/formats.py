@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 
 from msgspec import Struct
@@ -43,5 +44,7 @@ def _format_of(source: Source) -> Format:
             return known
     if not source.data.strip():
         raise NotImported((Place(source.name), "the file is empty"))
+    if re.search(rb"(?m)^cluster:", source.data) and b"node_count" in source.data:
+        raise NotImported((Place(source.name), "this is OCFS2's cluster.conf, without services: expected cman's XML"))
     expected = " or a ".join(known.name for known in FORMATS)
     raise NotImported((Place(source.name), f"expected a {expected} (lines of crm and a CIB are for 'configure load')"))

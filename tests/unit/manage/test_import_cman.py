@@ -455,3 +455,11 @@ def test_any_value_is_refused_or_stays_one_value():
         if found[1] == "passwd":
             assert made.devices()["fence-strip"]["passwd"] == value
     assert taken > 40
+
+
+def test_the_file_of_that_name_that_ocfs2_has_is_told_apart() -> None:
+    with pytest.raises(NotImported, match="this is OCFS2's"):
+        propose(
+            [Source("cluster.conf", b"cluster:\n\tname = shop\n\tnode_count = 2\n")],
+            WorkingCopy.from_bytes(cib().encode()),
+        )
