@@ -13,6 +13,7 @@ from msgspec import Struct, field
 
 from cib.configuration import cluster_options, fencing_devices, fencing_topology
 from cib.values.scalars import is_name
+from manage.agents.metadata import read_metadata
 from manage.configuration.working_copy import WorkingCopy
 from manage.importing.cman.conversion import Conversion, Tag, by_name, pairs, tell_of_unused
 from manage.importing.proposal import Verdict
@@ -21,9 +22,14 @@ _BY_HAND = ("fence_manual", "fence_ack_manual")
 _BY_DISK = ("fence_sbd", "external/sbd")
 _KDUMP_WAIT_S = 60
 _RESERVE_DISKS = ("fence_scsi", "fence_mpath")
-_PLUG_NAMES = ("uuid", "port", "plug", "modulename", "blade", "vmname")
+_PLUG_NAMES = ("uuid", "port", "plug", "modulename", "module_name", "blade", "fm", "vmname")
 """What agents have called the outlet or guest; the first counts. Today's know one name, and take a UUID by it too."""
-_OWN_PLUG_NAMES = {"fence_xvm": "domain", "fence_virt": "domain"}
+_OWN_PLUG_NAMES = {"fence_xvm": "domain", "fence_virt": "domain", "fence_lpar": "partition"}
+_RENAMED = {"hostname": "ipaddr", "udpport": "ipport", "timeout": "ipmitool_timeout"}
+"""For an agent that knows only the new name: one of a site's own may well take the old."""
+_ON_WHEN_GIVEN = ("secure", "ssl", "ssl_secure", "ssl_insecure", "notls", "inet4_only", "inet6_only", "missing_as_off")
+"""cman's agents skipped such a switch with the value 0; today's only look whether it is there."""
+_ALWAYS_TLS = ("fence_ilo", "fence_ilo2")
 _ACTIONS = {"reboot": "reboot", "off": "off", "disable": "off", "on": "on", "enable": "on"}
 
 
@@ -78,6 +84,7 @@ def convert_fencing(cluster: Tag, nodes: dict[str, str], copy: WorkingCopy, made
         for use in (use for uses in methods for use in uses if use.agent == "fence_scsi"):
             _complete_reservation(use, number, made)
         for use in (use for uses in methods for use in uses):
+            _bring_up_to_date(use, made)
             _tell_of_other_name(use, tag.needed("name"), made)
         levels[node] = [[_device(use, node, use.name in unfencing, devices) for use in uses] for uses in methods]
     tell_of_unused(known.values(), made)
@@ -138,7 +145,8 @@ def _use(tag: Tag, known: dict[str, Tag]) -> _Use:
     plug_name = next((name for name in (*_PLUG_NAMES, _OWN_PLUG_NAMES.get(agent)) if name and name in values), "")
     # The cluster tells each agent the node's name itself.
     taken = ("agent", "action", "option", "delay", "nodename", plug_name, *_PLUG_NAMES)
-    parameters = {name: value for name, value in values.items() if name not in taken}
+    off = [name for name in _ON_WHEN_GIVEN if name in given and not given[name].flag(name)]
+    parameters = {name: value for name, value in values.items() if name not in (*taken, *off)}
     if agent == "fence_kdump":  # the cluster must not give up before the agent does, nor wait twice
         wait_s = given.get("timeout", tag).number("timeout") or _KDUMP_WAIT_S
         parameters |= {"pcmk_off_timeout": f"{wait_s + 15}s", "pcmk_off_retries": "1"}
@@ -153,6 +161,25 @@ def _unfencing(node: Tag, fencing: set[str]) -> set[str]:
     for tag in mirrors:
         tag.settle()
     return {named[tag.values["name"].lower()] for tag in mirrors}
+
+
+def _bring_up_to_date(use: _Use, made: Conversion) -> None:
+    """An agent ignores a parameter that it no longer knows."""
+    parameters = use.parameters
+    if former := [name for name in _RENAMED if name in parameters]:
+        known = _parameter_names(use.agent)
+        for name in former:
+            if name not in known and _RENAMED[name] in known:
+                parameters.setdefault(_RENAMED[name], parameters.pop(name))
+                made.say(Verdict.SAME, use.tag, f"{name} of {use.agent} is called {_RENAMED[name]} today")
+    if ("ssl" in parameters or use.agent in _ALWAYS_TLS) and not parameters.keys() & {"ssl_secure", "ssl_insecure"}:
+        text = f"today's {use.agent} checks the device's certificate: have every node trust it, or set ssl_insecure=1"
+        made.say(Verdict.TO_DO, use.tag, text)
+
+
+def _parameter_names(agent: str) -> set[str]:
+    metadata = read_metadata("stonith", "", agent)
+    return {parameter.name for parameter in metadata.parameters} if metadata else set()
 
 
 def _tell_of_other_name(use: _Use, node: str, made: Conversion) -> None:

@@ -387,6 +387,31 @@ def test_a_crash_dump_is_waited_for_as_long_as_before_and_another_name_for_a_nod
     assert "own name, and not n1-b" in made.said
 
 
+def with_device(agent, given):
+    devices = f'<fencedevices><fencedevice name="a" agent="{agent}"/></fencedevices>'
+    return Imported(conf("", devices, NODES[:1], f'<fence><method><device name="a" {given}/></method></fence>'))
+
+
+@pytest.mark.parametrize(("agent", "name"), [("fence_lpar", "partition"), ("fence_drac5", "module_name")])
+def test_former_names_of_the_plug(agent, name):
+    assert with_device(agent, f'{name}="p"').devices() == {"fence-a": {"pcmk_host_map": "n1:p"}}
+
+
+@pytest.mark.parametrize(
+    ("known", "name"), [({"ipaddr"}, "ipaddr"), ({"ipaddr", "hostname"}, "hostname"), (set(), "hostname")]
+)
+def test_a_parameter_is_renamed_for_an_agent_that_knows_only_the_new_name(monkeypatch, known, name):
+    monkeypatch.setattr("manage.importing.cman.fencing._parameter_names", lambda _agent: known)
+    assert with_device("fence_ilo", 'hostname="h"').devices() == {"fence-a": {name: "h", "pcmk_host_list": "n1"}}
+
+
+def test_a_switch_that_was_off_is_not_given_and_the_check_of_certificates_is_told():
+    made = with_device("fence_x", 'secure="0" missing_as_off="off" ssl_insecure="no" ssl="on" lanplus="0"')
+    assert made.devices()["fence-a"] == {"ssl": "on", "lanplus": "0", "pcmk_host_list": "n1"}
+    assert "certificate" in made.said
+    assert "certificate" not in with_device("fence_x", 'ssl="1" ssl_insecure="1"').said
+
+
 def test_the_password_of_a_share_is_not_in_the_preview(tmp_path):
     (tmp_path / "cib.xml").write_text(cib())
     share = '<netfs name="n" host="h" export="e" mountpoint="/n" fstype="cifs" options="user=a,password=hush"/>'
