@@ -70,11 +70,13 @@ def _hold_back(services: list[_Service], is_fenced: bool, made: Conversion) -> N
     """Keep stopped what could be started twice."""
     has_drbd = any(member.resource.tag.name == "drbd" for service in services for member in service.members)
     for service in services:
-        for member in service.members:
-            if has_drbd and member.counterpart.agent == "service:drbd":
-                text = f"this script would start and stop DRBD under the cluster: take it out of {service.id}"
-                made.say(Verdict.TO_DO, member.resource.use, text)
-                service.is_unfinished = True
+        for member in [each for each in service.members if has_drbd and each.counterpart.agent == "service:drbd"]:
+            # Held as stopped it would be probed, found running and stopped, and every DRBD device with it.
+            service.members.remove(member)
+            member.resource.tag.settle("name")
+            text = "the script drbd is left out, since the cluster brings DRBD up: add the devices that no <drbd> names"
+            made.say(Verdict.TO_DO, member.resource.use, text)
+            service.is_unfinished |= bool(service.members)
         if not is_fenced and any(member.counterpart.holds_data for member in service.members):
             text = "fencing is off, so that two nodes could write to its data, which cman never let happen"
             made.say(Verdict.TO_DO, service.root.use, f"{text}: 'crm cluster fence-setup' before you start it")

@@ -375,9 +375,10 @@ def test_a_mount_that_rgmanager_left_in_place_does_not_move(inside, members):
 
 def test_drbd_keeps_to_the_domain_and_the_state_of_its_service_and_its_script_does_not_run():
     rm = domain('restricted="1"', n2=1, n3=1) + service('<drbd name="r" resource="r0"/>', 'domain="D" autostart="0"')
-    made = Imported(conf(rm + service(script("drbd"), name="t"), DEVICES, fence=BY_STRIP))
+    made = Imported(conf(rm + service(script("drbd") + script("a"), name="t"), DEVICES, fence=BY_STRIP))
     assert made.line("drbd-r-clone-domain").endswith("-inf: #uname ne n2 and #uname ne n3")
     assert ["Stopped" in made.line(name) for name in ("drbd-r-clone", "t")] == [True, True]
+    assert made.members("t") == ["script-a"]
 
 
 def test_a_crash_dump_is_waited_for_as_long_as_before_and_another_name_for_a_node_is_told():
