@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass, field
-from itertools import pairwise
+from itertools import combinations, pairwise
 from pathlib import PurePosixPath
 
 from manage.configuration.working_copy import WorkingCopy
@@ -18,7 +19,7 @@ _MOST_EXCLUSIONS = 10_000
 """An exclusive service needs a constraint with each other one."""
 
 
-@dataclass
+@dataclass(eq=False)
 class _Member:
     resource: Resource
     counterpart: Counterpart
@@ -33,7 +34,7 @@ class _Service:
     members: list[_Member] = field(default_factory=list)
     is_unfinished: bool = False
     has_twin: bool = False
-    """A service on other nodes has the same script or server, which a probe there would take for this one's."""
+    """A service on other nodes has the same script, server or mount, which a probe there would take for this one's."""
 
     @property
     def is_stopped(self) -> bool:
@@ -104,63 +105,86 @@ def _find_members(service: _Service, tree: list[Resource], made: Conversion) -> 
             service.is_unfinished = True
 
 
-def _shared_claims(services: list[_Service]) -> set[str]:
-    """The mounts that several services have. Raises NotImported for anything else that two would start and stop."""
+def _are_apart(one: _Service, two: _Service) -> bool:
+    first, second = one.domain, two.domain
+    return first.is_restricted and second.is_restricted and first.ranks.keys().isdisjoint(second.ranks)
+
+
+def _holders(services: list[_Service]) -> dict[str, list[tuple[_Service, _Member]]]:
+    """By claim. Raises NotImported for anything but a shared mount that two services would start and stop."""
     holders: dict[str, list[tuple[_Service, _Member]]] = {}
-    shared = set()
     for service in services:
         for member in {member.counterpart.claim: member for member in service.members}.values():
             found = member.counterpart
             others = holders.setdefault(found.claim, [])
-            if others and found.is_shared:
-                shared.add(found.claim)
-                continue
-            for other, its in others:
-                one, two = service.domain, other.domain
-                is_apart = one.is_restricted and two.is_restricted and one.ranks.keys().isdisjoint(two.ranks)
-                if not (found.is_per_node and is_apart):
+            for other, its in () if found.is_shared else others:
+                if not (found.is_per_node and _are_apart(service, other)):
                     way = "; restricted domains without a common node would do" if found.is_per_node else ""
                     where = f"'{other.root.name}' as well (line {its.resource.use.place.line})"
                     raise member.resource.use.refusal(f"{found.claim} is in {where}: expected it in one service{way}")
                 service.has_twin = other.has_twin = True
             others.append((service, member))
-    return shared
+    return holders
 
 
-def _stands_alone(member: _Member, service: _Service) -> bool:
-    """Whether a mount needs nothing else of its service."""
-    above = [str(each) for each in PurePosixPath(member.counterpart.parameters["directory"]).parents]
-    return not any(
-        each.resource.tag.name in ("lvm", "drbd") or each.counterpart.parameters.get("directory") in above
-        for each in service.members
-    )
+def _needs(mount: _Member, service: _Service) -> Iterator[_Member]:
+    """What starts before a mount and may bring its device or its directory."""
+    above = [str(each) for each in PurePosixPath(mount.counterpart.parameters["directory"]).parents]
+    for each in service.members[: service.members.index(mount)]:
+        kind = each.resource.tag.name
+        if (
+            (kind in ("lvm", "drbd") and mount.resource.tag.name == "clusterfs")
+            or (kind == "script" and mount.resource.is_below("script"))
+            or (kind in ("fs", "clusterfs", "netfs") and each.counterpart.parameters["directory"] in above)
+        ):
+            yield each
+
+
+def _cloned_mounts(holders: dict[str, list[tuple[_Service, _Member]]], made: Conversion) -> set[str]:
+    """Their claims. A clone starts before its services, so one that needs a part of them stays inside where it can."""
+    mounts = [its[0][1] for its in holders.values() if its[0][1].counterpart.is_shared]
+    cloned: set[str] = set()
+    for mount in sorted(mounts, key=lambda each: each.counterpart.parameters["directory"]):
+        its = holders[mount.counterpart.claim]
+        users = [service for service, _ in its]
+        if len(users) == 1 and not mount.counterpart.stays:
+            continue
+        needs = (each for service, member in its for each in _needs(member, service))
+        inner = next((each.resource for each in needs if each.counterpart.claim not in cloned), None)
+        if inner and all(_are_apart(*pair) for pair in combinations(users, 2)):
+            for service, member in its:
+                service.has_twin |= len(users) > 1
+                if member.counterpart.stays:
+                    made.say(Verdict.DIFFERS, member.resource.tag, "this is unmounted when its service stops")
+            continue
+        cloned.add(mount.counterpart.claim)
+        if inner:
+            text = f"this shared mount now comes before the <{inner.tag.name}> of line {inner.use.place.line}"
+            made.say(Verdict.TO_DO, mount.resource.tag, f"{text}: see that it does without, on all its nodes")
+            for service in users:
+                service.is_unfinished = True
+    return cloned
 
 
 class _Clones:
     """What runs on several nodes beside the services: the lock manager, mounts that they share or that stay, DRBD."""
 
     def __init__(self, services: list[_Service], copy: WorkingCopy, made: Conversion) -> None:
-        self._shared, self._made = _shared_claims(services), made
-        self._users: dict[str, list[_Service]] = {}
-        for service in services:
-            for member in service.members:
-                self._users.setdefault(member.counterpart.claim, []).append(service)
-                if member.counterpart.stays and _stands_alone(member, service):
-                    self._shared.add(member.counterpart.claim)
-                elif member.counterpart.stays:
-                    made.say(Verdict.DIFFERS, member.resource.tag, "this is unmounted when its service stops")
+        self._holders, self._made = _holders(services), made
+        self._shared = _cloned_mounts(self._holders, made)
+        self._ties: set[tuple[str, str]] = set()
         self._mounts: dict[str, str] = {}
         self._locks = ""
         for element in copy.root.iter("primitive"):
             if element.get("type") == "controld":
                 self._locks = next((each.get("id", "") for each in element.iterancestors("clone")), "")
 
-    def take(self, member: _Member, service: str) -> bool:
+    def take(self, member: _Member, service: _Service) -> bool:
         """Tie a service to what a member needs on several nodes; returns whether that is the member itself."""
         found, kind = member.counterpart, member.resource.tag.name
         if kind == "drbd":
             clone = self._clone(member, "promotable=true promoted-max=1 clone-max=2 notify=true", " role=Unpromoted")
-            self._tie(service, clone, is_promoted=True)
+            self._tie(service.id, clone, is_promoted=True)
             return True
         if found.claim in self._shared:
             if found.claim not in self._mounts:
@@ -169,16 +193,19 @@ class _Clones:
                 self._made.say(Verdict.DIFFERS, member.resource.tag, text)
                 if kind == "clusterfs":
                     self._tie(self._mounts[found.claim], self._lock_manager(member))
-            self._tie(service, self._mounts[found.claim])
+            for each in _needs(member, service):
+                if outer := self._mounts.get(each.counterpart.claim):
+                    self._tie(self._mounts[found.claim], outer)
+            self._tie(service.id, self._mounts[found.claim])
             return True
         if kind == "clusterfs":
-            self._tie(service, self._lock_manager(member))
+            self._tie(service.id, self._lock_manager(member))
         return False
 
     def _clone(self, member: _Member, meta: str, role: str = "") -> str:
         member.id = self._made.new_id(member.resource.tag.name, member.resource.name)
         clone = self._made.new_id(member.id, "clone")
-        users = self._users[member.counterpart.claim]
+        users = [service for service, _ in self._holders[member.counterpart.claim]]
         if all(service.is_stopped for service in users):
             meta += " target-role=Stopped"
             text = f"{clone} is stopped, as its services are: 'crm resource start {clone}' before them"
@@ -199,6 +226,9 @@ class _Clones:
         return self._locks
 
     def _tie(self, then: str, clone: str, is_promoted: bool = False) -> None:
+        if (then, clone) in self._ties:
+            return
+        self._ties.add((then, clone))
         role, steps = (":Promoted", f"{clone}:promote {then}:start") if is_promoted else ("", f"{clone} {then}")
         self._made.lines.append(f"colocation {self._made.new_id(then, 'with', clone)} inf: {then} {clone}{role}")
         self._made.lines.append(f"order {self._made.new_id(then, 'after', clone)} Mandatory: {steps}")
@@ -212,7 +242,7 @@ def _primitive(member: _Member, recovery: Recovery, made: Conversion, role: str 
 
 def _write(service: _Service, clones: _Clones, node_count: int, made: Conversion) -> None:
     root = service.root
-    members = [member for member in service.members if not clones.take(member, service.id)]
+    members = [member for member in service.members if not clones.take(member, service)]
     if not any(member.resource.head is root for member in members):
         # Something has to bear the service's name and place.
         members.insert(0, _Member(root, Counterpart("ocf:pacekeeper:Dummy", {}, "", timeout_s=20)))

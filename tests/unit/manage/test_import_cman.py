@@ -22,6 +22,7 @@ from tests.unit.crmsh.simulated import new_lab
 
 NODES = ("n1", "n2", "n3")
 DISK = '<fs name="d" device="/dev/d" mountpoint="/d"/>'
+GFS = '<clusterfs name="g" device="/dev/g" mountpoint="/g"/>'
 BY_STRIP = '<fence><method><device name="a" port="NODE"/></method></fence>'
 
 
@@ -411,6 +412,28 @@ def test_a_switch_that_was_off_is_not_given_and_the_check_of_certificates_is_tol
     assert made.devices()["fence-a"] == {"ssl": "on", "lanplus": "0", "pcmk_host_list": "n1"}
     assert "certificate" in made.said
     assert "certificate" not in with_device("fence_x", 'ssl="1" ssl_insecure="1"').said
+
+
+@pytest.mark.parametrize("nodes", [NODES[:1], NODES])
+def test_a_mount_comes_after_the_script_that_brings_its_disk(nodes):
+    rm = "".join(
+        domain('restricted="1"', **{node: 1}).replace('"D"', f'"{node}"')
+        + service(script("a", inside=GFS), f'domain="{node}"', f"s-{node}")
+        for node in nodes
+    )
+    assert Imported(conf(rm)).members("s-n1") == ["script-a", "clusterfs-g"]
+
+
+def test_a_shared_mount_that_has_to_overtake_a_script_waits_for_a_person():
+    made = Imported(conf(service(script("a", inside=GFS)) + service(GFS, name="t"), DEVICES, fence=BY_STRIP))
+    assert all("Stopped" in made.line(name) for name in ("s", "t", "clusterfs-g-clone"))
+    assert "comes before the <script> of line 4" in made.said
+
+
+def test_a_shared_mount_comes_after_the_one_that_has_its_directory():
+    both = GFS + '<netfs name="n" host="h" export="/e" mountpoint="/g/n"/>'
+    lines = Imported(conf(service(both) + service(both, name="t"))).lines
+    assert sum(line.endswith("Mandatory: clusterfs-g-clone netfs-n-clone") for line in lines) == 1
 
 
 def test_the_password_of_a_share_is_not_in_the_preview(tmp_path):
