@@ -206,21 +206,32 @@ class _Clones:
         member.id = self._made.new_id(member.resource.tag.name, member.resource.name)
         clone = self._made.new_id(member.id, "clone")
         users = [service for service, _ in self._holders[member.counterpart.claim]]
-        if all(service.is_stopped for service in users):
-            meta += " target-role=Stopped"
-            text = f"{clone} is stopped, as its services are: 'crm resource start {clone}' before them"
-            self._made.say(Verdict.TO_DO, member.resource.tag, text)
+        meta += self._state(clone, users, member)
         self._made.lines += [_primitive(member, Recovery(), self._made, role), f"clone {clone} {member.id} meta {meta}"]
         if all(service.domain.is_restricted for service in users):
             _keep_on(clone, [node for service in users for node in service.domain.ranks], "", self._made)
         return clone
+
+    def _state(self, clone: str, users: list[_Service], member: _Member) -> str:
+        if not all(service.is_stopped for service in users):
+            return ""
+        text = f"{clone} is stopped, as its services are: 'crm resource start {clone}' before them"
+        self._made.say(Verdict.TO_DO, member.resource.tag, text)
+        return " target-role=Stopped"
 
     def _lock_manager(self, member: _Member) -> str:
         if not self._locks:
             dlm, self._locks = self._made.new_id("dlm"), self._made.new_id("dlm-clone")
             times = "op start timeout=90s op stop timeout=100s op monitor interval=30s timeout=60s"
             self._made.lines.append(f"primitive {dlm} ocf:pacemaker:controld {times}")
-            self._made.lines.append(f"clone {self._locks} {dlm} meta interleave=true")
+            users = [
+                service
+                for its in self._holders.values()
+                for service, each in its
+                if each.resource.tag.name == "clusterfs"
+            ]
+            state = self._state(self._locks, users, member)
+            self._made.lines.append(f"clone {self._locks} {dlm} meta interleave=true{state}")
             text = "GFS2 needs 'crm cluster engine corosync', and no-quorum-policy=freeze"
             self._made.say(Verdict.TO_DO, member.resource.tag, text)
         return self._locks

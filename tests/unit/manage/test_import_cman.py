@@ -436,6 +436,11 @@ def test_a_shared_mount_comes_after_the_one_that_has_its_directory():
     assert sum(line.endswith("Mandatory: clusterfs-g-clone netfs-n-clone") for line in lines) == 1
 
 
+@pytest.mark.parametrize("fence", ["", BY_STRIP])
+def test_the_lock_manager_is_held_back_with_its_services(fence):
+    assert ("Stopped" in Imported(conf(service(GFS), DEVICES, fence=fence)).line("dlm-clone")) is (not fence)
+
+
 def test_the_password_of_a_share_is_not_in_the_preview(tmp_path):
     (tmp_path / "cib.xml").write_text(cib())
     share = '<netfs name="n" host="h" export="e" mountpoint="/n" fstype="cifs" options="user=a,password=hush"/>'
