@@ -92,8 +92,11 @@ def operations_of(resource: Resource, found: Counterpart, recovery: Recovery, ma
     more = {"start": "", "stop": "", "monitor": f" interval={interval_s}s{role}"}
     if recovery.stops_after:
         more[recovery.stops_after] += " on-fail=stop"
+    is_hard = resource.service.tag.flag("hardrecovery")
     if resource.tag.flag("self_fence"):
         made.say(Verdict.SAME, resource.tag, "self_fence: a stop that fails has the node fenced")
+    elif is_hard:
+        made.say(Verdict.SAME, resource.service.tag, "hardrecovery: a stop that fails has the node fenced")
     else:
         more["stop"] = " on-fail=block"
         text = "a stop that fails leaves the service to a person; without on-fail=block its node would be fenced"

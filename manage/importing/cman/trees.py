@@ -40,6 +40,11 @@ class Resource:
         """With what it is recovered: the beginning of its subtree, or the service."""
         return self if self.subtree or self.parent is None else self.parent.head
 
+    @property
+    def service(self) -> Resource:
+        """The root of its tree."""
+        return self.parent.service if self.parent else self
+
     def is_below(self, kind: str) -> bool:
         """Whether an element of this type is around it."""
         return self.parent is not None and (self.parent.tag.name == kind or self.parent.is_below(kind))

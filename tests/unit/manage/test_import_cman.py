@@ -441,6 +441,11 @@ def test_the_lock_manager_is_held_back_with_its_services(fence):
     assert ("Stopped" in Imported(conf(service(GFS), DEVICES, fence=fence)).line("dlm-clone")) is (not fence)
 
 
+def test_hardrecovery_leaves_no_failed_stop_to_a_person():
+    made = Imported(conf(service(script("a", inside=script("b")), 'hardrecovery="1"')))
+    assert "on-fail=block" not in " ".join(made.lines)
+
+
 def test_the_password_of_a_share_is_not_in_the_preview(tmp_path):
     (tmp_path / "cib.xml").write_text(cib())
     share = '<netfs name="n" host="h" export="e" mountpoint="/n" fstype="cifs" options="user=a,password=hush"/>'
