@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from graphlib import CycleError, TopologicalSorter
 from itertools import combinations, pairwise
 from pathlib import PurePosixPath
 
@@ -59,6 +60,7 @@ def convert_services(
     for service in services.values():
         _write(service, clones, len(nodes), made)
         _depend(service, services, made)
+    _refuse_circles(services)
     _exclude(list(services.values()), made)
     tell_of_unused([*definitions.values(), *domains.tags.values()], made)
     if services:
@@ -303,12 +305,25 @@ def _order_subtrees(members: list[_Member], made: Conversion) -> None:
             made.lines.append(f"order {made.new_id(member.id, 'after')} Optional: {before.id} {member.id}")
 
 
+def _dependency(service: _Service) -> str:
+    name = service.root.tag.text("depend").strip()
+    return name if ":" in name else f"service:{name}"
+
+
+def _refuse_circles(services: dict[str, _Service]) -> None:
+    try:
+        TopologicalSorter({name: [_dependency(service)] for name, service in services.items()}).prepare()
+    except CycleError as error:
+        circle = error.args[1][:-1]
+        raise services[circle[0]].root.tag.refusal(f"depend: {', '.join(circle)} wait for each other") from None
+
+
 def _depend(service: _Service, services: dict[str, _Service], made: Conversion) -> None:
     tag = service.root.tag
     is_hard = tag.choice("depend_mode", ("hard", "soft"), "hard") == "hard"
     if not (name := tag.text("depend").strip()):
         return
-    first = services.get(name if ":" in name else f"service:{name}")
+    first = services.get(_dependency(service))
     if first is None or first is service:
         raise tag.refusal(f'depend="{name}": expected service:NAME or vm:NAME of another one in this file')
     kind = "Mandatory" if is_hard else "Optional"

@@ -470,6 +470,7 @@ def test_nodes_that_have_not_come_over_get_names_like_those_that_have():
         (conf(service('<fs name="d" device="/dev/d"/>')), "<fs>: expected the attribute mountpoint"),
         (conf(service(more='recovery="move"')), 'recovery="move": expected one of restart, relocate'),
         (conf(service(more='max_restarts="two"')), "expected a whole number"),
+        (conf(service("", 'depend="t"') + service("", 'depend="s"', "t")), "service:s, service:t wait for each other"),
         (conf(service(more='depend="service:x"')), 'depend="service:x"'),
         (conf(service() + "\n" + service()), "f:5: <service>: 's' is that of line 4 already"),
         (conf(service(DISK) + service(DISK, name="t")), "the filesystem /dev/d is in 's' as well"),
