@@ -1,6 +1,7 @@
 """Where a service runs: priorities as scores, preemption as stickiness, what is tracked as attributes with rules.
 
 A node's score is its priority times SCALE, so that the least stickiness decides between equal priorities only.
+Less again counts a node's rank among its equals.
 """
 
 from __future__ import annotations
@@ -37,6 +38,8 @@ class Placement:
     def __init__(self, services: Sequence[Service], objects: Objects) -> None:
         self._objects = objects
         self._scale = SCALE if all(len(each.addresses) < SCALE // 2 for each in services) else SCALE * 10
+        self._shares_ties = sum(any(_ranks(each).values()) for each in services) > 1
+        """The scheduler would spread these services, where VRRP elects one machine for all: a router needs that."""
         self._made = {
             name for each in services for node in each.nodes for one in each.on(node) for name in own_interfaces(one)
         }
@@ -99,9 +102,10 @@ class Placement:
 
     def stickiness(self, service: Service, members: int) -> int:
         """Of each member of its group. Raises NotImported."""
-        if members > min(self._scale - 1, _MEMBERS_MAX):
-            raise NotImported((service.first.place, f"{service.name} has {members} parts: at most {self._scale - 1}"))
-        return min(_STAYS * self._scale // SCALE, _STAYS_MAX // members) if _stays(service) else 1
+        rank = max(_ranks(service).values()) if self._shares_ties else 0
+        if members > (most := min(self._scale - 1 - 2 * rank, _MEMBERS_MAX)):
+            raise NotImported((service.first.place, f"{service.name} has {members} parts: at most {most}"))
+        return min(_STAYS * self._scale // SCALE, _STAYS_MAX // members) if _stays(service) else 1 + rank // members
 
     def constrain(self, service: Service, group: str, members: int) -> None:
         """Add the constraints of its group."""
@@ -181,6 +185,9 @@ class Placement:
             else:
                 where = f"{priority * self._scale}: {quote(node)}"
             objects.lines.append(f"location {name} {group} {where}")
+        for node, rank in _ranks(service).items():
+            if rank and self._shares_ties:
+                objects.lines.append(f"location {objects.new_id(f'{group}-tie-{node}')} {group} {rank}: {quote(node)}")
         _tell_order(service, priorities, objects)
         return least * self._scale if len(set(priorities.values())) > 1 else 0
 
@@ -213,6 +220,12 @@ def _effective(service: Service, node: str) -> int:
         -(each.weight or 0) if each.reverse else each.weight or 0 for each in first.tracked if each.check.kind != "file"
     ]
     return first.priority + sum(weight for weight in weights if weight > 0)
+
+
+def _ranks(service: Service) -> dict[str, int]:
+    """For each node, how many later ones have its priority."""
+    priorities = [_effective(service, node) for node in service.nodes]
+    return {node: priorities[at + 1 :].count(priorities[at]) for at, node in enumerate(service.nodes)}
 
 
 def _is_owner(service: Service, node: str) -> bool:

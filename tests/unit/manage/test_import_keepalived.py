@@ -193,6 +193,14 @@ def test_files_find_their_nodes(first, second):
     assert "location web-on-n2 web 15000: n2" in proposal.lines
 
 
+def test_instances_with_equal_priorities_start_on_one_node_and_stay_where_they_are():
+    nodes = ("n1", "n2", "n3")
+    _, copy = imported(instance() + instance(name="inner", address="10.0.0.1", number=52), nodes=nodes)
+    for up in (nodes, nodes[1:]):
+        assert {where(copy, {node: {} for node in up}, group=group) for group in ("web", "inner")} == {up[0]}
+    assert where(copy, {node: {} for node in nodes}, "n3") == "n3"
+
+
 # -- what moves
 
 
