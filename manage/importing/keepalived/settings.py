@@ -37,6 +37,8 @@ _OF_A_CHECK = {
                 "full_command"),
     "file": ("file", "weight", "init_file"),
 }  # fmt: skip
+_FIRST_COUNTS = (*_NOTIFY, "group", "file", "process")
+"""Of other words that stand twice in a block keepalived takes the last."""
 _FIRST_PREFERENCE = 16384
 """What keepalived gives the first rule that has none; later ones count down."""
 _SHELL = re.compile(r"[|&;<>`]|\$[({A-Za-z_]")
@@ -123,11 +125,11 @@ class Settings:
         for statement in (*statements, *self.globals):
             if statement.keyword == "net_namespace":
                 raise NotImported((statement.place, "net_namespace: a cluster's addresses are in its node's namespace"))
-        self._global = self._last(
+        self._global = self._heeded(
             [each for each in self.globals if not keywords.FOR_THE_CHECKER.fullmatch(each.keyword)], _OF_ALL
         )
         self._global |= {each.keyword: each for each in self.globals}
-        self._last(statements, _TOP, is_top=True)
+        self._heeded(statements, _TOP, is_top=True)
         for statement in statements:
             if statement.keyword in _CHECKS:
                 self._define_check(statement)
@@ -153,8 +155,11 @@ class Settings:
     def _say(self, verdict: Verdict, place: Place, text: str) -> None:
         self.remarks.append(Remark(verdict, place, text))
 
-    def _last(self, block: list[Statement], known: tuple[str, ...], *, is_top: bool = False) -> dict[str, Statement]:
-        """The last statement of each known word; the others get their remarks."""
+    def _heeded(
+        self, block: list[Statement], known: tuple[str, ...], *, is_top: bool = False, once: tuple[str, ...] = ()
+    ) -> dict[str, Statement]:
+        """The statement that counts for each known word; others get remarks. `once`: more words whose first does."""
+        found: dict[str, Statement] = {}
         for each in block:
             if not is_top and each.keyword in ("vrrp_instance", "vrrp_script", "virtual_server"):
                 raise NotImported((each.place, f"{each.keyword} stands inside another block: a }} is missing above"))
@@ -166,7 +171,15 @@ class Settings:
                 raise each.wrong(f"'{second}' in a line of its own")
             if each.keyword not in known:
                 self.remarks += keywords.remarks_on(each, known)
-        return {each.keyword: each for each in block if each.keyword in known}
+            elif (before := found.get(each.keyword)) and (
+                each.keyword in (*_FIRST_COUNTS, *once) or before.words == ["state", "MASTER"]
+            ):
+                self._say(Verdict.SAME, each.place, f"{each.keyword} stands twice in its block: the first counts")
+            else:
+                found[each.keyword] = each
+            if each.keyword == "preempt":
+                found.pop("nopreempt", None)
+        return found
 
     def _tell_static(self, block: Statement) -> None:
         kind = _STATIC[block.keyword]
@@ -197,7 +210,7 @@ class Settings:
         if (kind, name) in self._checks:
             self._say(Verdict.SAME, block.place, f"the {kind} {name} is defined twice: the first counts")
             return
-        said = self._last(block.inner, _OF_A_CHECK[kind])
+        said = self._heeded(block.inner, _OF_A_CHECK[kind], once=() if kind == "script" else ("weight",))
         if kind not in said:
             raise block.wrong(f"a line '{kind} …' in its block")
         interval_s = (said["interval"].seconds() or 1) if "interval" in said else 1
@@ -239,10 +252,14 @@ class Settings:
         return parameters
 
     def _tracked(self, block: Statement) -> Iterator[Tracked]:
+        seen: dict[tuple[str, str], Statement] = {}
         for listing in (each for each in block.inner if each.keyword in _TRACK):
             kind = listing.keyword.removeprefix("track_")
             for line in listing.inner:
                 name = line.words[0]
+                if seen.setdefault((kind, name), line) is not line:
+                    self._say(Verdict.SAME, line.place, f"the {kind} {name} is tracked twice: the first counts")
+                    continue
                 self._untracked.pop((kind, name), None)
                 if kind == "interface":
                     usual: Tracked | None = link_of(line.place, network.interface(line, name))
@@ -293,7 +310,7 @@ class Settings:
         name = block.value("a name before the {")
         if name in self.instances:
             raise NotImported((block.place, f"vrrp_instance {name} stands in {self.instances[name].place} too"))
-        said = self._last(block.inner, _OF_AN_INSTANCE)
+        said = self._heeded(block.inner, _OF_AN_INSTANCE)
         if "virtual_router_id" not in said:
             raise block.wrong("a line 'virtual_router_id NUMBER' in its block")
         instance = Instance(block.place, name, router_id=said["virtual_router_id"].number(1, 255))
@@ -394,7 +411,7 @@ class Settings:
     def _define_group(self, block: Statement) -> None:
         name = block.value("a name before the {")
         bare = [each for each in block.inner if each.keyword in self.instances]  # as the first versions had it
-        said = self._last([each for each in block.inner if each.keyword not in self.instances], _OF_A_GROUP)
+        said = self._heeded([each for each in block.inner if each.keyword not in self.instances], _OF_A_GROUP)
         members = []
         for line in (*bare, *(said["group"].inner if "group" in said else ())):
             for member in line.words:
@@ -405,10 +422,14 @@ class Settings:
                 elif member not in members:
                     members.append(member)
         tracked = list(self._tracked(block))
+        of_all = {(each.check.kind, each.check.name) for each in tracked}
         for member in members:
             if not said.keys() & {"sync_group_tracking_weight", "global_tracking"}:
                 self._without_weights(self.instances[member], "in an instance of a sync group", is_owner=False)
-            self.instances[member].tracked += tracked
+            # The group's weight replaces that of an instance; what an instance can't do without stays so.
+            own = self.instances[member].tracked
+            kept = [each for each in own if each.weight == 0 or (each.check.kind, each.check.name) not in of_all]
+            self.instances[member].tracked = kept + tracked
             if self.instances[member].priority == OWNER:
                 self._without_weights(self.instances[member], f"beside the priority {OWNER}", is_owner=True)
         self.groups.append(SyncGroup(name, members, self._notify(said)))

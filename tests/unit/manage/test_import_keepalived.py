@@ -406,6 +406,33 @@ def test_virtual_servers_go_with_their_addresses_and_the_others_run_everywhere()
     assert containers == {"web-servers": "web", "virtual-servers": "cl-virtual-servers"}
 
 
+SYNC = "vrrp_sync_group all {\n group { web }\n sync_group_tracking_weight\n track_script { check weight 5 }\n}\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "ignored"),
+    [
+        (instance("notify_master /bin/a", "%s"), "notify_master /bin/b"),
+        (instance("state MASTER", "%s"), "state BACKUP"),
+        (instance("%s", "state MASTER"), "state BACKUP"),
+        (instance("%s", "preempt"), "nopreempt"),
+        (instance("%s", "nopreempt"), "preempt"),
+        (instance("track_interface { eth1 weight 5", "%s }"), "eth1"),
+        (script("%s", "weight 4") + instance(TRACKS), "weight 3"),
+        (script("weight 4") + instance(TRACKS, "%s"), "track_script { check weight 0 }"),
+        (script() + SYNC + instance("%s"), "track_script { check weight 7 }"),
+        ("track_file f {\nfile /a\nweight 2\n%s\n}\n" + instance("track_file { f }"), "file /b\nweight 3"),
+        ("vrrp_track_process p {\nprocess a\n%s\n}\n" + instance("track_process { p }"), "process b"),
+        ("vrrp_sync_group g {\ngroup { web }\n%s\n}\n" + instance(), "group { other }"),
+    ],
+    ids=range(12),
+)
+def test_of_what_is_said_twice_the_same_counts_as_in_keepalived(text, ignored):
+    """Source: the log of keepalived 2.2.7."""
+    twice, once = imported(text % ignored)[0], imported(text % "")[0]
+    assert (twice.lines, twice.files) == (once.lines, once.files)
+
+
 # -- reading
 
 
