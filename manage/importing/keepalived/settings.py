@@ -368,13 +368,22 @@ class Settings:
             return [line for each in block if each.keyword in words for line in each.inner]
 
         found: dict[str, network.Address] = {}
-        for address in map(network.address, lines(*_ADDRESSES)):
-            if found.setdefault(address.ip, address) is not address:
-                self._say(Verdict.SAME, address.place, f"{address.ip} stands twice, and is added once")
-            elif not instance.interface and "dev" not in address.options:
+        advertised, excluded = ([network.address(line) for line in lines(word)] for word in _ADDRESSES)
+        for address in (*advertised, *excluded):  # the first decides the family, and so the hardware address
+            if not instance.interface and "dev" not in address.options:
                 usual = self._global.get("default_interface")
                 address.options["dev"] = network.interface(usual, usual.value()) if usual else "eth0"
+            first = found.setdefault(address.ip, address)
+            here, there = (each.options.get("dev", instance.interface) for each in (address, first))
+            if here != there:
+                text = f"{address.ip} is on {there} and on {here}: the cluster has an address on one interface only"
+                raise NotImported((address.place, text))
+            if first is not address:
+                self._say(Verdict.SAME, address.place, f"{address.ip} stands twice, and is added once")
         instance.addresses = list(found.values())
+        for address in (each for each in advertised if each.is_ipv6 != advertised[0].is_ipv6):
+            text = f"{address.ip} is added; keepalived 2.2 ignored it, as its family is not that of the first address"
+            self._say(Verdict.DIFFERS, address.place, text)
         instance.routes = [network.route(line) for line in lines("virtual_routes")]
         for line in lines("virtual_rules"):
             rule, has_preference = network.rule(line)

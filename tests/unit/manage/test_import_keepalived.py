@@ -433,6 +433,18 @@ def test_of_what_is_said_twice_the_same_counts_as_in_keepalived(text, ignored):
     assert (twice.lines, twice.files) == (once.lines, once.files)
 
 
+def test_an_address_on_two_interfaces_is_refused_and_twice_on_one_is_added_once():
+    with pytest.raises(NotImported, match=r"n1.conf:6: fe80::1 is on eth0 and on eth1"):
+        imported(instance(address="fe80::1/64\nfe80::1/64 dev eth1"))
+    assert parameters(instance(address="192.0.2.10/24\n192.0.2.10/24 dev eth0")) == parameters(instance())
+
+
+def test_the_first_advertised_address_decides_the_family():
+    text = instance("use_vmac", "virtual_ipaddress_excluded { fd00::2 }", address="192.0.2.10\nfd00::1")
+    assert parameters(text)["mac-vrrp.51"]["mac"] == "00:00:5e:00:01:33"
+    assert re.findall(r"(\S+) is added; keepalived", said(imported(text, text)[0], Verdict.DIFFERS)) == ["fd00::1"] * 2
+
+
 # -- reading
 
 
