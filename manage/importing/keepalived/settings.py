@@ -421,6 +421,9 @@ class Settings:
         name = block.value("a name before the {")
         bare = [each for each in block.inner if each.keyword in self.instances]  # as the first versions had it
         said = self._heeded([each for each in block.inner if each.keyword not in self.instances], _OF_A_GROUP)
+        for line in bare:
+            text = f"{name} is taken for a sync group; keepalived 2.2 ignored members outside of 'group {{ }}'"
+            self._say(Verdict.DIFFERS, line.place, text)
         members = []
         for line in (*bare, *(said["group"].inner if "group" in said else ())):
             for member in line.words:
@@ -433,7 +436,7 @@ class Settings:
         tracked = list(self._tracked(block))
         of_all = {(each.check.kind, each.check.name) for each in tracked}
         for member in members:
-            if not said.keys() & {"sync_group_tracking_weight", "global_tracking"}:
+            if "group" in said and not said.keys() & {"sync_group_tracking_weight", "global_tracking"}:
                 self._without_weights(self.instances[member], "in an instance of a sync group", is_owner=False)
             # The group's weight replaces that of an instance; what an instance can't do without stays so.
             own = self.instances[member].tracked

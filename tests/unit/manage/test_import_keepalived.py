@@ -445,6 +445,12 @@ def test_the_first_advertised_address_decides_the_family():
     assert re.findall(r"(\S+) is added; keepalived", said(imported(text, text)[0], Verdict.DIFFERS)) == ["fd00::1"] * 2
 
 
+def test_a_sync_group_that_keepalived_ignored_is_named_and_costs_no_check():
+    proposal, copy = imported(script("weight -5") + "vrrp_sync_group all { web }\n" + instance(TRACKS))
+    assert "ignored members outside of 'group { }'" in said(proposal, Verdict.DIFFERS)
+    assert where(copy, {"n1": {"check": 0}, "n2": {"check": 1}}, "n1", "all") == "n2"
+
+
 # -- reading
 
 
