@@ -115,10 +115,15 @@ def _taken(words: list[str], keyword: str) -> str:
     return words.pop(at)
 
 
-def rule(statement: Statement) -> tuple[str, bool]:
-    """In the words of the agent routing, and whether it has a preference."""
+def rule(statement: Statement) -> str:
+    """In the words of the agent routing."""
     words = [{"ip_proto": "ipproto"}.get(word, word) for word in _own_words_left_out(statement) if word != "inet"]
     for keyword, value in zip(words, [*words[1:], ""], strict=True):
         if keyword in ("from", "to"):
             _network(statement, value)
-    return " ".join(sorted(words, key=lambda word: word != "inet6")), any(word in _PREFERENCE for word in words)
+    return " ".join(sorted(words, key=lambda word: word != "inet6"))
+
+
+def has_preference(statement: Statement) -> bool:
+    """Whether a rule names its own."""
+    return any(word in _PREFERENCE for word in statement.words)

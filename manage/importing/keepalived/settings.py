@@ -40,7 +40,7 @@ _OF_A_CHECK = {
 _FIRST_COUNTS = (*_NOTIFY, "group", "file", "process")
 """Of other words that stand twice in a block keepalived takes the last."""
 _FIRST_PREFERENCE = 16384
-"""What keepalived gives the first rule that has none; later ones count down."""
+"""What keepalived gives a family's first rule that has none; later ones count down."""
 _SHELL = re.compile(r"[|&;<>`]|\$[({A-Za-z_]")
 
 
@@ -115,7 +115,7 @@ class Settings:
         self.track_files = [each for each in statements if _CHECKS.get(each.keyword) == "file"]
         self.globals = [each for top in statements if top.keyword == "global_defs" for each in top.inner]
         self.remarks = remarks
-        self._preference = _FIRST_PREFERENCE
+        self._preferences = _preferences(statements)
         self._checks: dict[tuple[str, str], Tracked | None] = {}
         self._untracked: dict[tuple[str, str], Place] = {}
         self._numbers: dict[tuple[str, str], int] = {}
@@ -386,9 +386,8 @@ class Settings:
             self._say(Verdict.DIFFERS, address.place, text)
         instance.routes = [network.route(line) for line in lines("virtual_routes")]
         for line in lines("virtual_rules"):
-            rule, has_preference = network.rule(line)
-            instance.rules.append(rule if has_preference else f"{rule} preference {self._preference}")
-            self._preference -= not has_preference
+            rule, preference = network.rule(line), self._preferences.get(id(line))
+            instance.rules.append(rule if preference is None else f"{rule} preference {preference}")
         if repeat := said.get("garp_master_repeat") or self._global.get("vrrp_garp_master_repeat"):
             instance.announcements["arp_count"] = str(repeat.number(0, 1000) or 1)
         refresh = said.get("garp_master_refresh") or self._global.get("vrrp_garp_master_refresh")
@@ -445,6 +444,16 @@ class Settings:
             if self.instances[member].priority == OWNER:
                 self._without_weights(self.instances[member], f"beside the priority {OWNER}", is_owner=True)
         self.groups.append(SyncGroup(name, members, self._notify(said)))
+
+
+def _preferences(statements: list[Statement]) -> dict[int, int]:
+    """Of the rules that name none, by the id of their statement. Static ones use numbers up, too."""
+    blocks = (each for top in statements for each in (top, *(top.block or ())))
+    rules = (line for each in blocks if each.keyword in ("static_rules", "virtual_rules") for line in each.inner)
+    by_family: dict[bool, list[Statement]] = {}
+    for line in (each for each in rules if not network.has_preference(each)):
+        by_family.setdefault(any(word == "inet6" or word.count(":") > 1 for word in line.words), []).append(line)
+    return {id(line): _FIRST_PREFERENCE - at for own in by_family.values() for at, line in enumerate(own)}
 
 
 def _peers(block: Statement) -> int:

@@ -451,6 +451,12 @@ def test_a_sync_group_that_keepalived_ignored_is_named_and_costs_no_check():
     assert where(copy, {"n1": {"check": 0}, "n2": {"check": 1}}, "n1", "all") == "n2"
 
 
+def test_preferences_are_counted_by_family_and_with_those_of_static_rules():
+    rules = instance("virtual_rules {\n to 10.0.0.0/8 table 2\n to fd00::/64 table 2\n}")
+    found = parameters("static_rules { from 10.1.0.0/16 table 3 }\n" + rules)["routing-web"]["rules"]
+    assert re.findall(r"preference (\d+)", found) == ["16383", "16384"]
+
+
 # -- reading
 
 
