@@ -42,6 +42,8 @@ _FIRST_COUNTS = (*_NOTIFY, "group", "file", "process")
 _FIRST_PREFERENCE = 16384
 """What keepalived gives a family's first rule that has none; later ones count down."""
 _SHELL = re.compile(r"[|&;<>`]|\$[({A-Za-z_]")
+_BASH = re.compile(r"/dev/(tcp|udp)/|&>|>&\s*[^\s\d-]|\|&|\[\[\s|<<<|[<>]\(|\s==\s|(?<!\$)\(\(|\$'|\bsource\s")
+"""Red Hat's sh knows these. Debian's fails at them, or with &> lets every check succeed."""
 
 
 class Command(Struct, frozen=True):
@@ -199,7 +201,7 @@ class Settings:
             said = "a shell runs this, as in keepalived 1; keepalived 2 handed its | < > $ to the program as words"
             self._say(Verdict.DIFFERS, statement.place, said)
             more = ' "$@"' if statement.keyword == "notify" else ""
-            words = ["/bin/bash" if "/dev/tcp/" in text else "/bin/sh", "-c", text + more, *["sh"] * bool(more)]
+            words = ["/bin/bash" if _BASH.search(text) else "/bin/sh", "-c", text + more, *["sh"] * bool(more)]
         if not words:
             raise statement.wrong("a program")
         usual = self._global["script_user"].words[1:3] if "script_user" in self._global else []

@@ -254,6 +254,9 @@ def test_rules_get_the_preferences_that_keepalived_gives():
         ("/bin/check  'a b' #1", "/bin/check 'a b' '#1'"),
         ("/bin/sh -c 'ss | grep :80'", "/bin/sh -c 'ss | grep :80'"),
         ("ss | grep :80", "/bin/sh -c 'ss | grep :80'"),
+        ("pidof a &>/dev/null", "/bin/bash -c 'pidof a &>/dev/null'"),
+        ("pidof a >/dev/null 2>&1", "/bin/sh -c 'pidof a >/dev/null 2>&1'"),
+        ("[[ -f /down ]] && exit 1 || exit 0", "/bin/bash -c '[[ -f /down ]] && exit 1 || exit 0'"),
         ("</dev/tcp/127.0.0.1/80", "/bin/bash -c '</dev/tcp/127.0.0.1/80'"),
     ],
 )
