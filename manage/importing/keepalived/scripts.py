@@ -36,7 +36,9 @@ def require_script(node: str, place: Place, words: Sequence[str], user: str, adv
         raise NotImported((place, f"this command {switches}"))
     if user:
         objects.require(node, f"id -- {shlex.quote(user)}", f"{place}: there is no user {user}")
-    program = f'"$(command -v {shlex.quote(words[0])})"'
+    program = shlex.quote(words[0])
+    if "/" not in words[0]:  # 'command -v' would name the shell's own test, kill or echo
+        program = f'"$(IFS=:; for d in $PATH; do test -x "$d"/{program} && echo "$d"/{program} && break; done)"'
     objects.require(node, f"test -x {program}", f"{place}: {words[0]} is no program there")
     files = {words[0]: program} | {path: path for path in _INTERPRETED.findall(" ".join(words[1:]))}
     for name, file in files.items():

@@ -460,6 +460,13 @@ def test_preferences_are_counted_by_family_and_with_those_of_static_rules():
     assert re.findall(r"preference (\d+)", found) == ["16383", "16384"]
 
 
+@pytest.mark.parametrize(("command", "lacks"), [("test -e /run/up", 0), ("ls /run/up", 0), ("exit 1", 1), ("/no/x", 1)])
+def test_a_program_is_looked_for_in_the_path_even_where_the_shell_has_its_own(command, lacks):
+    wanted = imported(CALLERS["check"](command))[0].requirements
+    own = {Requirement("localhost", each.test, each.otherwise) for each in wanted if "no program" in each.otherwise}
+    assert len(placing.unmet(list(own))) == lacks
+
+
 # -- reading
 
 
