@@ -17,16 +17,26 @@ _SWITCHES = (
     "^[^#]*(((stop|kill[a-z]*|pidof)[^;|&#]*|start)[ \t]keepalived|keepalived([.]service)?[ \t]+(stop|start|restart))"
 )
 """For grep and for Python."""
-_LOOKS = re.compile(r"^(\S*/)?(pidof|(killall|pkill) -0) ")
+_LOOKS = re.compile(r"^(\S*sh -c ')?(\S*/)?(pidof|(killall|pkill) -0) ")
+_NAMED = re.compile(r"(^|[\s'])(/\S*bin/)?keepalived(\.service)?($|[\s';&|>])")
+_NAMESAKE = re.compile(r"\s(-[uUDdt]|--(user(name)?|dbname|database|tag))\s+keepalived\b")
+"""A user, a database or a tag in the log."""
+_VERDICT = re.compile(r"(&&|\|\||;)\s*exit\b")
 _INTERPRETED = re.compile(r"(?<![\w/.-])/[\w/.-]+\.(?:sh|bash|py|pl)\b")
 AS_A_CHECK = "let it exit with 1 instead, and give it no weight"
 AS_A_NOTICE = "take that out; a vrrp_script without weight moves the addresses"
 
 
-def only_looks_for_keepalived(command: str) -> bool:
-    """Whether a check fails as soon as keepalived is gone, and does nothing else."""
-    is_named = re.search(r"(^|[\s'])(/\S*bin/)?keepalived(\.service)?($|[\s'])", command) is not None
-    return is_named and (not re.search(_SWITCHES, command) or bool(_LOOKS.match(command)))
+def only_looks_for_keepalived(place: Place, command: str) -> bool:
+    """Whether a check fails as soon as keepalived is gone. Raises NotImported where it checks more than that."""
+    if not _NAMED.search(_NAMESAKE.sub("", command)):
+        return False
+    is_single = not re.search(r"&&|\|\||;", _VERDICT.sub("", command))
+    if re.search(_SWITCHES, command):
+        return is_single and bool(_LOOKS.match(command))
+    if not is_single:
+        raise NotImported((place, "this check also looks for keepalived, which will not run: take that part out"))
+    return True
 
 
 def require_script(node: str, place: Place, words: Sequence[str], user: str, advice: str, objects: Objects) -> None:

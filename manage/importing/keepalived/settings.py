@@ -226,7 +226,7 @@ class Settings:
             block.place, Check(block.place, kind, name, parameters, interval_s), None if kind == "file" else 0
         )
         found: Tracked | None = _weighted(said["weight"], 0, usual) if "weight" in said else usual
-        if kind != "file" and only_looks_for_keepalived(parameters[kind]):
+        if kind != "file" and only_looks_for_keepalived(said[kind].place, parameters[kind]):
             self._say(Verdict.NO_COUNTERPART, block.place, f"{name} looks for keepalived itself, which will not run")
             found = None
         self._checks[kind, name], self._untracked[kind, name] = found, block.place

@@ -467,6 +467,16 @@ def test_a_program_is_looked_for_in_the_path_even_where_the_shell_has_its_own(co
     assert len(placing.unmet(list(own))) == lacks
 
 
+def test_no_other_check_is_lost_for_the_word_keepalived_in_it():
+    check = CALLERS["check"]
+    for command in ("mysqladmin -u keepalived ping", "pg_isready -U keepalived -d keepalived"):
+        assert parameters(check(command))["track-check"]["script"] == command
+    for command in ("pidof keepalived >/dev/null", "pgrep keepalived && exit 0 || exit 1"):
+        assert "track-check" not in parameters(check(command))
+    with pytest.raises(NotImported, match=r"n1.conf:2: this check also looks for keepalived"):
+        imported(check("pgrep nginx && pgrep keepalived"))
+
+
 # -- reading
 
 
