@@ -25,6 +25,8 @@ _USE = re.compile(r"\$\{([A-Za-z_]\w*)\}|\$([A-Za-z_]\w*)(?=\s|$)")
 _CONDITION = re.compile(r"@(\^?)(\S+)\s*")
 _REPETITION = re.compile(r"~(SEQx?|LST)\s*\(([^)]*)\)\s*")
 _INCLUDE = re.compile(r"include[rmwba]?\s+(.+)")
+_PLACEHOLDER = re.compile(r"\{\{\s*(?!(end|else|println)\b)[A-Za-z_][\w.]*\s*(\}\}|[|\[])|<%=|\{%-?\s")
+"""A template's, even in quotes. Other braces there are a command's own, as in docker's --format '{{.State}}'."""
 _FOREIGN = (
     (re.compile(r"\{\{.*?\}\}|\{%|<%"), "this is a template: import the file that it becomes on the machines"),
     (re.compile(r"^(<{7}|={7}|>{7})"), "this is the mark of a conflict that a merge has left"),
@@ -77,8 +79,9 @@ class Reader:
         found = _CODE.match(_PASSWORD.sub("auth_pass", line))  # which may have any character, and is of no use here
         assert found is not None
         code = found[0].strip()
+        bare = code if _PLACEHOLDER.search(code) else re.sub(r'"[^"]*"', '""', code)
         for pattern, cause in _FOREIGN:
-            if pattern.search(re.sub(r'"[^"]*"', '""', code) if "template" in cause else code):
+            if pattern.search(bare if "template" in cause else code):
                 raise NotImported((place, cause))
         return code
 

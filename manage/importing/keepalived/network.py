@@ -17,7 +17,7 @@ _ROUTE_FLAGS = ("onlink", "pervasive", "lock", "mpls", "ip", "ip6", "ila")
 _VERBS = ("add", "append", "prepend")
 _PREFERENCE = ("preference", "priority", "order", "pref")
 _DEFAULTS = {"default": "default", "all": "default", "any": "default", "default6": "::/0"}
-_INTERFACE = re.compile(r"[^\s/$]{1,15}")
+_INTERFACE = re.compile(r"[^\s/$<>%]{1,15}")
 
 
 class Address(Struct, frozen=True):

@@ -616,6 +616,13 @@ def test_a_damaged_file_is_taken_whole_or_refused():
     assert outcomes == {"taken", "refused"}
 
 
+def test_a_placeholder_is_refused_in_quotes_and_as_an_interface_but_a_format_of_docker_is_none():
+    for line in ('notify "/bin/tell {{ vip }}"', 'notify "<%= @dir %>/tell"', "interface <nic>", "interface %NIC%"):
+        with pytest.raises(NotImported, match=r"n1.conf:4: .*(a template|a network interface)"):
+            imported(instance(line))
+    assert "track-check" in parameters(CALLERS["check"]("docker inspect -f '{{if .State}}{{.Id}}{{end}}' a"))
+
+
 # -- the command
 
 
