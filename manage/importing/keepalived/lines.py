@@ -19,7 +19,8 @@ LINES_MAX = 100_000
 LINE_LETTERS_MAX = 4096
 _DEPTH_MAX = 20
 _CODE = re.compile(r"""(?:[^#!"']+|"(?:[^"\\]|\\.)*"|(?<!\S)'[^']*'|["'])*+""")
-_PASSWORD = re.compile(r"\bauth_pass\s+\S+")
+_PASSWORD = re.compile(r"\bauth_pass\s+(?:[^\s{}#!]*(?=\}+(?:\s|$))|\S+)")
+"""Without a brace behind it that closes its block."""
 _DEFINITION = re.compile(r"\$([A-Za-z_]\w*)=(.*)", re.DOTALL)
 _USE = re.compile(r"\$\{([A-Za-z_]\w*)\}|\$([A-Za-z_]\w*)(?=\s|$)")
 _CONDITION = re.compile(r"@(\^?)(\S+)\s*")

@@ -488,6 +488,7 @@ def lines(text: str, name: str = "k.conf") -> list[str]:
     ("text", "read"),
     [
         ('a "b # c" ! d\nauth_pass x#"{!\ne#f', ['a "b # c"', "auth_pass", "e"]),
+        ("auth_pass 1111}\nauth_pass ${X}\nauth_pass a}b", ["auth_pass}", "auth_pass", "auth_pass"]),
         ("$A=10.${B}\n$B=0\n${A}.1 $B $Bx $C\n$B=1\n${A}", ["10.0.1 0 $Bx $C", "10.1"]),
         ("@n1 $P=1\n@n2 $P=2\n$IF=@^n1\n$IF no\np $P ${_INSTANCE} ${_PWD}/x", ["p 1 n1 /etc/keepalived/x"]),
         ("$R= \\\n r ${N}\n$V= \\\n v { \\\n $N=1 \\\n $R \\\n $N=2 \\\n $R \\\n }\n$N=0\n$V",
