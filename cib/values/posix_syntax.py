@@ -13,9 +13,15 @@ from collections.abc import Callable
 
 import msgspec
 
+from ipc.digits import is_number
+
 SIZE_MAX = 1000
 """Characters and operators of an expression, its bounds written out: a{1,100} has 100 times what `a` has."""
+_UNROLLED_MAX = 16 * SIZE_MAX
+"""The same as it is matched: `a+` is `aa*` there, so that each `+` around another one doubles it."""
 _DEPTH_MAX = 100
+_STACKED_MAX = 32
+"""Operators that repeat a repetition, as the second one of `a??` does: each makes the tree deeper."""
 _BOUND_MAX = 32_767
 
 START, END, WORD_START, WORD_END, AT_WORD, IN_WORD = range(6)
@@ -102,15 +108,15 @@ _ESCAPES: dict[str, Test] = {
 _PLACES = {"<": WORD_START, ">": WORD_END, "b": AT_WORD, "B": IN_WORD, "`": START, "'": END}
 
 
-def size_of(tree: Tree) -> int:
-    """How large an expression is with its bounds written out."""
+def size_of(tree: Tree, *, unrolled: bool = False) -> int:
+    """How large an expression is with its bounds written out; `unrolled`: with one more copy for each loop."""
     match tree:
         case Sequence(parts=parts) | Alternation(branches=parts):
-            return 1 + sum(map(size_of, parts))
+            return 1 + sum(size_of(part, unrolled=unrolled) for part in parts)
         case Capture(inner=inner):
-            return 2 + size_of(inner)
+            return 2 + size_of(inner, unrolled=unrolled)
         case Repeat(inner=inner, low=low, high=high):
-            return 1 + (size_of(inner) + 1) * max(1, low if high is None else high)
+            return 1 + (size_of(inner, unrolled=unrolled) + 1) * max(1, low + unrolled if high is None else high)
         case _:
             return 1
 
@@ -121,13 +127,13 @@ class Reader:
     def __init__(self, text: str) -> None:
         self._text = text
         self._at = 0
-        self._depth = 0
+        self._depth = self._stacked = 0
         self.groups = 0
 
     def read(self) -> Tree:
         """Return the whole expression. Raises PatternError."""
         tree = self._choice()
-        if size_of(tree) > SIZE_MAX:
+        if size_of(tree) > SIZE_MAX or size_of(tree, unrolled=True) > _UNROLLED_MAX:
             raise PatternError(f"its bounds make it longer than {SIZE_MAX} characters")
         return tree
 
@@ -155,6 +161,9 @@ class Reader:
         while (operator := self._next()) and operator in "*+?{":
             self._at += 1
             low, high = self._bounds() if operator == "{" else _OPERATORS[operator]
+            self._stacked += isinstance(tree, Repeat)
+            if self._stacked > _STACKED_MAX:
+                raise PatternError(f"more than {_STACKED_MAX} operators repeat what is repeated already")
             tree = Repeat(tree, low, high)
             if size_of(tree) > SIZE_MAX:
                 raise PatternError(f"its bounds make it longer than {SIZE_MAX} characters")
@@ -213,7 +222,7 @@ class Reader:
             raise PatternError(f"the '{{' at character {opened} is not closed")
         self._at += len(inner) + 1
         low, comma, high = inner.partition(",")
-        if not _is_number(low or "0") or not _is_number(high or "0") or not (low or comma):
+        if not is_number(low or "0") or not is_number(high or "0") or not (low or comma):
             raise PatternError(f"'{{{inner}}}' is no bound, expected one such as {{2}}, {{2,}} or {{2,5}}")
         first = int(low or "0")
         last = int(high) if high else None if comma else first
@@ -286,7 +295,3 @@ def _one_of(tests: list[Test]) -> Test:
 
 def _none_of(tests: list[Test]) -> Test:
     return lambda character: not any(test(character) for test in tests)
-
-
-def _is_number(text: str) -> bool:
-    return text.isascii() and text.isdigit()

@@ -160,3 +160,18 @@ def test_what_is_remembered_of_many_names_is_bounded() -> None:
         text = "".join(chance.choice("aabbc") for _ in range(40))
         assert pattern.is_in(text) == (real("^([ab]{1,20}c?){1,15}$", text) is not None)
     assert pattern.remembered <= 200_000
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [
+        ("a" + "+" * 16, "longer than"),
+        ("(" * 16 + "a" + ")+" * 16, "longer than"),
+        ("a" + "?" * 495, "repeated already"),
+        ("a{" + "9" * 5000 + "}", "is no bound"),
+    ],
+    ids=["loops", "loops in groups", "options", "digits"],
+)
+def test_repetitions_without_a_bound_on_their_cost_are_refused(text, cause):
+    with pytest.raises(PatternError, match=cause):
+        PosixPattern(text)
