@@ -6,6 +6,7 @@ of them is in those places is read too.
 
 from __future__ import annotations
 
+import gzip
 import os
 import shutil
 import tarfile
@@ -171,7 +172,7 @@ def unpack(path: Path, into: Path) -> None:
             head = file.read(6)
         if head.startswith(_ZSTD):
             raise Failure(exit_codes.DATA_ERROR, f"{path} is packed by zstd: 'tar xf' it, and name the directory")
-        for name, length, changed_at, content in _zipped(path) if head.startswith(_ZIP) else _tarred(path):
+        for name, length, changed_at, content in _zipped(path) if head.startswith(_ZIP) else _tarred(path, head):
             size += length
             if size > UNPACKED_BYTES_MAX:
                 raise Failure(exit_codes.DATA_ERROR, f"{path} holds more than {UNPACKED_BYTES_MAX >> 30} GiB")
@@ -184,9 +185,13 @@ def unpack(path: Path, into: Path) -> None:
         raise Failure(exit_codes.DATA_ERROR, f"{path} {what}: {error}") from None
 
 
-def _tarred(path: Path) -> Iterator[tuple[str, int, float, IO[bytes]]]:
+def _tarred(path: Path, head: bytes) -> Iterator[tuple[str, int, float, IO[bytes]]]:
     """Name, size, time and content of each file."""
-    with tarfile.open(path, "r|*") as archive:
+    # tarfile's own reader of gzip fails at a header with an extra field, as bgzip and dictzip write it.
+    with (
+        gzip.open(path) if head.startswith(b"\x1f\x8b") else path.open("rb") as file,
+        tarfile.open(fileobj=file, mode="r|" if isinstance(file, gzip.GzipFile) else "r|*") as archive,
+    ):
         for member in archive:
             if member.isfile() and (content := archive.extractfile(member)) is not None:
                 yield member.name, member.size, member.mtime, content

@@ -1,0 +1,18 @@
+"""A report as other packers than ours write it."""
+
+import gzip
+import io
+import tarfile
+
+from manage.history.source import unpack
+
+
+def test_an_extra_field_in_the_header_of_gzip_is_passed_over(tmp_path):
+    (tmp_path / "log").write_text("a line\n")
+    plain = io.BytesIO()
+    with tarfile.open(fileobj=plain, mode="w") as archive:
+        archive.add(tmp_path / "log", "n1/ha-log.txt")
+    packed = gzip.compress(plain.getvalue())
+    (tmp_path / "report").write_bytes(packed[:3] + b"\4" + packed[4:10] + b"\4\0AB\0\0" + packed[10:])
+    unpack(tmp_path / "report", tmp_path)
+    assert (tmp_path / "n1/ha-log.txt").read_text() == "a line\n"
