@@ -27,6 +27,8 @@ SIZE_MB = 16
 def directory():
     if reason := unavailable():
         pytest.skip(reason)
+    if ROOT.is_relative_to("/tmp"):
+        pytest.skip("an emulated machine has a /tmp of its own, and would not find this checkout")
     with tempfile.TemporaryDirectory(prefix=PREFIX) as name:
         yield Path(name)
 
