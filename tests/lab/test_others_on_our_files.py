@@ -36,6 +36,7 @@ def corosyncs_tools_answer(site: Site) -> None:
     for shell in ("crm", THEIRS):
         assert "Local node ID 1" in site.do(f"{shell} corosync status")
         assert "Quorate:          Yes" in site.do(f"{shell} corosync status quorum")
+    assert "Local node ID 1" in site.do(f"{THEIRS} cluster status")
     assert "not waiting for nodes" in site.ask("pcs quorum unblock --force")
 
 
