@@ -153,6 +153,9 @@ class Supervisor:
     @property
     def controller(self) -> PeerState:
         """What the peers should know of this node's crmd."""
+        if self._controller == "gone" and not self._fencing and not self._accompanied:
+            # Alone it keeps what it runs, and who comes acts on what he heard before the view.
+            return "emptying"
         return self._controller
 
     @property

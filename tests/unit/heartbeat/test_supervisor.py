@@ -429,9 +429,12 @@ def test_without_fencing_a_node_that_is_alone_keeps_what_it_runs_until_others_co
     node = unfenced(accompanied=False)
     node.die("crmd")
     assert node.wait(5000) == []
-    assert node.controller() == "gone"
+    assert node.controller() == "emptying", "who heard 'gone' would start everything as soon as there is a view"
     assert [type(effect) for effect in node.give(CompanyChanged(accompanied=True))] == [TellExecutor]
     assert node.controller() == "emptying"
+    node.give(ExecutorReported(EMPTY))
+    node.die("lrmd", "exit code 0")
+    assert node.controller() == "gone"
 
 
 def test_with_fencing_the_peers_hear_at_once_that_crmd_is_gone_and_nothing_is_stopped() -> None:
