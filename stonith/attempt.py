@@ -32,6 +32,16 @@ class FencingAttempt:
         """Whether the step that is going on is the last one that has to succeed: the target may run until then."""
         return sum(not step.may_fail for step in self._steps) == 1 and not self._steps[0].may_fail
 
+    @property
+    def is_patient(self) -> bool:
+        """Whether the device may take all the time that is left, instead of what its agent would wait by itself.
+
+        Only in the last of several tries: an agent that stops waiting for a broken machine to come on has succeeded.
+        A message of sbd takes its whole time anew with each try, and switches nothing on.
+        """
+        step = self._steps[0]
+        return self.tries >= max(2, step.device.attempts(step.action)) or step.device.agent == "fence_sbd"
+
     def succeeded(self) -> None:
         """The agent said that the step is done."""
         del self._steps[0]

@@ -77,6 +77,17 @@ class DeviceRegistry:
             return {}
         return agent_parameters(device, self._known(device), target, self._listed.get(device.id, ()))
 
+    def patience(self, device: Device, wait_ms: int) -> dict[str, str]:
+        """What lets the agent wait so long for its device, unless somebody has said how long.
+
+        Agents drop their own limit when Pacemaker runs them, so its configurations give a slow device only the
+        cluster's timeout. Source: the parameter disable_timeout in their metadata.
+        """
+        is_said = any(name.replace("-", "_") in ("power_timeout", "disable_timeout") for name in device.parameters)
+        if is_said or "power_timeout" not in self._known(device).parameters:
+            return {}
+        return {"power_timeout": str(wait_ms // 1000 + 1)}
+
     def alternatives(
         self, target: str, action: FenceAction, usable: list[Device], *, on_target: bool, is_up: bool
     ) -> list[Alternative]:

@@ -410,6 +410,8 @@ class Fencer:
             self._finish(job, ok=True, device=",".join(attempt.devices), by=self._node, reason="")
             return
         parameters = self._device_registry.parameters(step.device, step.action, job.target)
+        if attempt.is_patient:
+            parameters |= self._device_registry.patience(step.device, attempt.left_ms)
         self._runs.begin(job.number, "act", step.device, step.action, parameters, attempt.left_ms)
         self._tell_who(job, self._node, step.device.id)
 

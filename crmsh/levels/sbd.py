@@ -143,7 +143,7 @@ def _tell_doubts(session: ShellSession, watchers: list[SbdDaemon], timeouts: Map
         session.info(f"nothing fences through the disks yet: 'crm script run sbd devices={','.join(disks)}'")
     wait = longest_wait(timeouts)
     for name in [name for name in fencing if not _is_stopped(copy, name)]:
-        given = _power_timeout(copy, name)
+        given = _power_timeout(copy, name, 0)
         if 0 < given < patience_for(wait):
             remedy = f"'crm resource param {name} set power_timeout {patience_for(wait)}'"
             if given <= wait:
@@ -163,10 +163,10 @@ def _is_stopped(copy: WorkingCopy, name: str) -> bool:
     return (get_parameter(find_resource(copy, name), "meta_attributes", "target-role") or "").lower() == "stopped"
 
 
-def _power_timeout(copy: WorkingCopy, name: str) -> float:
-    """After how many seconds the agent gives up; 0: never."""
+def _power_timeout(copy: WorkingCopy, name: str, default: float) -> float:
+    """After how many seconds the agent gives up; 0: not before the cluster does."""
     given = get_parameter(find_resource(copy, name), "instance_attributes", "power_timeout")
-    return seconds(given, f"power_timeout of {name}") if given else POWER_TIMEOUT_S
+    return seconds(given, f"power_timeout of {name}") if given else default
 
 
 def _show(session: ShellSession, parts: list[str]) -> None:
@@ -330,7 +330,7 @@ def _ask(session: ShellSession, watchers: list[SbdDaemon], fresh: list[str]) -> 
 def _let_fencing_wait(session: ShellSession, wait: int) -> None:
     """Have the agents wait for their messages as long as these are on their way."""
     copy = read_copy(session.backend)
-    hasty = [name for name in _fencing(copy) if 0 < _power_timeout(copy, name) < patience_for(wait)]
+    hasty = [name for name in _fencing(copy) if 0 < _power_timeout(copy, name, POWER_TIMEOUT_S) < patience_for(wait)]
 
     def change(copy: WorkingCopy) -> None:
         for name in hasty:

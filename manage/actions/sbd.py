@@ -15,7 +15,7 @@ TIMEOUTS = {"watchdog": "-1", "allocate": "-2", "loop": "-3", "msgwait": "-4"}
 DEFAULTS = {"watchdog": 5, "allocate": 2, "loop": 1, "msgwait": 10}
 """What sbd writes to a disk by itself, in seconds."""
 POWER_TIMEOUT_S = 30
-"""After so long the agent gives up a message, and the fencing with it, where its power_timeout does not say more."""
+"""After so long the agent gives up a message where it gets no power_timeout, as on a node of an earlier version."""
 _TIMEOUT_S = 120.0
 _LOOK = 'pgrep -ax sbd; echo --; cat "$1"'
 _WATCHER = re.compile(r"sbd: watcher: (/.+) - slot: ")

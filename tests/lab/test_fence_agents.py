@@ -92,6 +92,13 @@ def test_sbd_tells_the_node_through_the_disk_to_reset_itself(disk: str) -> None:
     assert slots.split()[:3] == ["0", "node2", "reset"]
 
 
+@pytest.mark.long(seconds=35, watches=("stonith/attempt.py", "stonith/device_registry.py"))
+def test_a_message_may_take_longer_than_the_agent_would_wait_by_itself(disk: str) -> None:
+    for words in (["-1", "16", "-4", "32", "create"], ["allocate", "node2"]):
+        subprocess.run(["sbd", "-d", disk, *words], capture_output=True, check=True)
+    assert fence((Device("sbd", "fence_sbd", {"devices": disk}),)) == (["reboot sbd"], True)
+
+
 @pytest.mark.parametrize("agent", FABRIC)
 def test_an_agent_that_cuts_a_node_off_never_gives_it_its_disks_back(agent: str) -> None:
     """Only what they declare is asked of these: they need switches and disks."""

@@ -19,7 +19,7 @@ from stonith.events import (
 )
 from stonith.fencer import Fencer
 from stonith.messages import FenceRecord, FencingState, ForwardRequest, ForwardResult, ShareRecords
-from tests.unit.stonith.bench import NO_REBOOT, WALL, Bench, Largest, static
+from tests.unit.stonith.bench import METADATA, NO_REBOOT, WALL, Bench, Largest, static
 
 
 def test_a_device_that_says_so_makes_the_request_succeed() -> None:
@@ -69,6 +69,29 @@ def test_when_all_fails_here_other_members_are_asked_and_then_the_reason_is_told
     assert not done.ok
     assert "off by ipmi: Unable to connect (exit code 1)" in done.reason
     assert "on n3: no device can fence n2" in done.reason
+
+
+@pytest.mark.parametrize(
+    ("agent", "declared", "given", "waits"),
+    [
+        ("fence_ilo", "power_timeout", {}, [None, "41"]),
+        ("fence_ilo", "power_timeout", {"pcmk_off_timeout": "5min", "pcmk_off_retries": "3"}, [None, None, "261"]),
+        ("fence_ilo", "power_timeout", {"pcmk_off_retries": "1"}, [None]),
+        ("fence_ilo", "power_timeout", {"power_timeout": "7"}, ["7", "7"]),
+        ("fence_ilo", "power_timeout", {"disable_timeout": "false"}, [None, None]),
+        ("fence_sbd", "power_timeout", {}, ["61", "41"]),
+        ("fence_own", "port", {}, [None, None]),
+    ],
+)
+def test_a_slow_device_gets_the_time_that_is_left(agent, declared, given, waits) -> None:
+    bench = Bench()
+    bench.configure(Device("d", agent, {"pcmk_host_list": "n2", **given}), metadata=METADATA.replace("port", declared))
+    bench.ask()
+    for wait in waits:
+        assert bench.run().parameters.get("power_timeout") == wait
+        bench.now += 20_000
+        bench.answer(1)
+    assert not bench.runs()
 
 
 def test_an_agent_that_did_not_end_is_a_failure() -> None:
