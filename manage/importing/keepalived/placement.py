@@ -17,7 +17,7 @@ from manage.importing.keepalived.objects import Objects, listed, operations
 from manage.importing.keepalived.resources import own_interfaces, require_interface
 from manage.importing.keepalived.scripts import AS_A_CHECK, require_script
 from manage.importing.keepalived.services import Service
-from manage.importing.keepalived.settings import OWNER, Check, Tracked
+from manage.importing.keepalived.settings import OWNER, Check, Tracked, link_of
 from manage.importing.proposal import NotImported, Verdict
 from manage.language.words import quote
 
@@ -41,8 +41,13 @@ class Placement:
         self._shares_ties = sum(any(_ranks(each).values()) for each in services) > 1
         """The scheduler would spread these services, where VRRP elects one machine for all: a router needs that."""
         self._made = {
-            name for each in services for node in each.nodes for one in each.on(node) for name in own_interfaces(one)
+            (node, name): (one.name, parameters["nic"])
+            for each in services
+            for node in each.nodes
+            for one in each.on(node)
+            for name, parameters in own_interfaces(one).items()
         }
+        """Interfaces that move with a service: whose they are, and the machine's interface below."""
         checks: dict[_Key, dict[str, Check]] = {}
         for service in services:
             for node in service.nodes:
@@ -64,11 +69,16 @@ class Placement:
         for instance in service.on(node):
             for each in instance.tracked:
                 check = each.check
-                if check.kind == "interface" and check.name in self._made:
-                    continue
+                if check.kind == "interface" and (node, check.name) in self._made:
+                    owner, below = self._made[node, check.name]
+                    if owner == instance.name:
+                        continue
+                    # keepalived had it on every machine, with the link of the one below.
+                    check = link_of(check.place, below).check
                 weight = 1 if each.weight is None else each.weight
                 factor = weight * self._scale * (-1 if each.reverse else 1) if check.kind == "file" and weight else 1
-                found.setdefault(((check.kind, check.name, factor), bool(weight)), replace(each, weight=weight))
+                key = (check.kind, check.name, factor)
+                found.setdefault((key, bool(weight)), replace(each, check=check, weight=weight))
         return [(key, each) for (key, _), each in found.items()]
 
     def _track(self, key: _Key, by_node: dict[str, Check]) -> None:

@@ -436,6 +436,12 @@ def test_of_what_is_said_twice_the_same_counts_as_in_keepalived(text, ignored):
     assert (twice.lines, twice.files) == (once.lines, once.files)
 
 
+def test_the_vmac_of_another_instance_is_tracked_by_the_link_below_it():
+    outer = instance("use_vmac", name="outer", address="198.51.100.1", number=7).replace("eth0", "eth1")
+    _, copy = imported(outer + instance("state MASTER", "priority 100", "track_interface { vrrp.7 }"))
+    assert [where(copy, {"n1": {"link-eth1": link}, "n2": {"link-eth1": 1}}) for link in (1, 0)] == ["n1", "n2"]
+
+
 def test_an_address_on_two_interfaces_is_refused_and_twice_on_one_is_added_once():
     with pytest.raises(NotImported, match=r"n1.conf:6: fe80::1 is on eth0 and on eth1"):
         imported(instance(address="fe80::1/64\nfe80::1/64 dev eth1"))
