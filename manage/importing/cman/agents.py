@@ -22,6 +22,8 @@ from manage.language.words import quote
 
 _INIT_DIRECTORIES = ("/etc/init.d", "/etc/rc.d/init.d")
 _MYSQL_DATA = "/var/lib/mysql"
+_VOLUME = re.compile(r"/dev/(mapper/[^/-]+-|(?!(mapper|mpath|md|cciss)/)[^/]+/)[^/]+")
+"""The two names of a logical volume."""
 _UUID = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
 
 
@@ -87,11 +89,19 @@ def _disk_of(resource: Resource) -> str:
     return f"UUID={device}" if _UUID.fullmatch(device) else f"LABEL={device}"
 
 
-def _filesystem(resource: Resource, _service: Sequence[Resource], _made: Conversion) -> Counterpart:
+def _tell_of_volume(resource: Resource, service: Sequence[Resource], made: Conversion) -> None:
+    if _VOLUME.fullmatch(device := _disk_of(resource)) and not any(each.tag.name == "lvm" for each in service):
+        text = f"if clvmd has activated {device}, nothing does now: put an LVM-activate before its mount"
+        made.say(Verdict.TO_DO, resource.tag, text)
+
+
+def _filesystem(resource: Resource, service: Sequence[Resource], made: Conversion) -> Counterpart:
+    _tell_of_volume(resource, service, made)
     return _mount(resource, _disk_of(resource), resource.tag.text("fstype", "auto"))
 
 
-def _cluster_filesystem(resource: Resource, _service: Sequence[Resource], made: Conversion) -> Counterpart:
+def _cluster_filesystem(resource: Resource, service: Sequence[Resource], made: Conversion) -> Counterpart:
+    _tell_of_volume(resource, service, made)
     found = _mount(resource, _disk_of(resource), "gfs2")
     found.stays = not resource.tag.flag("force_unmount")
     if resource.tag.choice("fstype", ("gfs", "gfs2"), "gfs2") == "gfs":

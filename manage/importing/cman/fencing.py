@@ -21,6 +21,8 @@ from manage.importing.proposal import Verdict
 _BY_HAND = ("fence_manual", "fence_ack_manual")
 _BY_DISK = ("fence_sbd", "external/sbd")
 _KDUMP_WAIT_S = 60
+_WAITS_S = {"login_timeout": 5, "power_wait": 0, "power_timeout": 20}
+"""With what most agents take where nothing is said."""
 _RESERVE_DISKS = ("fence_scsi", "fence_mpath")
 _PLUG_NAMES = ("uuid", "port", "plug", "modulename", "module_name", "blade", "fm", "vmname")
 """What agents have called the outlet or guest; the first counts. Today's know one name, and take a UUID by it too."""
@@ -43,6 +45,8 @@ class _Use(Struct):
     plug: str
     action: str
     delay_s: int
+    longest_s: int
+    """What its agent may take to log in, and to switch off and on."""
 
 
 class _Device(Struct):
@@ -58,7 +62,8 @@ class _Device(Struct):
 
 def convert_fencing(cluster: Tag, nodes: dict[str, str], copy: WorkingCopy, made: Conversion) -> bool:
     """Returns whether fencing is on afterwards. Raises NotImported."""
-    is_on = cluster_options(copy.document).stonith_enabled
+    options = cluster_options(copy.document)
+    is_on = options.stonith_enabled
     # It stands for a quorum disk, which came behind the file's devices. Levels that somebody has made stay.
     sbd = sbd_devices(copy) if cluster.below("quorumd") and not fencing_topology(copy.document) else []
     for tag in cluster.below("fence_daemon"):
@@ -85,6 +90,7 @@ def convert_fencing(cluster: Tag, nodes: dict[str, str], copy: WorkingCopy, made
             _complete_reservation(use, number, made)
         for use in (use for uses in methods for use in uses):
             _bring_up_to_date(use, made)
+            _allow_its_time(use, options.stonith_timeout_ms // 1000, made)
             _tell_of_other_name(use, tag.needed("name"), made)
         levels[node] = [[_device(use, node, use.name in unfencing, devices) for use in uses] for uses in methods]
     tell_of_unused(known.values(), made)
@@ -151,7 +157,9 @@ def _use(tag: Tag, known: dict[str, Tag]) -> _Use:
         wait_s = given.get("timeout", tag).number("timeout") or _KDUMP_WAIT_S
         parameters |= {"pcmk_off_timeout": f"{wait_s + 15}s", "pcmk_off_retries": "1"}
     delay_s = given.get("delay", tag).seconds("delay")
-    return _Use(tag, device.needed("name"), agent, parameters, values.get(plug_name, ""), action, delay_s)
+    login_s, *switch_s = (given.get(name, tag).seconds(name) or usual for name, usual in _WAITS_S.items())
+    plug, longest_s = values.get(plug_name, ""), login_s + 2 * sum(switch_s)
+    return _Use(tag, device.needed("name"), agent, parameters, plug, action, delay_s, longest_s)
 
 
 def _unfencing(node: Tag, fencing: set[str]) -> set[str]:
@@ -175,6 +183,13 @@ def _bring_up_to_date(use: _Use, made: Conversion) -> None:
     if ("ssl" in parameters or use.agent in _ALWAYS_TLS) and not parameters.keys() & {"ssl_secure", "ssl_insecure"}:
         text = f"today's {use.agent} checks the device's certificate: have every node trust it, or set ssl_insecure=1"
         made.say(Verdict.TO_DO, use.tag, text)
+
+
+def _allow_its_time(use: _Use, timeout_s: int, made: Conversion) -> None:
+    if use.longest_s > timeout_s:
+        for action in ("reboot", "off", "on"):
+            use.parameters.setdefault(f"pcmk_{action}_timeout", f"{use.longest_s}s")
+        made.say(Verdict.DIFFERS, use.tag, f"{use.name} has {use.longest_s} s for its waits; fenced set no limit")
 
 
 def _parameter_names(agent: str) -> set[str]:

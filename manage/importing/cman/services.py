@@ -168,6 +168,13 @@ def _cloned_mounts(holders: dict[str, list[tuple[_Service, _Member]]], made: Con
     return cloned
 
 
+def _tell_of_overtaken(drbd: _Member, service: _Service, made: Conversion) -> None:
+    for each in service.members[: service.members.index(drbd)]:
+        if (kind := each.resource.tag.name) != "drbd":
+            text = f"DRBD now comes before the <{kind}> of line {each.resource.use.place.line}"
+            made.say(Verdict.TO_DO, drbd.resource.use, f"{text}: see that it does without, on both its nodes")
+
+
 class _Clones:
     """What runs on several nodes beside the services: the lock manager, mounts that they share or that stay, DRBD."""
 
@@ -185,6 +192,7 @@ class _Clones:
         """Tie a service to what a member needs on several nodes; returns whether that is the member itself."""
         found, kind = member.counterpart, member.resource.tag.name
         if kind == "drbd":
+            _tell_of_overtaken(member, service, self._made)
             clone = self._clone(member, "promotable=true promoted-max=1 clone-max=2 notify=true", " role=Unpromoted")
             self._tie(service.id, clone, is_promoted=True)
             return True

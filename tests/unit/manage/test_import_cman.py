@@ -394,6 +394,35 @@ def with_device(agent, given):
     return Imported(conf("", devices, NODES[:1], f'<fence><method><device name="a" {given}/></method></fence>'))
 
 
+@pytest.mark.parametrize(
+    ("given", "timeout"), [('power_wait="4"', None), ('power_wait="60"', "165s"), ('power_timeout="90"', "185s")]
+)
+def test_a_slow_device_has_the_time_to_switch_off_and_on(given, timeout):
+    parameters = with_device("fence_apc", given).devices()["fence-a"]
+    assert {parameters.get(f"pcmk_{action}_timeout") for action in ("reboot", "off", "on")} == {timeout}
+
+
+def test_what_drbd_overtakes_is_told():
+    drbd = f'<drbd name="r" resource="r0">{DISK}</drbd>'
+    assert "DRBD now comes before the <script> of line 4" in Imported(conf(service(script("a", inside=drbd)))).said
+    assert "comes before" not in Imported(conf(service(drbd))).said
+
+
+@pytest.mark.parametrize(
+    ("device", "beside", "is_told"),
+    [
+        ("vg/data", "", True),
+        ("mapper/vg-data", "", True),
+        ("vg/data", '<lvm name="v" vg_name="vg"/>', False),
+        ("mapper/mpatha", "", False),
+        ("disk/by-id/wwn-1", "", False),
+    ],
+)
+def test_a_volume_that_nothing_activates_is_told(device, beside, is_told):
+    made = Imported(conf(service(DISK.replace("/dev/d", f"/dev/{device}") + beside)))
+    assert ("if clvmd has activated" in made.said) == is_told
+
+
 @pytest.mark.parametrize(("agent", "name"), [("fence_lpar", "partition"), ("fence_drac5", "module_name")])
 def test_former_names_of_the_plug(agent, name):
     assert with_device(agent, f'{name}="p"').devices() == {"fence-a": {"pcmk_host_map": "n1:p"}}
