@@ -358,9 +358,9 @@ class DcTerm:
 
     def advance(self, state: State, cluster_state: Callable[[], ClusterState], now: Milliseconds) -> None:
         """Do what can be done in this state."""
-        dc = self.coordinator
-        if not holds_back(self._membership.emptying, state, fencing=self._cib.options().stonith_enabled):
-            dc.advance(state, now)
+        dc, nodes, fencing = self.coordinator, self._membership.emptying, self._cib.options().stonith_enabled
+        if not holds_back(nodes, state, fencing=fencing) or dc.must_stop:
+            dc.advance(state, now, emptying=bool(nodes) and not fencing)
         if state in (State.POLICY_ENGINE, State.TRANSITION_ENGINE, State.IDLE):
             dc.clients.serve(now)
         if dc.clients.waiting and dc.idle(state):

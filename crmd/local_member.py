@@ -187,7 +187,7 @@ class LocalMember:
     def installed(self, message: ViewInstalled, now: Milliseconds) -> None:
         """A new view: nodes came, left or were lost. What goes on here is the cluster's matter again."""
         view = message.view
-        self.membership.installed(message, now, fencing=self.cib.options().stonith_enabled)
+        self.membership.installed(message, now, fencing=self.cib.options().stonith_enabled, voters=self.cib.voters)
         self.node.generation = self.membership.lives[self._me]
         known = (pair for pair in self.follower.deaf if not set(pair) <= set(view.names))
         self.follower.deaf = (*(pair for pair in known if set(pair).isdisjoint(message.lost)), *message.deaf)

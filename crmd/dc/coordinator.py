@@ -139,6 +139,8 @@ class Coordinator:
         self._hold = Hold(Milliseconds(0), "")
         self._held_until = Milliseconds(0)
         """Until when HOLD_TIMER is set."""
+        self._only_stops = False
+        """Whether the last question was asked although something is waited for: see `must_stop`."""
         self._writes = 0
         self._left: dict[str, int] = {}
         self._quorum: Quorum = NO_QUORUM
@@ -359,8 +361,17 @@ class Coordinator:
 
     # what is next
 
-    def advance(self, state: State, now: Milliseconds) -> None:
-        """Do what can be done next; to be called again whenever the state changed."""
+    @property
+    def must_stop(self) -> bool:
+        """Whether others count on the end of what runs here, by the clock: then its stops wait for nothing."""
+        options = self._cib.options()
+        return not (self._quorum.quorate or options.stonith_enabled or options.no_quorum_policy in ("ignore", "freeze"))
+
+    def advance(self, state: State, now: Milliseconds, *, emptying: bool = False) -> None:
+        """Do what can be done next; to be called again whenever the state changed. `emptying`: a lost node is."""
+        if self._only_stops and not emptying and now >= self._hold.until:
+            self._only_stops = False
+            self.execution.abort("nothing is waited for any more", now)
         self.execution.look_at_ended(now)
         self.remotes.go_on(now)
         self._dirty = max(self._dirty, self.execution.take_recompute())
@@ -374,7 +385,7 @@ class Coordinator:
                 elif not self.join.requests_in or any(e.phase is JoinPhase.REQUESTED for e in self.join.members):
                     self._outbox.put(Happened(FsaInput.REJOIN))
             case State.POLICY_ENGINE:
-                self._ask(now)
+                self._ask(now, emptying=emptying)
             case State.TRANSITION_ENGINE:
                 if self._to_start and self.register.all_know:
                     self._to_start = False
@@ -438,7 +449,7 @@ class Coordinator:
         """The last computation is out of date."""
         self._dirty = self._dirty or Due.NOW
 
-    def _ask(self, now: Milliseconds) -> None:
+    def _ask(self, now: Milliseconds, *, emptying: bool) -> None:
         if self._asked or self._writes or self._retry_at is not None or not self.execution.may_compute(now):
             return
         if self._quorum.config_writes and (requests := self._cib.outdated_watchdog()):
@@ -457,7 +468,8 @@ class Coordinator:
                 self._outbox.timer(HOLD_TIMER, self._held_until)
             return
         repetition = self.execution.repetition
-        hold = max(self._hold, self._transition_delay(), Hold(repetition.until, f"because {repetition.reason}"))
+        holds = () if self.must_stop else (self._hold, self._transition_delay())
+        hold = max((*holds, Hold(repetition.until, f"because {repetition.reason}")))
         if now < hold.until:
             if self._held_until != hold.until:
                 self._held_until = hold.until
@@ -469,6 +481,10 @@ class Coordinator:
                 self._in_burst = True
                 self._outbox.timer(BURST_TIMER, self._burst_until)
             return
+        self._only_stops = emptying or now < self._hold.until
+        if now < self._hold.until:
+            self._held_until = self._hold.until
+            self._outbox.timer(HOLD_TIMER, self._held_until)
         self._in_burst = False
         self._dirty = Due.NOT
         self._burst_until = Milliseconds(now + BURST_MS)
@@ -512,6 +528,8 @@ class Coordinator:
         graph, withheld = withhold(graph, absent, len(self._cib.node_names()))
         if withheld:
             notes = (*notes, sentence(withheld))
+        if self._only_stops:
+            graph = without_starts(graph, len(self._cib.node_names()))
         if unprobed := self.register.unprobed:
             graph = without_starts(graph, len(self._cib.node_names()))
             notes = (*notes, f"Nothing is started before the reset of {', '.join(unprobed)} is over.")
@@ -646,7 +664,7 @@ class Coordinator:
 
     def idle(self, state: State) -> bool:
         """Whether there is nothing left to do."""
-        return state is State.IDLE and not self._dirty and not self._writes
+        return state is State.IDLE and not self._dirty and not self._writes and not self._only_stops
 
     def recorded_members(self) -> dict[str, Member]:
         """Members whose state the CIB has, by this term's word."""

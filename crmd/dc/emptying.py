@@ -2,7 +2,8 @@
 
 When the messaging process of a node dies alone, the node's executor stops everything, and somebody there tells the
 others how far that is (heartbeat's last words). Whatever the policy engine decided before the end could start a second
-time what still runs there: so it is not asked. How long that may last is the messaging layer's business.
+time what still runs there: so it is not asked, but for the stops of a DC without quorum. How long that may last is the
+messaging layer's business.
 """
 
 from __future__ import annotations

@@ -88,8 +88,14 @@ class KnownMembership:
         for name in message.view.names:
             self._without.pop(name, None)
 
-    def installed(self, message: ViewInstalled, now: Milliseconds, *, fencing: bool) -> None:
-        """Another view holds. Without fencing those that were lost have `stop-grace` to stop what they run."""
+    def installed(
+        self, message: ViewInstalled, now: Milliseconds, *, fencing: bool, voters: tuple[str, ...] = ()
+    ) -> None:
+        """Another view holds. Without fencing those that were lost have `stop-grace` to stop what they run.
+
+        So have all `voters` that are missing where this node had no quorum: they may have had it until a moment ago.
+        """
+        unknown = () if self.quorum.quorate else voters
         self._stops_until = Milliseconds(0)
         self._note_company(message, now)
         before, view = self.view, message.view
@@ -103,8 +109,10 @@ class KnownMembership:
         for name in (*message.lost, *view.names):
             self.left.pop(name, None)
         grace = self.settings.stop_grace_ms
-        if message.lost and not fencing and grace:
-            self._stops_until = Milliseconds(max(self._stops_until, (message.detected_at or now) + grace))
+        missing = message.lost or set(unknown).difference(view.names, self.left)
+        if missing and not fencing and grace:
+            since = (message.detected_at or now) if message.lost else now
+            self._stops_until = Milliseconds(since + grace)
             if message.quorum.quorate:
                 self.hold_until = max(self.hold_until, self._stops_until)
 

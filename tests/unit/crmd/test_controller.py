@@ -18,7 +18,7 @@ from crmd.messages import (
     UpdateAttribute,
     WaitIdle,
 )
-from heartbeat.messages import Quorum, QuorumChanged, Transmit
+from heartbeat.messages import NodesEmptying, Quorum, QuorumChanged, Transmit
 from lab.simulator.stage import SETTINGS, Stage
 from tests.unit.crmd.stack import STACK, attributes_of, cib, dummy, everything_runs_once, running_cluster, three, two
 
@@ -407,6 +407,52 @@ def test_without_fencing_stop_grace_gives_the_other_side_time_to_stop(is_killed:
 
     cluster.run(1000)
     everything_runs_once(cluster)
+
+
+def with_stop_grace(*members: str, resources=STACK) -> Stage:
+    cluster = Stage("n1", "n2", "n3", cib=cib(*resources), settings=structs.replace(SETTINGS, stop_grace_ms=5000))
+    cluster.boot(*members)
+    cluster.install(*members)
+    return cluster
+
+
+@pytest.mark.parametrize(("members", "waits"), [(("n1", "n2"), True), (("n1", "n2", "n3"), False)])
+def test_a_missing_node_that_was_never_seen_has_stop_grace_too(members, waits) -> None:
+    cluster = with_stop_grace(*members)
+    assert (cluster.run_until(lambda: bool(cluster.where("b"))) >= 5000) == waits
+
+
+@pytest.mark.parametrize("waits_for", ["emptying", "stop-grace"])
+def test_a_node_without_quorum_stops_at_once_and_holds_back_only_its_starts(waits_for, monkeypatch) -> None:
+    free = '<meta_attributes id="m"><nvpair id="r" name="requires" value="nothing"/></meta_attributes>'
+    cluster = with_stop_grace("n1", "n2", "n3", resources=(dummy("a"), dummy("free", meta=free)))
+    monkeypatch.setattr(cluster.invariants.orders, "_has_quorum", lambda *_: None)  # it knows no requires=nothing
+    cluster.settle()
+    (loser,), (gone,) = cluster.where("a"), cluster.where("free")
+    (third,) = set(cluster.names) - {loser, gone}
+    cluster.power_cut(gone)
+    if waits_for == "emptying":
+        cluster.give(loser, FromHeartbeat(NodesEmptying((gone,))))
+        cluster.at(5000, lambda: cluster.give(loser, FromHeartbeat(NodesEmptying(()))))
+    else:
+        cluster.install(loser, third, lost=(gone,))
+        cluster.run(100)
+    cluster.power_cut(third)
+    cluster.install(loser, lost=(gone, third))
+
+    assert cluster.run_until(lambda: not cluster.where("a")) < 200
+    assert 4500 < cluster.run_until(lambda: cluster.where("free") == [loser]) < 5500
+
+
+def test_transition_delay_does_not_put_off_the_stops_of_a_node_without_quorum() -> None:
+    cluster = three()
+    cluster.ask("n1", ApplyCib(1, (set_property("transition-delay", "9s"),)))
+    cluster.run(10_000)
+    (loser,) = cluster.where("b")
+    cluster.install(loser, lost=tuple(name for name in cluster.names if name != loser))
+    cluster.run(2)
+    cluster.give(loser, FromHeartbeat(QuorumChanged(cluster.quorum_of((loser,)))))
+    assert cluster.run_until(lambda: not cluster.where("b")) < 200
 
 
 def test_cleanup_forgets_failures_and_probes_again() -> None:
