@@ -102,6 +102,21 @@ def test_without_fencing_a_node_whose_controller_dies_three_times_is_emptied_bef
     assert "Everything here is stopped: crmd is gone" in log(unfenced, "node1")
 
 
+@pytest.mark.long(seconds=20, watches=("crmd/member/membership.py", "crmd/dc/coordinator.py"))
+def test_stop_grace_does_not_put_off_the_stops_of_a_node_that_loses_quorum(make_cluster: ClusterMaker) -> None:
+    cluster = make_cluster(3, fencing=False, start=False)
+    lab = cluster.lab
+    lab.write_cluster_files(ha_cf(cluster.names, extra="stop-grace 3600\n"), KEYS)
+    lab.start()
+    cluster.wait_running(on="node1")
+    lab.power_cut("node3")
+    cluster.wait("node3 is missed", lambda seen: len(seen.members) == 2, on="node1", since=boottime_ms())
+    lab.power_cut("node2")
+    cluster.wait(
+        "node1 runs nothing", lambda seen: "node1" not in seen.placements.values(), on="node1", since=boottime_ms()
+    )
+
+
 @pytest.mark.both_engines(seconds=12)
 def test_a_paused_node_that_cannot_be_fenced_comes_back_with_what_it_runs(make_cluster: ClusterMaker) -> None:
     cluster = make_cluster(2)
