@@ -7,7 +7,7 @@ import time
 from crmsh.levels.confirmations import has_person
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import wait_until_idle
-from manage.actions.asking_devices import FencingTest, ask_all_devices, known_node
+from manage.actions.asking_devices import FencingTest, ask_all_devices, known_node, too_slow
 from manage.actions.editing import ActionError
 from manage.actions.fencing_now import fence_now
 from manage.backend import own_name
@@ -25,7 +25,7 @@ def fence_test(session: ShellSession, arguments: list[str]) -> None:
     target = known_node(session.backend, arguments[1]) if arguments else ""
     found = ask_all_devices(session.backend, lambda member: session.info(f"asking the devices from {member}"))
     session.out("\n".join(table(found)))
-    for sentence in (*found.consequences, *_left_open(found)):
+    for sentence in (*found.consequences, *too_slow(found, session.backend.parsed()), *_left_open(found)):
         session.warning(sentence)
     if target:
         _reset(session, target, found)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cib.configuration import fenceable_nodes, fencing_devices
+from cib.configuration import cluster_options, fenceable_nodes, fencing_devices
+from cib.document import Document
 from crmd.client import ClientError
 from crmd.messages import FenceRecord
 from crmd.recorded.fencing_link import devices_of
@@ -18,6 +19,9 @@ from manage.ground.failure import Failure
 from stonith.coverage import of_no_use, out_of_reach, troubles
 from stonith.device import is_same_node
 from stonith.messages import DeviceAnswer
+
+_QUESTIONS_OF_A_RESET = 5
+"""An agent looks, switches off, looks, switches on and looks; that of IPMI logs in for each."""
 
 
 class FencingTest(Struct, frozen=True):
@@ -92,6 +96,23 @@ def ask_all_devices(
     names = fenceable_nodes(document)
     unreached = out_of_reach(names, configured.levels, answers)
     return FencingTest(answers, unasked, unreached, of_no_use(names, answers), stopped)
+
+
+def too_slow(found: FencingTest, document: Document) -> Iterator[str]:
+    """A sentence for each device that answers, but at a pace at which a reset may not end in its time."""
+    options = cluster_options(document)
+    if options.values.get("fencing-action", "reboot").lower() != "reboot":
+        return
+    states = [each for told in found.answers.values() for each in told if each.ok and each.target]
+    for device in devices_of(document, concurrent=True).devices:
+        took_ms = max((each.took_ms for each in states if each.device == device.id), default=0)
+        timeout_ms = device.timeout_ms("reboot", options.stonith_timeout_ms)
+        if (needed_ms := took_ms * _QUESTIONS_OF_A_RESET) > timeout_ms:
+            yield (
+                f"{device.id} takes {took_ms / 1000:.0f} s for one answer, so a reset may take longer than its "
+                f"{timeout_ms // 1000} s: 'crm resource param {device.id} set pcmk_reboot_timeout "
+                f"{2 * needed_ms // 1000}s'"
+            )
 
 
 def _put_right(answer: DeviceAnswer, asked_at: int, fenced: list[FenceRecord]) -> DeviceAnswer:
