@@ -52,6 +52,8 @@ class LastWords:
         else:
             self._free_since = now if self._free_since is None else self._free_since
             if now - self._free_since >= SUCCESSOR_MS:
+                if self._machine.executor_was_killed:
+                    self._machine.cluster.invariants.resources.abandoned(self._machine.name)
                 self._finish("failed", FINAL_WORDS)
                 return
         if now >= self._next_at:

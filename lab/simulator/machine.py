@@ -80,6 +80,8 @@ class SimulatedMachine:
         self.corosync: SimulatedProcess | None = None
         self.controller: ControllerProcess | None = None
         self.executor: ExecutorProcess | None = None
+        self.executor_was_killed = False
+        """Whether the last one ended by a fault, and not by its own decision."""
         self.watchdog = SimulatedWatchdog(self)
         self.lives: dict[int, int] = {}
         """The lives of the messaging layer, each with the boot that it belongs to."""
@@ -211,6 +213,7 @@ class SimulatedMachine:
             self.cluster.invariants.cib.forget(self.name)
         if process is self.executor:
             self.executor = None
+            self.executor_was_killed = reason.startswith("SIGKILL")
             self.resources.executor_died()
         if self.messaging is not None:
             self.messaging.child_died(process, reason)

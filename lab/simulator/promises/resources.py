@@ -176,6 +176,14 @@ class ResourceWatch(Watch):
         """It is not active any more, and nobody knows: it crashed, or its node lost its power."""
         _remove(self._holders, resource, node)
 
+    def abandoned(self, node: str) -> None:
+        """Its messaging layer and its executor are both dead, and none follows: only fencing ends what it has."""
+        if self.scenario.is_exclusive and not self.scenario.fencing:
+            for resource, holders in self._holders.items():
+                if node in holders:
+                    holders.remove(node)
+                    self.were_twice.add(resource)
+
     def lied(self, node: str, resource: str) -> None:
         """An agent said that it is not active although it is: what follows is not the cluster's doing."""
         self._lied.add((node, resource))
