@@ -28,10 +28,12 @@ class BesideWatch(Watch):
         self._components = Components(unpack(Document.from_bytes(content)))
         self._members: dict[str, tuple[str, ...]] = {}
         """By an operation's key, who was in the view when it was ordered."""
+        self._ordered_at: dict[str, int] = {}
 
     def ordered(self, operation: Operation, members: tuple[str, ...]) -> None:
         """An executor gets it. It may wait there until the parts of a cluster have become one again."""
         self._members[operation.transition_key] = members
+        self._ordered_at[operation.transition_key] = self.world.now
 
     def began(self, node: str, operation: Operation, running: Iterable[tuple[str, Operation]]) -> None:
         """Nothing that is tied to it is in flight by an earlier decision."""
@@ -41,14 +43,23 @@ class BesideWatch(Watch):
         for where, other in running:
             if not _counts(other) or self._components.of(inner_name(other.resource)[0]) is not component:
                 continue
-            if where in self._members.get(operation.transition_key, (where,)) and _decision(other) != _decision(
-                operation
-            ):
+            # Without fencing a part that has lost this node goes on, whatever still waits in its executor.
+            if not self.scenario.fencing and self._overtook(other, operation, node):
+                continue
+            if self._knew(operation, where) and _decision(other) != _decision(operation):
                 self.fail(
                     10,
                     f"{operation.action} of {operation.resource} ({operation.transition_key}) begins on {node} while "
                     f"{other.action} of {other.resource} ({other.transition_key}) is in flight on {where}",
                 )
+
+    def _knew(self, operation: Operation, node: str) -> bool:
+        return node in self._members.get(operation.transition_key, (node,))
+
+    def _overtook(self, other: Operation, waiting: Operation, node: str) -> bool:
+        """Whether it was ordered after the one that waited on that node, and in a view without the node."""
+        since = self._ordered_at.get(waiting.transition_key, self.world.now)
+        return not self._knew(other, node) and self._ordered_at[other.transition_key] >= since
 
 
 def _counts(operation: Operation) -> bool:
