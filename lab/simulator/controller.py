@@ -76,7 +76,6 @@ class ControllerProcess(SimulatedProcess):
 
     def __init__(self, machine: SimulatedMachine) -> None:
         super().__init__(machine)
-        machine.cluster.invariants.orders.controller_begins(machine.name, self)
         self.state: ClusterState | None = None
         self.idle_since: int | None = None
         """Since when it says that nothing is left to do."""
@@ -147,6 +146,7 @@ class ControllerProcess(SimulatedProcess):
 
     def attach_supervisor(self, connection: SimulatedSocket) -> None:
         """The socket to heartbeat stands; Attach was sent, Welcome follows."""
+        self.machine.cluster.invariants.orders.controller_begins(self.machine.name, self)
         self._messaging = connection
         connection.handlers[self] = _FromMessaging(self)
         self._say_that_it_turns()

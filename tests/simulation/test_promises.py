@@ -76,12 +76,12 @@ def test_an_order_of_an_earlier_view_breaks_promise_2() -> None:
 def after_an_order_of_n1(*restarted: str, dead: str = "") -> Invariants:
     invariants = watched()
     for node in BOTH.names:
-        invariants.orders.controller_begins(node, SimpleNamespace(alive=node != dead, born_at=0))
+        invariants.orders.controller_begins(node, SimpleNamespace(alive=node != dead))
         invariants.membership.installed(node, BOTH)
     invariants.orders.taken("n1", start(4, "n1"), told_view=4)
     invariants.orders.world.now += 1
     for node in restarted:
-        invariants.orders.controller_begins(node, SimpleNamespace(alive=True, born_at=1))
+        invariants.orders.controller_begins(node, SimpleNamespace(alive=True))
     return invariants
 
 

@@ -27,11 +27,11 @@ class OrderWatch(Watch):
         self._acting: dict[tuple[ViewId, int], tuple[str, int]] = {}
         """The DC of a round, and when its first order was taken."""
         self._newest: dict[str, OrderStamp] = {}
-        self._controllers: dict[str, SimulatedProcess] = {}
+        self._controllers: dict[str, tuple[SimulatedProcess, int]] = {}
 
     def controller_begins(self, node: str, controller: SimulatedProcess) -> None:
-        """It knows of no round."""
-        self._controllers[node] = controller
+        """It hears the others from now on, and knows of no round."""
+        self._controllers[node] = (controller, self.world.now)
 
     def forwarded(self, node: str, order: Execute | Cancel | Forget, serves: str) -> None:
         """A member gives an order to its executor; `serves`: the DC that it says it serves, empty for none."""
@@ -69,8 +69,8 @@ class OrderWatch(Watch):
         dc, since = self._acting.setdefault(term, (stamp.dc, self.world.now))
         if dc == stamp.dc:
             return
-        first, second = self._controllers[dc], self._controllers[stamp.dc]
-        if (first.alive and first.born_at <= since) or second.born_at <= since:
+        (first, first_at), (_, second_at) = self._controllers[dc], self._controllers[stamp.dc]
+        if (first.alive and first_at <= since) or second_at <= since:
             self.fail(2, f"{node} is ordered by {stamp.dc} and {dc}, both DC of {view}, round {stamp.round}")
         self._acting[term] = (stamp.dc, self.world.now)  # the first is dead, and the second never knew of it
 
