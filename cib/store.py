@@ -301,10 +301,11 @@ class Store:
         self._files.sync()
         self._attempted = point.digest
         self._files.write(f"{DOCUMENT}.new", document)
+        identity = self._files.identity(f"{DOCUMENT}.new")  # under its real name it may be edited at once
         self._keep_foreign_edit()  # somebody may have saved his while all that was written
         self._files.rename(f"{DOCUMENT}.new", DOCUMENT)
         self._files.sync()
-        self._identity = self._files.identity(DOCUMENT)
+        self._identity = identity
         self._written(point)
         before, self.moved = self.moved, moved_values(document)
         if not self.moved <= before:

@@ -187,6 +187,23 @@ def test_an_edit_that_is_saved_while_the_cluster_writes_is_kept_aside(monkeypatc
     assert len([name for name in files.content if b"by hand" in (store.read_kept(name) or b"")]) == 1
 
 
+def test_so_is_one_that_is_saved_before_the_new_file_is_on_the_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+    files = RecordedFiles()
+    store = opened(files)
+    writer = Writer(store)
+    sync = files.sync
+
+    def slow() -> None:
+        if b'description="a"' in files.content.get(DOCUMENT, b""):
+            edited(files, b'description="a"', b'description="by hand"')
+        sync()
+
+    monkeypatch.setattr(files, "sync", slow)
+    store.perform(writer.change("a"))
+    store.perform(writer.change("b"))
+    assert len([name for name in files.content if b"by hand" in (store.read_kept(name) or b"")]) == 1
+
+
 def test_new_layout_or_comments_outside_are_no_edit() -> None:
     files = written("a")
     files.content[DOCUMENT] = files.content[DOCUMENT].replace(b"\n", b"\n\n   ")
