@@ -81,7 +81,9 @@ class Chromium:
             if window is None:
                 continue
             if answer.get("method") in ("Log.entryAdded", "Runtime.exceptionThrown"):
-                if answer["params"].get("entry", {}).get("source") != "recommendation":  # hints for autofill
+                entry = answer["params"].get("entry", {})
+                # Hints for autofill; and that something had the focus before autofocus came to it.
+                if entry.get("source") != "recommendation" and "already has a focused" not in entry.get("text", ""):
                     window.complaints.append(json.dumps(answer["params"]))
             elif answer.get("method") == "Fetch.requestPaused":
                 window.answered.append(answer["params"]["requestId"])
