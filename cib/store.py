@@ -170,6 +170,7 @@ class Store:
         record does not know, or the good one that it does.
         """
         try:
+            identity = self._files.identity(DOCUMENT)  # it may be edited while the disk is waited for
             if decision.origin is not DocumentOrigin.EMPTY:
                 # A controller that was killed may have left names that can be seen and are not on the disk yet: nothing
                 # may be answered for or built on them before they are.
@@ -179,6 +180,7 @@ class Store:
             if decision.origin in (DocumentOrigin.EDITED, DocumentOrigin.ARCHIVE):
                 self._archive(decision.document)
                 self._replace(DOCUMENT, decision.document)
+                identity = self._files.identity(DOCUMENT)
                 self._files.sync()
             if decision.origin in (DocumentOrigin.EDITED, DocumentOrigin.IMPORTED):
                 self._replace(RECORD, self._record(decision.point, None))
@@ -189,7 +191,7 @@ class Store:
         self._contained = self._journal.number
         if decision.origin is not DocumentOrigin.EMPTY:
             self._current = decision.point
-            self._identity = self._files.identity(DOCUMENT)
+            self._identity = identity
             self.is_kept = True
 
     def _refused(self, error: OSError) -> None:

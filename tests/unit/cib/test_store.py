@@ -204,6 +204,15 @@ def test_so_is_one_that_is_saved_before_the_new_file_is_on_the_disk(monkeypatch:
     assert len([name for name in files.content if b"by hand" in (store.read_kept(name) or b"")]) == 1
 
 
+def test_so_is_one_that_is_saved_while_a_start_waits_for_the_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+    files = written("a")
+    with monkeypatch.context() as slow:
+        slow.setattr(files, "sync", lambda: edited(files, b'description="a"', b'description="by hand"'))
+        store = opened(files)
+    store.perform(Writer(store).change("b"))
+    assert len([name for name in files.content if b"by hand" in (store.read_kept(name) or b"")]) == 1
+
+
 def test_new_layout_or_comments_outside_are_no_edit() -> None:
     files = written("a")
     files.content[DOCUMENT] = files.content[DOCUMENT].replace(b"\n", b"\n\n   ")
