@@ -143,10 +143,12 @@ def _tell_doubts(session: ShellSession, watchers: list[SbdDaemon], timeouts: Map
         session.info(f"nothing fences through the disks yet: 'crm script run sbd devices={','.join(disks)}'")
     wait = longest_wait(timeouts)
     for name in [name for name in fencing if not _is_stopped(copy, name)]:
-        given = _power_timeout(copy, name, 0)
+        given = _power_timeout(copy, name, POWER_TIMEOUT_S)
         if 0 < given < patience_for(wait):
             remedy = f"'crm resource param {name} set power_timeout {patience_for(wait)}'"
-            if given <= wait:
+            if not _power_timeout(copy, name, 0):
+                session.warning(f"on a node of an earlier version '{name}' gives up after {given} s: {remedy}")
+            elif given <= wait:
                 safe = False
                 text = f"'{name}' gives up after {given} s, but a message takes {wait} s: all its fencing fails"
                 session.error(f"{text}; {remedy}")

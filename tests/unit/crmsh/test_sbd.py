@@ -227,6 +227,9 @@ def test_the_agent_waits_as_long_as_a_message_takes(root: Path) -> None:
         run(root / "cib.xml", f"resource param kill set power_timeout {given}")
         ran = run(root / "cib.xml", "sbd status")
         assert (ran.failed, "'crm resource param kill set power_timeout 36'" in ran.err) == (failed, True)
+    run(root / "cib.xml", "resource param kill delete power_timeout")
+    ran = run(root / "cib.xml", "sbd status")
+    assert (ran.failed, "on a node of an earlier version 'kill' gives up after 30 s" in ran.err) == (False, True)
 
 
 def test_the_wizard_reads_from_the_disk_how_long_a_message_takes(root: Path) -> None:
