@@ -13,14 +13,13 @@ import sys
 import tomllib
 from collections.abc import Iterable, Sequence
 from concurrent.futures import ProcessPoolExecutor, as_completed
-from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from pathlib import Path
-from types import CodeType, ModuleType
 from typing import TYPE_CHECKING
 
 import msgspec
 
 from ipc.on_demand import on_demand
+from lab.mutation import mutate_on_import
 from lab.simulator.scenario import OF_HISTORIES, ON_COROSYNC, SEEDS
 
 if TYPE_CHECKING:
@@ -56,37 +55,9 @@ def _write(path: Path, mutations: dict[str, Mutation]) -> None:
     path.write_text("\n".join(parts))
 
 
-class _Changing:
-    """Finds the module of a mutation before others do, and loads it with the wrong text."""
-
-    def __init__(self, mutation: Mutation) -> None:
-        self._mutation = mutation
-        self.module = mutation.file.removesuffix(".py").replace("/", ".")
-
-    def find_spec(self, name: str, path: Sequence[str] | None, _target: ModuleType | None = None) -> ModuleSpec | None:
-        spec = PathFinder.find_spec(name, path) if name == self.module else None
-        if spec is not None and spec.origin is not None:
-            spec.loader = _Changed(name, spec.origin, self._mutation)
-        return spec
-
-
-class _Changed(SourceFileLoader):
-    def __init__(self, name: str, path: str, mutation: Mutation) -> None:
-        super().__init__(name, path)
-        self._mutation = mutation
-
-    def get_code(self, fullname: str) -> CodeType:
-        text, mutation = Path(self.path).read_text(), self._mutation
-        if text.count(mutation.right) != 1:
-            raise ImportError(f"{mutation.file} has {text.count(mutation.right)} times, not once: {mutation.right}")
-        return compile(text.replace(mutation.right, mutation.wrong), self.path, "exec", dont_inherit=True)
-
-
 def first_seen(mutation: Mutation, seeds: Iterable[int]) -> tuple[int, str] | None:
     """In a process that has loaded no core: the first of the seeds that fails with the mutation, and how."""
-    changing = _Changing(mutation)
-    assert changing.module not in sys.modules
-    sys.meta_path.insert(0, changing)
+    mutate_on_import(mutation.file, mutation.right, mutation.wrong)
     for seed in seeds:
         if broken := runner.run_seed(seed).broken:
             return seed, broken

@@ -1,0 +1,52 @@
+"""Each safety guard has a scripted test that fails when the guard is removed.
+
+An entry of the TOML files in this folder names a `file`, the `right` text in it, a `wrong` replacement and a `test`.
+An entry with only `test` refers to the mutation of the same name in tests/simulation/mutations.toml.
+"""
+
+import os
+import subprocess
+import sys
+import tomllib
+from pathlib import Path
+
+import pytest
+
+from lab.mutation import mutated_code
+from tests.guards.mutant import DETECTED
+from tests.run import ROOT
+
+SIMULATED = tomllib.loads((ROOT / "tests/simulation/mutations.toml").read_text())
+GUARDS = [
+    pytest.param(SIMULATED.get(name, {}) | guard, id=f"{path.stem}: {name}")
+    for path in sorted(Path(__file__).parent.glob("*.toml"))
+    for name, guard in tomllib.loads(path.read_text()).items()
+]
+
+
+def run_mutant(file, right, wrong, test):
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("PACEKEEPER_TEST_")}
+    command = [sys.executable, "-m", "tests.guards.mutant", file, right, wrong, test]
+    return subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
+
+
+@pytest.mark.parametrize("guard", GUARDS)
+def test_mutation_applies(guard):
+    path = ROOT / guard["file"]
+    assert mutated_code(path, guard["right"], guard["wrong"]) != mutated_code(path, guard["right"], guard["right"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("guard", GUARDS)
+def test_mutation_is_detected(guard):
+    done = run_mutant(guard["file"], guard["right"], guard["wrong"], guard["test"])
+    assert done.returncode == DETECTED, f"{guard['test']} does not detect the mutation:\n{done.stdout}{done.stderr}"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("wrong", "detected"), [("if False:", True), ("if len(others):", False), ("if misspelled:", False), ("if", False)]
+)
+def test_only_changed_behaviour_counts_as_detected(wrong, detected):
+    done = run_mutant("lab/namespaces/journal.py", "if others:", wrong, "tests/unit/lab/test_journal.py")
+    assert (done.returncode == DETECTED) == detected, done.stdout + done.stderr
