@@ -32,7 +32,7 @@ from lab.namespaces.fencing import NoAnswer, PowerSwitch
 from lab.namespaces.last_words import last_words
 from lab.namespaces.lifeline import Lifeline
 from lab.namespaces.network import Bridge
-from lab.namespaces.node import HANGS_S, INTERFACE, LabError, Node
+from lab.namespaces.node import HANGS_S, INTERFACE, LabError, Node, WaitTimeout
 
 NETWORK = "172.16.20."
 FIRST_NODE = 31
@@ -418,7 +418,7 @@ class Lab:
             while not condition():
                 now = time.monotonic()
                 if now - start > timeout_s:
-                    raise LabError(f"after {timeout_s:.0f} s still not: {what}")
+                    raise WaitTimeout(f"after {timeout_s:.0f} s still not: {what}")
                 time.sleep(max(POLL_S, now - looked))
                 looked = time.monotonic()
         except BaseException as error:  # that a test's time is over, too

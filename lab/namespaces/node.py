@@ -35,6 +35,10 @@ class LabError(RuntimeError):
     """Something in the lab itself did not work; the message says what and where."""
 
 
+class WaitTimeout(LabError):
+    """A condition did not become true in time."""
+
+
 class CommandFailed(LabError):
     """A command that had to work on a node ended with another exit code than 0."""
 
