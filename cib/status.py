@@ -38,6 +38,7 @@ __all__ = [
     "delete_transient_attributes",
     "failed",
     "history_ids",
+    "is_recorded_failure",
     "move_node_state",
     "record_operation",
     "record_shutdown_lock",
@@ -55,6 +56,8 @@ _STATUS_PENDING = -1
 _STATUS_DONE = 0
 _STATUS_CANCELLED = 1
 _ORIGIN = "pacekeeper"
+_HEALTHY_PROBE_RESULTS = (0, 7, 8)
+"""The OCF exit codes for running, not running and promoted."""
 
 
 class NodeStateUpdate(msgspec.Struct, frozen=True):
@@ -128,6 +131,18 @@ def failed(record: OperationRecord) -> bool:
     if record.status in (_STATUS_PENDING, _STATUS_CANCELLED):
         return False
     return record.status != _STATUS_DONE or record.rc != record.expected_rc
+
+
+def is_recorded_failure(entry_id: str, operation: str, interval_ms: int, rc: int, status: int) -> bool:
+    """Return whether a history entry is a failure that a cleanup removes.
+
+    Every unexpected result is stored as `_last_failure_0`, including a probe that found a healthy resource.
+    A failed `_last_0` counts too, because it can still block the resource after the other entry has expired.
+    """
+    if entry_id.endswith("_last_failure_0"):
+        is_probe = operation == "monitor" and not interval_ms
+        return not (is_probe and status == _STATUS_DONE and rc in _HEALTHY_PROBE_RESULTS)
+    return entry_id.endswith("_last_0") and operation != "monitor" and status != _STATUS_PENDING and rc != 0
 
 
 def recorded_task(action: str, status: int) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from cib.status import is_recorded_failure
 from cib.typed.status_view import HistoryEntryView
 from cib.typed.status_view import remote_states as recorded_states
 from cib.values.attribute_names import FailureName, base_name, failures_of, scores_of
@@ -31,7 +32,7 @@ from crmd.recorded.live_migrations import may_arrive
 from crmd.recorded.result_places import may_run, runs
 from ipc.units import Milliseconds
 from lrmd.actions import announces_migration
-from lrmd.messages import OcfExit, OperationStatus, OrderStamp
+from lrmd.messages import OrderStamp
 from pengine.graph import MAY_ARRIVE_FROM
 from stonith.device import FenceAction
 from stonith.events import FencingDone
@@ -210,7 +211,7 @@ class DcClients:
             # Of what is gone all goes that is kept under its name: nothing will ever take its place.
             failed |= {name for name in wanted if scores_of(attributes, name)}
         elif not request.refresh:
-            failed |= {base_name(entry.resource) for entry in entries if _is_failure(entry)}
+            failed |= {base_name(entry.resource) for entry in entries if _is_selected_failure(entry, request)}
             names = dict.fromkeys(name for name in names if base_name(name) in failed)
         names.update(dict.fromkeys(sorted(failed - set(names))))
         return [name for name in names if wanted is None or base_name(name) in wanted]
@@ -265,13 +266,13 @@ def told_of_fencing(done: FencingDone) -> Done | Failed:
     return Failed(0, 1, f"{done.target} could not be fenced: {done.reason}")
 
 
-def _is_failure(entry: HistoryEntryView) -> bool:
-    """The last result counts too: when a failure expires its own entry goes, and with another clock or failure-timeout
-    that result may block the resource again."""
-    if entry.entry.endswith("_last_failure_0"):
-        return True
-    is_last_change = entry.entry.endswith("_last_0") and entry.operation != "monitor"
-    return is_last_change and entry.status != OperationStatus.PENDING and entry.rc != OcfExit.OK
+def _is_selected_failure(entry: HistoryEntryView, request: CleanupResource) -> bool:
+    """Return whether the entry is a failure of the operation and interval that the request names, if any."""
+    return (
+        request.operation in ("", entry.operation)
+        and (request.interval_ms < 0 or request.interval_ms == entry.interval_ms)
+        and is_recorded_failure(entry.entry, entry.operation, entry.interval_ms, entry.rc, entry.status)
+    )
 
 
 def _told_of_kept(gone: _Gone) -> str:

@@ -5,16 +5,15 @@ from __future__ import annotations
 from cib.patches.diff import compare
 from cib.patches.patch import Patch
 from cib.requests import Request
+from cib.status import is_recorded_failure
 from cib.tree.xml import Element, clone, descendants, parent_of
 from cib.values.attribute_names import FAIL_COUNT, LAST_FAILURE, base_name
+from cib.values.scalars import leading_integer
 from crmd.client import ClientError
 from manage.actions.editing import read_copy
 from manage.actions.leftovers import check_resource
 from manage.backend import Backend, BackendError
 from manage.status.reader import read_status
-
-_FAILURE = "_last_failure_0"
-"""How the id of the entry ends that keeps a failure."""
 
 
 def forget_failures(backend: Backend, resource: str, node: str = "") -> None:
@@ -74,7 +73,5 @@ def _failed(state: Element, names: set[str]) -> list[Element]:
 
 
 def _is_failure(entry: Element) -> bool:
-    """A last result that failed counts too: its own entry may have gone with failure-timeout."""
-    name = entry.get("id", "")
-    is_last_change = name.endswith("_last_0") and entry.get("operation") != "monitor" and entry.get("op-status") != "-1"
-    return name.endswith(_FAILURE) or (is_last_change and entry.get("rc-code", "0") != "0")
+    interval_ms, rc, status = (leading_integer(entry.get(name)) or 0 for name in ("interval", "rc-code", "op-status"))
+    return is_recorded_failure(entry.get("id", ""), entry.get("operation", ""), interval_ms, rc, status)
