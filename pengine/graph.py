@@ -71,6 +71,11 @@ class Action(msgspec.Struct, array_like=True):
     """For `maintenance_nodes`: (node id, "0" or "1")."""
     reason: str = ""
     """Why a node is fenced, for people; Pacemaker's XML has no place for it."""
+    migration_sources: tuple[str, ...] = ()
+    """For a stop or a probe: the remote and guest nodes that may be live-migrating the resource to this node.
+
+    The DC withholds the action until each of these nodes has joined or is known to be down.
+    """
 
 
 class Synapse(msgspec.Struct, array_like=True):

@@ -24,7 +24,7 @@ from pengine.scheduler import finish
 from pengine.status.cluster import read_cluster
 from pengine.status.operation_result import DONE, RC_OK, RC_PROMOTED
 from pengine.successive import SuccessiveDecisions
-from pengine.transition.announcements import with_announcements, with_early_looks
+from pengine.transition.announcements import with_announcements, with_early_looks, with_migration_sources
 from pengine.unpack import LiveDocument
 
 UNSEEN_MAX = 20_000
@@ -103,7 +103,7 @@ class Worker:
         # Whoever carries the graph out has no use for what is outside of it.
         graph = msgspec.structs.replace(outcome.graph, outside=())
         graph = with_announcements(beside(graph, outcome.cluster, self._decisions.components, request.busy))
-        graph = with_early_looks(graph, outcome.cluster)
+        graph = with_migration_sources(with_early_looks(graph, outcome.cluster), outcome.cluster)
         return wire.Outcome(request.request, graph, tuple(outcome.notes), tuple(outcome.plans))
 
     def _look(self, now: int) -> wire.Seen:

@@ -8,7 +8,7 @@ that nothing is there. The DC knows that as it records; from the histories alone
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Protocol
 
 from msgspec.structs import replace
@@ -29,6 +29,9 @@ class Histories(Protocol):
 
     def node_names(self) -> tuple[str, ...]:
         """The cluster nodes."""
+
+    def remote_nodes(self) -> Collection[str]:
+        """Return the names of the remote and guest nodes."""
 
     def id_of(self, name: str) -> str:
         """A node's id."""
@@ -73,7 +76,7 @@ def _stopped(cib: Histories, node: str, before: list[HistoryEntryView]) -> list[
 def _answered(cib: Histories, target: str, resource: str) -> list[Request]:
     """A node says what it has of a resource: that ends the departures to it after which their sources have gone on."""
     requests: list[Request] = []
-    for source in cib.node_names():
+    for source in _hosts(cib):
         there = cib.history(source, resource) if source != target else ()
         requests += [
             _end_departure(cib, source, entry)
@@ -109,7 +112,7 @@ def left_out(cib: Histories, result: Finished) -> list[Request]:
 
 def _doubt(cib: Histories, target: str, resource: str) -> list[Request]:
     """Have a resource probed on a target whose history says that it is stopped, and no more."""
-    if target not in cib.node_names():
+    if target not in _hosts(cib):
         return []
     single = [each for each in cib.history(target, resource) if not each.interval_ms]
     last = max(single, key=lambda each: each.call_id, default=None)
@@ -148,6 +151,11 @@ def without_past_journeys(results: Sequence[Finished]) -> tuple[Finished, ...]:
             meta = {**operation.meta, f"{META}migrate_target": ""} if operation.action == _DEPARTURE else operation.meta
             kept.append(replace(result, operation=replace(operation, meta=meta)))
     return tuple(reversed(kept))
+
+
+def _hosts(cib: Histories) -> tuple[str, ...]:
+    """Return the nodes that can be the source or the target of a migration."""
+    return (*cib.node_names(), *cib.remote_nodes())
 
 
 def _end_departure(cib: Histories, source: str, entry: HistoryEntryView) -> Request:

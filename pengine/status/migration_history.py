@@ -26,7 +26,7 @@ from pengine.run.working import (
     Resource,
 )
 from pengine.status.history_order import compare_decisions, compare_entries, is_unordered, sort_entries
-from pengine.status.resource_state import add_running
+from pengine.status.resource_state import add_running, fence_if_offline
 from pengine.vocabulary import (
     STARTED,
     STOPPED,
@@ -113,7 +113,7 @@ def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: His
             _note_unproven(cluster, resource, journey)
         return
     resource.found.orig_role = STARTED
-    if target is None or not target.online or journey.answered:
+    if target is None or not _is_up(cluster, target) or journey.answered:
         if not journey.since and _is_made_anew(cluster, resource):
             _dangle(resource, node)
         elif not journey.since:
@@ -124,7 +124,7 @@ def read_migrate_to(cluster: Cluster, resource: Resource, node: Node, entry: His
     elif journey.target_is_known:
         _add_target(cluster, resource, target, failed=False)
         cluster.possible_arrivals.append((resource, node.name_lower, target))
-        if node.online:
+        if _is_up(cluster, node):
             resource.found.migration_target = target
             resource.found.migration_source = node
         if not journey.is_half_done:
@@ -143,7 +143,7 @@ def read_failed_migrate_to(cluster: Cluster, resource: Resource, node: Node, ent
     if journey.since and journey.answered is None:
         _note_unproven(cluster, resource, journey)
     elif journey.target_is_known and not journey.answered:
-        if journey.target is not None and journey.target.online:
+        if journey.target is not None and _is_up(cluster, journey.target):
             _add_target(cluster, resource, journey.target, failed=False)
             cluster.possible_arrivals.append((resource, node.name_lower, journey.target))
     elif not journey.since:
@@ -158,7 +158,7 @@ def read_failed_migrate_from(cluster: Cluster, resource: Resource, node: Node, e
     name = entry.migrate_source.lower()
     source = cluster.node_by_name.get(name)
     there = _entries(cluster, resource, name)
-    if source is None or not source.online or all(each.rc == _RC_UNKNOWN for each in there):
+    if source is None or not _is_up(cluster, source) or all(each.rc == _RC_UNKNOWN for each in there):
         return
     # The source's own history tells: it has the resource from its last start or arrival to its next stop.
     last = _last_word(there)
@@ -196,11 +196,33 @@ def read_announcement(cluster: Cluster, resource: Resource, node: Node, entries:
 def may_be_sending(cluster: Cluster, source: str) -> bool:
     """Say whether a node is lost and can't be fenced now, so that nothing can wait for the end of its migrations."""
     node = cluster.node_by_name.get(source)
+    if node is not None and node.is_remote_kind and cluster.state.as_run:
+        # `online` is no evidence here: placement sets it as soon as the connection is planned.
+        return not (node.is_known_down or can_resolve_remote_nodes(cluster))
     if node is None or node.online:
         return False
     if cluster.options.fencing_enabled:
         return node.unclean and not can_fence(cluster, node)
     return node.may_go_on_unseen
+
+
+def can_resolve_remote_nodes(cluster: Cluster) -> bool:
+    """Return whether the cluster may reconnect or fence an unreachable remote node, so that actions can wait for it."""
+    return cluster.quorate or cluster.quorum_policy == "ignore"
+
+
+def is_lost(cluster: Cluster, node: Node) -> bool:
+    """Return whether a node is unclean, except for a remote node that a new connection would make clean again."""
+    return node.unclean and not (cluster.state.as_run and node.kind == "remote" and not node.seen)
+
+
+def _is_up(cluster: Cluster, node: Node) -> bool:
+    """Return whether a node can hold one end of a migration.
+
+    A remote or guest node is not `online` until its own history has been read, nor while its connection is being
+    restored. Its recorded membership depends on neither.
+    """
+    return node.online or (cluster.state.as_run and node.is_remote_kind and node.may_run_something)
 
 
 def may_have_guest(node: Node, resource: Resource) -> bool:
@@ -228,13 +250,13 @@ def settle_possible_arrivals(cluster: Cluster) -> None:
                 _fail_stuck(resource)
         if target in found.running_on or target in found.dangling_sources:
             continue
-        if not target.online:
+        if not _is_up(cluster, target) or (not target.online and is_lost(cluster, target)):
             _fence_if_sent(cluster, resource, name, target)
             continue
         if found.running_on and _waits_for_source(cluster, resource, name, target):
             continue
-        source_unknown = source is not None and source.online and source.index not in found.known_on
-        only_lost = bool(found.running_on) and all(node.unclean for node in found.running_on)
+        source_unknown = source is not None and _is_up(cluster, source) and source.index not in found.known_on
+        only_lost = bool(found.running_on) and all(is_lost(cluster, node) for node in found.running_on)
         is_elsewhere = bool(found.running_on or source_unknown) and not (only_lost or target.shutdown)
         if not resource.managed or is_elsewhere or (not found.running_on and _is_made_anew(cluster, resource)):
             _forget(resource, target)
@@ -244,6 +266,9 @@ def settle_possible_arrivals(cluster: Cluster) -> None:
             found.orig_role = STARTED
             _add_target(cluster, resource, target, failed=True)
             _fail_stuck(resource)
+    for resource, _, target in cluster.possible_arrivals:
+        if target.is_remote_kind and target in resource.found.running_on and not target.unclean:
+            fence_if_offline(cluster, resource, target)
 
 
 def _is_made_anew(cluster: Cluster, resource: Resource) -> bool:
@@ -260,7 +285,7 @@ def _waits_for_source(cluster: Cluster, resource: Resource, source: str, target:
 def _note_unproven(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
     """The source is done with a departure: keep its target in mind, unless that has answered or needs no reminder."""
     target = journey.target
-    if journey.answered or target is None or not target.online or not journey.target_is_known:
+    if journey.answered or target is None or not _is_up(cluster, target) or not journey.target_is_known:
         return
     if _says_stopped(_last_word(journey.there)) and any(each.status != _PENDING for each in journey.since):
         cluster.possible_arrivals.append((resource, journey.source.name_lower, target))

@@ -21,6 +21,7 @@ from pengine.run.working import (
 from pengine.status.digest_check import MATCH, UNKNOWN_DIGEST, compare_digests, has_floating_address
 from pengine.status.failcounts import clear_failcount, expected_rc, failcount
 from pengine.status.migration_history import (
+    is_lost,
     read_failed_migrate_from,
     read_failed_migrate_to,
     read_migrate_to,
@@ -255,7 +256,7 @@ class OperationReader:
             self._set_active()
         elif entry.task == "promote":
             resource.found.orig_role = PROMOTED
-        elif entry.task == "migrate_to" and self.node.unclean:
+        elif entry.task == "migrate_to" and is_lost(self.cluster, self.node):
             target = self.cluster.node_by_name.get((entry.migrate_target or "").lower())
             if target is not None:
                 request_task(self.cluster, resource, "stop", target, False)

@@ -129,9 +129,8 @@ def apply_history(cluster: Cluster, resource: Resource, node: Node, reaction: in
     """Draw the consequences of all operations of a resource on a node."""
     if resource.found.orig_role != UNKNOWN:
         mark_known(resource, node)
-    active = resource.found.orig_role > STOPPED
-    if active and resource.managed and not node.online and not node.maintenance:
-        _fence_for_lost_resource(cluster, resource, node)
+    if resource.found.orig_role > STOPPED:
+        fence_if_offline(cluster, resource, node)
     failed = reaction != IGNORE
     if node.unclean:  # what failed there still makes the node count for less, and nothing else follows from it
         reaction = IGNORE
@@ -172,8 +171,10 @@ def mark_known(resource: Resource, node: Node) -> None:
         current = current.parent
 
 
-def _fence_for_lost_resource(cluster: Cluster, resource: Resource, node: Node) -> None:
-    """A resource that may still be active on a node that is not there makes that node dangerous."""
+def fence_if_offline(cluster: Cluster, resource: Resource, node: Node) -> None:
+    """Request the fencing of an offline node on which a managed resource may still be active."""
+    if node.online or node.maintenance or not resource.managed:
+        return
     if node.is_guest:
         if cluster.state.as_run and _is_only_unconnected(node):
             return

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from pengine.graph import ANNOUNCED, MAY_ARRIVE_FROM, RSC_OP, Action, Graph, Synapse
 from pengine.run.actions import operation_key
-from pengine.run.working import Cluster
-from pengine.status.migration_history import may_be_sending, may_have_guest
+from pengine.run.working import Cluster, Resource
+from pengine.status.migration_history import can_resolve_remote_nodes, may_be_sending, may_have_guest
 from pengine.vocabulary import PRIMITIVE
 
 _OF_ARRIVAL_ALONE = ("CRM_meta_on_fail", "CRM_meta_start_delay", "CRM_meta_record_pending")
@@ -69,8 +69,43 @@ def _hosts_out_of_reach(cluster: Cluster) -> dict[str, str]:
     if not cluster.options.fencing_enabled:
         return {}
     lost = [node for node in cluster.nodes if may_be_sending(cluster, node.name_lower)]
+    lost.sort(key=lambda node: not node.is_remote_kind)  # the last one is named, and a member stays lost for longer
     guests = [each for each in cluster.by_id.values() if each.kind == PRIMITIVE] if lost else []
     return {each.id: node.name_lower for node in lost for each in guests if may_have_guest(node, each)}
+
+
+def with_migration_sources(graph: Graph, cluster: Cluster) -> Graph:
+    """Return the graph with `Action.migration_sources` set on the stops and probes of resources that migrate live.
+
+    Only the DC knows whether a remote node is reachable at this moment. An unreachable one may still be sending the
+    resource, so a stop or a probe on another node would prove nothing.
+    """
+    if not (can_resolve_remote_nodes(cluster) and any(node.is_remote_kind for node in cluster.nodes)):
+        return graph
+    sources: dict[str, list[str]] = {}
+
+    def marked(synapse: Synapse) -> Synapse:
+        (action,) = synapse.actions
+        resource = cluster.by_id.get(_name(action))
+        if resource is None or not (action.task == "stop" or action.task_key.endswith("_monitor_0")):
+            return synapse
+        if resource.id not in sources:
+            sources[resource.id] = _remote_sources(cluster, resource)
+        others = tuple(name for name in sources[resource.id] if name != action.node_name)
+        return replace(synapse, actions=(replace(action, migration_sources=others),)) if others else synapse
+
+    return replace(graph, synapses=tuple(map(marked, graph.synapses)))
+
+
+def _remote_sources(cluster: Cluster, resource: Resource) -> list[str]:
+    """Return the remote and guest nodes that may be sending a resource."""
+    probes = resource.work.actions_by_key.get(operation_key(resource.id, "monitor"), ())
+    hosts = (*resource.found.running_on, *(probe.node for probe in probes))
+    nodes = [
+        *(node for node in hosts if node is not None and may_have_guest(node, resource)),
+        *(cluster.node_by_name.get(source) for each, source, _ in cluster.possible_arrivals if each is resource),
+    ]
+    return sorted({node.name for node in nodes if node is not None and node.is_remote_kind and not node.is_known_down})
 
 
 def _name(action: Action) -> str:
