@@ -26,6 +26,11 @@ class ViewState(msgspec.Struct, frozen=True, tag=True):
 
     number: int
     generation: int
+    stop_at: int = 0
+    """CLOCK_BOOTTIME in milliseconds at which lrmd stops all resources, unless a later ViewState replaces this time.
+
+    0 means never. This enforces the lease of a remote node whose daemon hangs.
+    """
 
 
 class ExecutorState(msgspec.Struct, frozen=True, tag=True):

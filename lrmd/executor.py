@@ -74,6 +74,7 @@ from lrmd.self_stop import Mode, SelfStop, probe_of, stop_of
 from lrmd.settings import ExecutorSettings
 
 _GRACE_TIMER = "self-stop"
+_LEASE_TIMER = "lease"
 _DOUBT_TIMER = "doubt:"
 
 
@@ -92,6 +93,7 @@ class Executor:
         self._leftovers: set[int] = set()
         """Run ids; only counted, never iterated."""
         self._self_stop = SelfStop()
+        self._stop_at = 0
         self._exiting = False
         self._supervised = False
         self._attached = False
@@ -390,6 +392,8 @@ class Executor:
             self._turns.timer(name)
         elif name.startswith(_DOUBT_TIMER):
             self._look(name.removeprefix(_DOUBT_TIMER))
+        elif name == _LEASE_TIMER:
+            self._stop_everything("the node's lease has expired, and pacekeeper-remoted does not respond")
         elif name == _GRACE_TIMER and self._self_stop.mode is Mode.GRACE:
             self._stop_everything(f"{self._self_stop.reason}, and the controller did not stop everything in time")
 
@@ -499,6 +503,9 @@ class Executor:
 
     def _view_changed(self, state: ViewState) -> None:
         self._gate.view = state.number
+        if state.stop_at != self._stop_at:
+            at = self._stop_at = Milliseconds(state.stop_at)
+            self._out.append(SetTimer(_LEASE_TIMER, at) if at else CancelTimer(_LEASE_TIMER))
         if state.generation and state.generation != self._registry.generation:
             self._begin_life(state.generation)
 

@@ -64,9 +64,9 @@ class RunDirectory:
         make_directory(self._root, 0o700)
         make_directory(self._state, 0o700)
         life = self._root / "life"
-        if _read_text(life) != _current_life():
+        if _read_text(life) != boot_identity():
             self._wipe()
-            self._replace(life, _current_life().encode())
+            self._replace(life, boot_identity().encode())
         records = self._read_all("resource-", SavedResource)
         notes = self._read_all("run-", OperationNote)
         self._notes = {note.run_id: note for note in notes}
@@ -202,7 +202,7 @@ def _leftover(note: OperationNote) -> UnfinishedOperation:
     return UnfinishedOperation(note.run_id, note.call_id, note.operation, note.pid, Milliseconds(note.started), alive)
 
 
-def _current_life() -> str:
+def boot_identity() -> str:
     """Names this boot and this PID namespace; process ids mean the same only within both."""
     boot = _read_text(Path("/proc/sys/kernel/random/boot_id")).strip()
     namespace = 0

@@ -3,7 +3,7 @@
 It stands where the messaging layer and the controller stand on a member. Members come to it over links
 (`crmd.remote_messages`), and one of them is its owner.
 
-- the core: `machine` over `events`, with `ownership` (who may be the owner)
-- the shell: `daemon`, with `listener` (the port), `executor_process`, `tool_relay` (`crmd.socket`), and
+- the core: `machine` over `events`, with `ownership` (who may be the owner) and `lease`
+- the shell: `daemon`, with `listener` (the port), `executor_process`, `lease_file`, `tool_relay` (`crmd.socket`), and
   `brought_secrets` over `secret_needs`
 """

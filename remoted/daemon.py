@@ -39,6 +39,7 @@ from remoted.events import (
     EndLink,
     Event,
     FromMember,
+    LeaseChanged,
     LifeBegan,
     MemberGone,
     OwnerChanged,
@@ -46,6 +47,8 @@ from remoted.events import (
     ToMember,
 )
 from remoted.executor_process import ExecutorProcess
+from remoted.lease import BACKSTOP_MS, Lease
+from remoted.lease_file import LeaseFile
 from remoted.listener import Heard, MemberListener, bind
 from remoted.machine import RemoteMachine
 from remoted.tool_relay import ToolRelay
@@ -67,7 +70,9 @@ class RemoteDaemon:
         self._log = log
         self._systemd = systemd
         self._loop = asyncio.get_running_loop()
-        self._core = RemoteMachine()
+        self._lease_file = LeaseFile(directories.run)
+        self._lease_is_saved = True
+        self._core = RemoteMachine(self._lease_file.load())
         self._events: deque[Event] = deque()
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._links: dict[int, LinkStream[Heard]] = {}
@@ -140,6 +145,8 @@ class RemoteDaemon:
                 self._log.configure(node, 0)
                 self._relay.owner_changed(self._links[link].send if link in self._links else None)
                 notify(self._systemd, f"STATUS={self._status}")
+            case LeaseChanged(lease):
+                self._lease_changed(lease)
             case EmptyExecutor():
                 self._relay.give_up()  # others count on the time of these stops, which no agent may spend waiting
                 self._executor.empty(effect)
@@ -156,6 +163,20 @@ class RemoteDaemon:
                 self._log.note(effect)
             case _:
                 assert_never(effect)
+
+    def _lease_changed(self, lease: Lease) -> None:
+        try:
+            self._lease_file.save(lease)
+            self._lease_is_saved = True
+        except OSError as error:
+            if self._lease_is_saved:
+                text = f"Cannot save the lease in {self._directories.run}: {error.strerror}. Repair the directory"
+                self._log.note(Note("critical", "lease.not_saved", f"{text} before the daemon is restarted"))
+            self._lease_is_saved = False
+        self._executor.stop_at(lease.backstop_at)
+        # 0 turns the watchdog off. Killing the daemon stops all resources, which only an expired lease justifies.
+        watchdog_ms = max(BACKSTOP_MS, lease.backstop_at - boottime_ms()) if lease.is_held else 0
+        notify(self._systemd, f"WATCHDOG_USEC={watchdog_ms * 1000}\nWATCHDOG=1")
 
     @property
     def _status(self) -> str:
@@ -244,6 +265,8 @@ def run(directories: NodeDirectories, port: int) -> int:
 
 
 def _run_with_log(directories: NodeDirectories, file: Path, bound: socket.socket, context: ssl.SSLContext) -> int:
+    for name in ("WATCHDOG_USEC", "WATCHDOG_PID"):
+        os.environ.pop(name, None)  # services must not inherit them
     os.environ[OUTPUT_VARIABLE] = str(file)
     reopen_output()
     log = NoteLog(process=PROCESS)

@@ -11,6 +11,7 @@ from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor, ToExecuto
 from crmd.remote_messages import MachineToMember, MemberToMachine
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
+from remoted.lease import Lease
 
 
 class FromMember(msgspec.Struct, frozen=True, tag=True):
@@ -40,7 +41,21 @@ class StopAsked(msgspec.Struct, frozen=True, tag=True):
     """The software is to end: SIGTERM."""
 
 
-Event = FromMember | MemberGone | LifeBegan | StopAsked | ExecutorConnected | FromExecutor | ExecutorGone | TimerFired
+class SelfStopFinished(msgspec.Struct, frozen=True, tag=True):
+    """The executor has carried out `EmptyExecutor` and exited."""
+
+
+Event = (
+    FromMember
+    | MemberGone
+    | LifeBegan
+    | SelfStopFinished
+    | StopAsked
+    | ExecutorConnected
+    | FromExecutor
+    | ExecutorGone
+    | TimerFired
+)
 
 
 class ToMember(msgspec.Struct, frozen=True, tag=True):
@@ -71,7 +86,13 @@ class EmptyExecutor(msgspec.Struct, frozen=True, tag=True):
     ends: bool = False
 
 
-Effect = ToMember | EndLink | OwnerChanged | EmptyExecutor | ToExecutor | SetTimer | CancelTimer | Note
+class LeaseChanged(msgspec.Struct, frozen=True, tag=True):
+    """Save the lease for the next daemon, and pass `Lease.backstop_at` to the executor and to systemd."""
+
+    lease: Lease
+
+
+Effect = ToMember | LeaseChanged | EndLink | OwnerChanged | EmptyExecutor | ToExecutor | SetTimer | CancelTimer | Note
 
 VIEW = 1
 """The view that the executor is told, always. Who may order is decided before it, by ownership: the numbers of views

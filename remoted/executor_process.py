@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import os
+import signal
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -10,6 +13,7 @@ from pathlib import Path
 import msgspec
 
 from crmd.events import ExecutorConnected, ExecutorGone, FromExecutor
+from heartbeat.lock_file import is_locked
 from heartbeat.supervision.children import Children
 from heartbeat.supervision.events import ProcessExited, ProcessStarted
 from ipc import exit_codes, unix
@@ -20,7 +24,7 @@ from ipc.permissions import Deed, may
 from ipc.supervision import Attach, StopEverything, ViewState
 from lrmd.client import ExecutorClient
 from lrmd.messages import ControllerToExecutor, Hello
-from remoted.events import VIEW, EmptyExecutor, Event, LifeBegan
+from remoted.events import VIEW, EmptyExecutor, Event, LifeBegan, SelfStopFinished
 from remoted.hang_watch import ANSWER, HangWatch
 
 CONTROLLER = "crmd"
@@ -30,6 +34,17 @@ LONGEST_PAUSE_S = 5.0
 """Before one that has died is started again; one that lived for longer had no fault that comes back at once."""
 _ENDS = {"exit code 0": exit_codes.OK, "exit code 1": exit_codes.ERROR}
 """How one ends that was told to stop everything: all is stopped, or a stop has failed."""
+
+
+def kill_orphaned_executor(directories: NodeDirectories) -> None:
+    """Kill the executor of an earlier daemon, because nothing would notice if it hung.
+
+    Its running agents survive. The next executor waits for them and completes the stops.
+    """
+    lock = directories.run / "lrmd.lock"
+    with contextlib.suppress(OSError, ValueError):
+        if is_locked(lock) and (pid := int(lock.read_text(encoding="ascii"))) > 1:
+            os.kill(pid, signal.SIGKILL)
 
 
 class ExecutorProcess:
@@ -48,6 +63,7 @@ class ExecutorProcess:
         self._watch = HangWatch(0)
         self._watching: asyncio.Task[None] | None = None
         self._life = 0
+        self._stop_at = 0
         self._emptying: EmptyExecutor | None = None
         self._supervised: unix.Connection | None = None
         self._client: ExecutorClient | None = None
@@ -61,6 +77,7 @@ class ExecutorProcess:
                 self._post(LifeBegan(self._life))
                 code = await self._live()
                 emptied, self._emptying = self._emptying, None
+                self._post(SelfStopFinished())
                 if emptied is not None and emptied.ends:
                     return code
 
@@ -73,6 +90,13 @@ class ExecutorProcess:
         """Have it stop everything and end; one that is not there now is told when it comes."""
         self._emptying = order
         self._tell_to_stop()
+        if not self._pid:
+            kill_orphaned_executor(self._directories)
+
+    def stop_at(self, at: int) -> None:
+        """Set the time at which the executor stops all resources without an order, or 0 for never."""
+        self._stop_at = at
+        self._send_view()
 
     def reopen_logs(self) -> None:
         """The log file was renamed."""
@@ -119,7 +143,7 @@ class ExecutorProcess:
             return
         async with self._talking:
             self._supervised = connection
-            connection.send(msgspec.msgpack.encode(ViewState(VIEW, self._life)))
+            self._send_view()
             self._tell_to_stop()
             controlling = asyncio.create_task(self._control(self._pid))
             while await connection.receive() is not None:
@@ -143,6 +167,10 @@ class ExecutorProcess:
                 self._client = None
                 self._post(ExecutorGone())
             await asyncio.sleep(FIRST_PAUSE_S)
+
+    def _send_view(self) -> None:
+        if self._supervised is not None:
+            self._supervised.send(msgspec.msgpack.encode(ViewState(VIEW, self._life, self._stop_at)))
 
     def _tell_to_stop(self) -> None:
         if self._supervised is not None and self._emptying is not None:

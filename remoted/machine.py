@@ -37,12 +37,15 @@ from remoted.events import (
     EndLink,
     Event,
     FromMember,
+    LeaseChanged,
     LifeBegan,
     MemberGone,
     OwnerChanged,
+    SelfStopFinished,
     StopAsked,
     ToMember,
 )
+from remoted.lease import NO_LEASE, REVOKED_LEASE, Lease, LeaseState
 from remoted.ownership import prevails
 
 LEASE_TIMER = "lease"
@@ -52,6 +55,8 @@ STOP_ALONE_MS = 10_000
 """How long a machine that is to stop waits for an owner, before it stops its resources itself."""
 STOP_OWNED_MS = 20 * 60_000
 """How long it waits for the cluster to move them away."""
+BACKLOG_MS = 500
+"""How long after a silence the messages of the owner count as delayed."""
 _STAMP = OrderStamp(VIEW, 0, "the owner", 0)
 
 
@@ -62,6 +67,8 @@ class _Owner:
     standing: Standing
     silence_ms: int
     heard_at: Milliseconds
+    backlog_until: int = 0
+    """Beats before this time may have waited in a buffer, and do not prove that the owner is still there."""
     joined: bool = False
     """It was told the newest state."""
     knows_lease: bool = False
@@ -71,7 +78,8 @@ class _Owner:
 class RemoteMachine:
     """Takes events, returns effects; see `events` for both."""
 
-    def __init__(self) -> None:
+    def __init__(self, lease: Lease = NO_LEASE) -> None:
+        """`lease` is the last lease that an earlier daemon saved since the machine booted."""
         self._out: list[Effect] = []
         self._outbox: Outbox[NodeEffect] = Outbox()
         self._node = LocalExecutor(self._outbox, "remoted", RESEND_MS)
@@ -81,8 +89,7 @@ class RemoteMachine:
         self._number = 0
         """That of the newest state, which may not be told yet."""
         self._tables_owed = 0
-        self._leased = False
-        self._in_maintenance = False
+        self._lease = lease
         self._stopping = False
         self._emptying = ""
         """Why the executor stops everything."""
@@ -95,6 +102,7 @@ class RemoteMachine:
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
         """Take one event; the effects are to be performed in their order."""
         self._now = now
+        self._enforce_lease()
         match event:
             case FromMember():
                 self._heard(event)
@@ -105,7 +113,11 @@ class RemoteMachine:
             case LifeBegan(life):
                 self._node = LocalExecutor(self._outbox, "remoted", RESEND_MS)
                 self._life = self._node.generation = life
-                self._emptying = ""
+                self._announce_lease()
+            case SelfStopFinished():
+                self._set_lease(self._lease.after_self_stop())
+                if not self._stopping:
+                    self._emptying = ""
             case StopAsked():
                 self._stop_asked()
             case ExecutorConnected():
@@ -144,6 +156,8 @@ class RemoteMachine:
         elif isinstance(message, Claim):
             self._claimed(event.link, message)
         elif owner is not None and owner.link == event.link:
+            if self._now > owner.heard_at + owner.silence_ms:
+                owner.backlog_until = self._now + BACKLOG_MS
             owner.heard_at = self._now
             match message:
                 case Beat():
@@ -192,23 +206,13 @@ class RemoteMachine:
 
     def _beat(self, owner: _Owner, beat: Beat) -> None:
         owner.standing, owner.silence_ms = beat.standing, beat.silence_ms
-        self._in_maintenance = beat.in_maintenance
+        self._set_lease(self._lease.after_beat(beat, self._now, is_fresh=self._now >= owner.backlog_until))
         self._out.append(ToMember(owner.link, Here()))
-        if not beat.lease_ms:
-            self._end_lease()
-        elif beat.renews or not self._leased:
-            self._leased = True
-            self._out.append(SetTimer(LEASE_TIMER, Milliseconds(self._now + beat.lease_ms)))
-        if self._leased and owner.joined and not owner.knows_lease:
+        if self._lease.is_held and owner.joined and not owner.knows_lease:
             self._tell(Leased())
-        owner.knows_lease = self._leased and owner.joined
+        owner.knows_lease = self._lease.is_held and owner.joined
         if self._stopping and beat.in_maintenance:
             self._end(leave_running=True)
-
-    def _end_lease(self) -> None:
-        if self._leased:
-            self._leased = False
-            self._out.append(CancelTimer(LEASE_TIMER))
 
     def _ordered(self, order: ToMachine, *, current: bool) -> None:
         """The DC takes what it ordered before the newest state for failed, as soon as it hears that."""
@@ -222,10 +226,31 @@ class RemoteMachine:
 
     def _released(self) -> None:
         self._note("notice", "owner.left", f"{self.owner} has stopped the connection")
-        self._end_lease()
+        self._set_lease(self._lease.after_release())
         self._disown("")
         if self._stopping:
             self._end(leave_running=True)
+
+    # the lease
+
+    def _set_lease(self, lease: Lease) -> None:
+        if lease != self._lease:
+            self._lease = lease
+            self._announce_lease()
+
+    def _announce_lease(self) -> None:
+        lease = self._lease
+        timer = SetTimer(LEASE_TIMER, Milliseconds(lease.ends_at)) if lease.is_held else CancelTimer(LEASE_TIMER)
+        self._out += [LeaseChanged(lease), timer]
+
+    def _enforce_lease(self) -> None:
+        """Stop all resources if the lease is over. This precedes every event, so a late beat cannot revive a lease."""
+        if self._emptying or not self._lease.requires_stop(self._now):
+            return
+        if self._lease.is_held:
+            self._empty("its lease has expired: fencing is off, and no member that may run resources is connected")
+        else:
+            self._empty("the previous daemon ended before all resources were stopped, or its lease file is damaged")
 
     # joins
 
@@ -256,8 +281,9 @@ class RemoteMachine:
         if self._stopping:
             return
         self._stopping = True
-        if self._emptying or self._in_maintenance or (self._owner is None and not self._node.active.names()):
-            self._end(leave_running=self._in_maintenance and not self._emptying)
+        in_maintenance = self._lease.state is LeaseState.SUSPENDED
+        if self._emptying or in_maintenance or (self._owner is None and not self._node.active.names()):
+            self._end(leave_running=in_maintenance)
             return
         self._tell(Stopping())
         wait_ms = STOP_ALONE_MS if self._owner is None else STOP_OWNED_MS
@@ -266,24 +292,26 @@ class RemoteMachine:
     def _timer(self, name: str) -> None:
         if name == RESEND_TIMER.name:
             self._node.recorder.expired(self._now)
-        elif name == LEASE_TIMER and self._leased:
-            self._empty("no member that may run resources is heard, and nothing fences")
+        elif name == LEASE_TIMER and self._lease.is_held:
+            self._announce_lease()  # the timer fired early
         elif name == STOP_TIMER:
             self._end(leave_running=False)
 
     def _empty(self, reason: str) -> None:
         self._note("critical", "machine.empties", f"Everything on this machine is stopped: {reason}")
         self._disown(f"it is stopping what it runs: {reason}")
+        self._set_lease(REVOKED_LEASE)
         self._stop_executor(EmptyExecutor(reason, ends=self._stopping))
 
     def _end(self, *, leave_running: bool) -> None:
         self._disown("")
+        if not leave_running:
+            self._set_lease(REVOKED_LEASE)
         leave = self._node.active.names() if leave_running else ()
         self._stop_executor(EmptyExecutor("its cluster software is stopped", leave, ends=True))
 
     def _stop_executor(self, effect: EmptyExecutor) -> None:
         self._emptying = effect.reason
-        self._end_lease()
         self._out += [CancelTimer(STOP_TIMER), effect]
 
     def _note(self, level: Level, event: str, text: str) -> None:

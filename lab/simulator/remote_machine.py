@@ -13,7 +13,20 @@ from ipc.supervision import StopEverything, ViewState
 from ipc.timers import CancelTimer, SetTimer
 from lab.simulator.machine import SimulatedMachine
 from lab.simulator.supervisor import SimulatedSupervisor
-from remoted.events import VIEW, Effect, EmptyExecutor, EndLink, Event, LifeBegan, OwnerChanged, StopAsked, ToMember
+from remoted.events import (
+    VIEW,
+    Effect,
+    EmptyExecutor,
+    EndLink,
+    Event,
+    LeaseChanged,
+    LifeBegan,
+    OwnerChanged,
+    SelfStopFinished,
+    StopAsked,
+    ToMember,
+)
+from remoted.lease import NO_LEASE, Lease
 from remoted.machine import RemoteMachine
 
 if TYPE_CHECKING:
@@ -38,7 +51,10 @@ class SimulatedRemote(SimulatedMachine):
         """Where a guest runs."""
         self.stranger = ""
         """Where something else answers on its port: what a member says of that."""
+        self.has_systemd = True
         self.life_numbers = count(1)
+        self.lease = NO_LEASE
+        """The content of the lease file, which lasts until the next boot."""
 
     @property
     def daemon(self) -> RemotedProcess | None:
@@ -85,6 +101,7 @@ class SimulatedRemote(SimulatedMachine):
     def power_on(self) -> None:
         """No guest boots without its resource."""
         if not self.powered and (self.host is not None or not self.launcher):
+            self.lease = NO_LEASE
             super().power_on()
 
 
@@ -95,7 +112,8 @@ class RemotedProcess(SimulatedSupervisor):
 
     def __init__(self, machine: SimulatedRemote) -> None:
         super().__init__(machine)
-        self.core = RemoteMachine()
+        self.core = RemoteMachine(machine.lease)
+        self._remote = machine
         self._lives = machine.life_numbers
         self._life = 0
         self._link_numbers = count(1)
@@ -134,10 +152,13 @@ class RemotedProcess(SimulatedSupervisor):
         executor = self.machine.executor
         if executor is None:
             return
-        self.tell("lrmd", ViewState(VIEW, self._life))
+        self._send_view()
         if self._emptying is not None:
             self.tell("lrmd", StopEverything(self._emptying.reason, self._emptying.leave))
         self.later(self.machine.cluster.tempo.socket[1], lambda: self._connect(executor))
+
+    def _send_view(self) -> None:
+        self.tell("lrmd", ViewState(VIEW, self._life, self._remote.lease.backstop_at))
 
     def _connect(self, executor: ExecutorProcess) -> None:
         if executor.alive:
@@ -151,10 +172,17 @@ class RemotedProcess(SimulatedSupervisor):
         emptying = self._emptying
         if emptying is None or set(self.machine.disk.run.active_order) - set(emptying.leave):
             self.start_child("lrmd")
-        elif emptying.ends:
+            return
+        self.dispatch(SelfStopFinished())
+        if emptying.ends:
             self.die(emptying.reason)
         else:
             self.boot()
+
+    def _watchdog_expired(self, lease: Lease) -> None:
+        """Kill a daemon that hangs beyond its lease, as systemd does."""
+        if self.alive and self._remote.has_systemd and self._remote.lease is lease and not self.machine.paused:
+            self.die("SIGKILL by systemd's watchdog")
 
     def _perform(self, effect: Effect) -> None:
         match effect:
@@ -169,6 +197,13 @@ class RemotedProcess(SimulatedSupervisor):
             case EmptyExecutor():
                 self._emptying = effect
                 self.tell("lrmd", StopEverything(effect.reason, effect.leave))
+                if (executor := self.machine.executor) is not None and executor.pid not in self.children:
+                    executor.die("SIGKILL: it belongs to an earlier daemon")
+            case LeaseChanged(lease):
+                self._remote.lease = lease
+                self._send_view()
+                if lease.is_held:
+                    self.world.after(max(0, lease.backstop_at - self.world.now), lambda: self._watchdog_expired(lease))
             case ToExecutor():
                 if self._executor is not None:
                     self._executor.send(self, effect.message)

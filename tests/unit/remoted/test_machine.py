@@ -7,7 +7,7 @@ from crmd.peer_messages import Order, RemoteState, Rival, Stopping, WasFenced
 from crmd.remote_messages import Beat, Claim, Here, Knock, Ordered, Owned, Rank, Release, Standing, TellState
 from ipc.timers import SetTimer, TimerFired
 from lrmd.messages import AgentName, Execute, Hello, Operation, OrderStamp, ResourceState, ResourceTable
-from remoted.events import EmptyExecutor, FromMember, LifeBegan, MemberGone, StopAsked, ToMember
+from remoted.events import EmptyExecutor, FromMember, LifeBegan, MemberGone, SelfStopFinished, StopAsked, ToMember
 from remoted.machine import LEASE_TIMER, STOP_TIMER, RemoteMachine
 
 NONE, SHARED, MAJORITY = Rank
@@ -129,10 +129,12 @@ def test_the_lease_is_renewed_only_by_who_may_run_resources():
     machine.say(1, beat(10_000, renews=False))
     assert machine.of(SetTimer) == []
 
+    machine.now = 10_000
     machine.give(TimerFired(LEASE_TIMER))
 
     assert [(each.leave, each.ends) for each in machine.of(EmptyExecutor)] == [((), False)]
     assert "it is stopping what it runs" in machine.say(2, claim("n2", 6, MAJORITY))[0].reason
+    machine.give(SelfStopFinished())
     machine.give(LifeBegan(8))
     machine.give(ExecutorConnected())
     assert machine.say(3, claim("n2", 6, MAJORITY))[0].life == 8
