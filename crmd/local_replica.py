@@ -252,11 +252,14 @@ class LocalReplica:
         return own
 
 
-def dc_role(term: Term, members: tuple[str, ...], votes: tuple[str, ...], quorum: Quorum, *, told: int) -> RoleChanged:
+def dc_role(
+    term: Term, members: tuple[str, ...], votes: tuple[str, ...], quorum: Quorum, *, told: int, confirmed_in: int = 0
+) -> RoleChanged:
     """The role of a DC's replica. Configuration may be written only where enough members told their history.
 
     `told`: so many with a vote have. Of a half each one has to, and has to take part: it may be the only one that
     the half has in common with a majority.
+    `confirmed_in`: the view in which the history that the DC has chosen was last confirmed.
     """
     majority = quorum.basis == "majority"
     taking_part = sum(name in votes for name in members)
@@ -270,7 +273,7 @@ def dc_role(term: Term, members: tuple[str, ...], votes: tuple[str, ...], quorum
         votes,
         quorum.quorate,
         majority,
-        quorum.config_writes and enough,
+        quorum.allows_writes(confirmed_in) and enough,
     )
 
 

@@ -58,6 +58,15 @@ class Quorum(msgspec.Struct, frozen=True):
     """An arbiter has given its vote to this one of two nodes: the other one has no quorum."""
     why: str = ""
     """Without quorum: what is waited for and what a person can do, where there is more to say than the votes."""
+    by_device: bool = False
+    """A quorum device has chosen this partition, which is not a majority of the nodes. No other one has quorum."""
+    history_since: int = 0
+    """`config_writes` applies only to a CIB that a DC has confirmed in this view or a later one. An older CIB may
+    lack a change that the other half of the nodes has acknowledged."""
+
+    def allows_writes(self, confirmed_in: int) -> bool:
+        """Return whether a CIB that was last confirmed in the given view may be changed without force."""
+        return self.config_writes and confirmed_in >= self.history_since
 
 
 NO_QUORUM = Quorum(quorate=False, basis="none", votes=0, expected=0, config_writes=False)
@@ -236,6 +245,20 @@ class StopReady(msgspec.Struct, frozen=True, tag=True):
     """The number of the view whose members have it."""
     awaited: tuple[str, ...] = ()
     """Guests that may still migrate here, which a hypervisor does without any cluster software."""
+
+
+class WatchdogNow(msgspec.Struct, frozen=True):
+    """The state of a node's watchdog, for health checks and for commands that change timeouts."""
+
+    timeout_ms: int
+    """0 if no watchdog is armed that is certain to reset the node."""
+    needed_ms: int
+    """The shortest timeout with which the node can promise its reset."""
+    longest_ms: int
+    """The longest timeout that the node can switch to now. 0 if no limit is known."""
+    is_wanted: bool
+    """`fencing-watchdog-timeout` is set, and the cluster has enough nodes for it."""
+    is_promised: bool
 
 
 class StopWaits(msgspec.Struct, frozen=True, tag=True):
