@@ -5,6 +5,14 @@ from dataclasses import dataclass
 FEW_PEERS = 4
 """With no more than these nothing is put off for the sake of the others."""
 
+WATCHDOG_S_MIN = 2
+"""A shorter watchdog timeout would reboot a machine that is merely busy."""
+
+
+def watchdog_timeout_ms(silence_ms: int) -> int:
+    """Return the watchdog timeout for nodes that may not hear each other for this long. Devices count in seconds."""
+    return 1000 * max(WATCHDOG_S_MIN, -(-silence_ms // 1000))
+
 
 @dataclass(frozen=True, slots=True)
 class Timing:

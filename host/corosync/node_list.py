@@ -8,8 +8,6 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
-from msgspec import Struct
-
 from heartbeat.addresses import parsed
 from heartbeat.config.corosync_conf import (
     BadConf,
@@ -21,11 +19,13 @@ from heartbeat.config.corosync_conf import (
     without_section,
     without_value,
 )
+from heartbeat.config.corosync_nodes import ListedNode, number
+from heartbeat.config.corosync_nodes import listed as listed
+from heartbeat.corosync.quorum_settings import read_quorum
+from heartbeat.corosync.timeouts import TOKEN_MS_DEFAULT, with_scaled_consensus
 
-LINKS_MAX = 8
 PORT_DEFAULT = 5405
 """Of link 0; each further link has the next one."""
-TOKEN_MS_DEFAULT = 3000
 KEY_BYTES = 256
 _ID_MAX = 65535
 """With knet."""
@@ -56,38 +56,6 @@ logging {{
 nodelist {{
 }}
 """
-
-
-class ListedNode(Struct, frozen=True):
-    """An entry of the list."""
-
-    name: str
-    """Its first address where it has none."""
-    id: int
-    """0 where it has none."""
-    addresses: Mapping[int, str]
-    """By the number of the link; names are possible."""
-    votes: int = 1
-
-
-def listed(root: Section) -> list[ListedNode]:
-    """In the order of the file."""
-    found = []
-    for section in root.below("nodelist.node"):
-        addresses = {link: address for link in range(LINKS_MAX) if (address := section.get(f"ring{link}_addr"))}
-        name = section.get("name") or next(iter(addresses.values()), "")
-        found.append(ListedNode(name, number(section, "nodeid", 0), addresses, number(section, "quorum_votes", 1)))
-    return found
-
-
-def number(section: Section, path: str, default: int) -> int:
-    """A value that has to be one."""
-    word = section.get(path)
-    if not word:
-        return default
-    if not re.fullmatch(r"[0-9]{1,19}", word):
-        raise BadConf(f"{path} '{word[:40]}': expected a whole number", section.line)
-    return int(word)
 
 
 def port_of(root: Section, link: int) -> int:
@@ -126,7 +94,7 @@ def with_node(text: str, name: str, addresses: Mapping[int, str], wanted_id: int
     values |= {f"ring{link}_addr": address for link, address in sorted(addresses.items())}
     if not root.below("nodelist"):
         text = with_section(text, root, "nodelist", {})
-    return _counted(with_section(text, parse(text).below("nodelist")[-1], "node", values), +1)
+    return _counted(text, with_section(text, parse(text).below("nodelist")[-1], "node", values), +1)
 
 
 def without_node(text: str, name: str) -> str:
@@ -134,7 +102,7 @@ def without_node(text: str, name: str) -> str:
     root = parse(text)
     for node, section in zip(listed(root), root.below("nodelist.node"), strict=True):
         if node.name == name:
-            return _counted(without_section(text, section), -node.votes)
+            return _counted(text, without_section(text, section), -node.votes)
     return text
 
 
@@ -144,19 +112,19 @@ def hiding_node(text: str, name: str) -> str:
     return without_section(text, root.below("nodelist.node")[[node.name for node in listed(root)].index(name)])
 
 
-def _counted(text: str, more: int) -> str:
+def _counted(before: str, text: str, more: int) -> str:
     """Let what depends on the number of nodes follow it."""
     root = parse(text)
     if expected := number(root, "quorum.expected_votes", 0):
         text = with_value(text, "quorum.expected_votes", str(max(1, expected + more)))
-    return with_two_node(text)
+    return with_two_node(with_scaled_consensus(before, text))
 
 
 def with_two_node(text: str) -> str:
     """`two_node` where there are two, and nothing else decides between them."""
     root = parse(text)
-    decides = root.below("quorum.device") or number(root, "quorum.auto_tie_breaker", 0)
-    if [node.votes for node in listed(root)] == [1, 1] and not decides:
+    quorum = read_quorum(root)
+    if [node.votes for node in quorum.nodes] == [1, 1] and not (quorum.device or quorum.tie_breaker):
         return with_value(text, "quorum.two_node", "1")
     # Corosync keeps a value that is merely left out when it reads the file again.
     return with_value(text, "quorum.two_node", "0") if root.all("quorum.two_node") else text
@@ -194,13 +162,7 @@ def newer(text: str) -> str:
 
 def votes_needed(root: Section) -> int:
     """For quorum, by the file alone."""
-    if number(root, "quorum.two_node", 0):
-        return 1
-    nodes, device = listed(root), 0
-    if root.below("quorum.device"):
-        is_lms = root.get("quorum.device.net.algorithm") == "lms"
-        device = number(root, "quorum.device.votes", len(nodes) - 1 if is_lms else 1)
-    return number(root, "quorum.expected_votes", sum(node.votes for node in nodes) + device) // 2 + 1
+    return read_quorum(root).votes_needed
 
 
 def is_address(word: str) -> bool:

@@ -96,9 +96,9 @@ def with_ha_cf(evidence: Evidence) -> Evidence:
         return evidence
     try:
         conf = parse(ring_files.read_conf(other_corosync_conf() or ring_files.CONF))
+        votes = of_corosync(conf, status.node_ids)
     except (OSError, BadConf):
         return evidence
-    votes = of_corosync(conf, status.node_ids)
     arbiter = conf.get("quorum.device.net.host", "of Corosync") if votes.device else ""
     evidence = replace(evidence, deadtime_ms=status.deadtime_ms, votes=votes, arbiter=arbiter)
     try:

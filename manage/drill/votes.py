@@ -10,8 +10,8 @@ from collections.abc import Collection, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cib.values.scalars import leading_integer
 from heartbeat.config.corosync_conf import Section
+from heartbeat.corosync.quorum_settings import is_quorate, read_quorum, tie_breakers
 
 TWO_NODES = 2
 
@@ -31,16 +31,16 @@ class Votes(Struct, frozen=True):
     """Of two halves that one has quorum in which the first of these is that was a member."""
     shrinks: bool = False
     """`last_man_standing`: nodes that have been away for a while are not expected."""
+    two_node_at_any_size: bool = False
+    """See `QuorumSettings.two_node`."""
 
     def suffice(self, left: Collection[str], members: Collection[str], voters: Collection[str]) -> bool:
         """Whether `left` have quorum when the other `members` are lost at once; `voters` has absent nodes, too."""
-        if self.two_node and len(voters) == TWO_NODES:
-            return bool(left)
         has = self.of(left) + self.device
         expected = self.of(members) if self.shrinks else self.expected or self.of(voters) + self.device
-        if 2 * has == expected:
-            return next((name for name in self.tie_breakers if name in members), None) in left
-        return 2 * has > expected
+        two_node = self.two_node and (len(voters) == TWO_NODES or self.two_node_at_any_size)
+        wins_tie = next((name for name in self.tie_breakers if name in members), None) in left
+        return is_quorate(has, expected, two_node=two_node, wins_tie=wins_tie)
 
     def without_device(self, voters: Collection[str]) -> Votes:
         """Corosync goes on expecting the votes of a quorum device that gives none."""
@@ -52,29 +52,15 @@ class Votes(Struct, frozen=True):
 
 
 def of_corosync(conf: Section, node_ids: Sequence[tuple[str, int]]) -> Votes:
-    """What corosync.conf says. `node_ids`: the nodes' names as the running cluster has them."""
+    """Return the votes of a corosync.conf, under the node names of the running cluster. Raises BadConf."""
     names = {number: name for name, number in node_ids}
-    weights = {
-        names[number]: _number(node, "quorum_votes", 1)
-        for node in conf.below("nodelist.node")
-        if (number := _number(node, "nodeid")) in names
-    }
-    breaks_ties, shrinks = (bool(_number(conf, f"quorum.{key}")) for key in ("auto_tie_breaker", "last_man_standing"))
-    has_device = conf.get("quorum.device.model") and not (breaks_ties or shrinks)
-    device = _number(conf, "quorum.device.votes", sum(weights.values()) - 1) if has_device else 0
-    said = conf.get("quorum.auto_tie_breaker_node", "lowest")
-    listed = [int(word) for word in said.split() if word.isdecimal()]
-    deciding = listed or sorted(names, reverse=said == "highest")[:1]
+    quorum = read_quorum(conf)
     return Votes(
-        two_node=bool(_number(conf, "quorum.two_node")) and not (device or breaks_ties),
-        weights={name: votes for name, votes in weights.items() if votes != 1},
-        expected=_number(conf, "quorum.expected_votes"),
-        device=device,
-        tie_breakers=tuple(names[number] for number in deciding if breaks_ties and number in names),
-        shrinks=shrinks,
+        two_node=quorum.two_node,
+        weights={names[node.id]: node.votes for node in quorum.nodes if node.id in names and node.votes != 1},
+        expected=quorum.expected_votes,
+        device=quorum.device_votes,
+        tie_breakers=tuple(names[number] for number in tie_breakers(quorum.tie_breaker, names)),
+        shrinks=quorum.last_man_standing,
+        two_node_at_any_size=True,
     )
-
-
-def _number(section: Section, path: str, default: int = 0) -> int:
-    found = leading_integer(section.get(path))
-    return default if found is None else found

@@ -1,0 +1,103 @@
+"""The timeouts of a cluster on Corosync. Every timeout that depends on corosync.conf is calculated here. Pure.
+
+Sources: corosync.conf(5) and corosync-qdevice(8).
+"""
+
+from msgspec import Struct
+
+from heartbeat.config.corosync_conf import Section, parse, with_value
+from heartbeat.config.corosync_nodes import number
+from heartbeat.corosync.quorum_settings import QuorumSettings, read_quorum
+from heartbeat.timing import watchdog_timeout_ms
+
+TOKEN_MS_DEFAULT = 3000
+KEEPALIVES_IN_TOKEN = 4
+_COEFFICIENT_MS_DEFAULT = 650
+_STOP_MS = 5000
+"""The least time that services get to stop on a node that has lost the vote of the quorum device."""
+
+
+class Timeouts(Struct, frozen=True):
+    """Corosync's effective timeouts, and the timeouts that Pacekeeper derives from them."""
+
+    token_ms: int
+    """Includes `token_coefficient` for each node beyond two."""
+    consensus_ms: int
+    device_ms: int = 0
+    """How long a new ring may wait for the quorum device (`sync_timeout`). It delivers no message meanwhile."""
+
+    @property
+    def deadtime_ms(self) -> int:
+        """The time until a silent node is removed from the ring."""
+        return self.token_ms + self.consensus_ms
+
+    @property
+    def keepalive_ms(self) -> int:
+        """The interval between a node's periodic messages."""
+        return max(10, self.token_ms // KEEPALIVES_IN_TOKEN)
+
+    @property
+    def silence_ms(self) -> int:
+        """How long the loss of one node can keep the surviving nodes from hearing each other."""
+        return self.deadtime_ms + self.device_ms
+
+    @property
+    def watchdog_ms(self) -> int:
+        """The watchdog timeout with which the surviving nodes outlast that silence."""
+        return watchdog_timeout_ms(self.silence_ms)
+
+    @property
+    def stop_grace_ms(self) -> int:
+        """The least `stop-grace`: the loser of a partition may get the device's decision later than the winner."""
+        return self.device_ms + _STOP_MS if self.device_ms else 0
+
+    def stall_ms(self, *, is_new_ring: bool) -> int:
+        """Return the silence after which a ring counts as stuck. It allows for a second loss while a ring forms."""
+        return self.deadtime_ms + (self.silence_ms if is_new_ring else self.deadtime_ms)
+
+    def device_arbitrates(self, quorum: QuorumSettings) -> bool:
+        """Return whether watchdog fencing can rely on the quorum device to leave only one partition quorate.
+
+        A node that loses the device notices within two of the device's heartbeats, each 0.8 times its `timeout`.
+        That must fit into half the watchdog timeout. With `wait_for_all`, such a node may keep the vote.
+        """
+        if quorum.device is None or quorum.wait_for_all:
+            return False
+        return quorum.device.timeout_ms * 8 // 5 < self.watchdog_ms // 2
+
+
+def read_timeouts(root: Section) -> Timeouts:
+    """Return the timeouts that Corosync uses with this file. Raises BadConf."""
+    token_ms = configured_token_ms(root) + max(0, len(root.below("nodelist.node")) - 2) * coefficient_ms(root)
+    consensus_ms = number(root, "totem.consensus", 0) or default_consensus_ms(token_ms)
+    device = read_quorum(root).device
+    return Timeouts(token_ms, consensus_ms, device.sync_timeout_ms if device else 0)
+
+
+def configured_token_ms(root: Section) -> int:
+    """Return `totem.token`, without the addition for each node. Raises BadConf."""
+    return number(root, "totem.token", 0) or TOKEN_MS_DEFAULT
+
+
+def coefficient_ms(root: Section) -> int:
+    """Return the time that each node beyond two adds to the token timeout. Raises BadConf."""
+    return number(root, "totem.token_coefficient", _COEFFICIENT_MS_DEFAULT)
+
+
+def default_consensus_ms(token_ms: int) -> int:
+    """Return the default consensus timeout, which is also the minimum that corosync.conf(5) allows."""
+    return token_ms * 6 // 5
+
+
+def with_token(text: str, token_ms: int) -> str:
+    """Return corosync.conf with another `totem.token`. Raises BadConf."""
+    return with_scaled_consensus(text, with_value(text, "totem.token", str(token_ms)))
+
+
+def with_scaled_consensus(before: str, after: str) -> str:
+    """Return the file `after`, in which an explicit consensus keeps its ratio to the token timeout. Raises BadConf."""
+    root = parse(after)
+    if not number(root, "totem.consensus", 0):
+        return after
+    old, new = read_timeouts(parse(before)), read_timeouts(root)
+    return with_value(after, "totem.consensus", str(-(-old.consensus_ms * new.token_ms // old.token_ms)))
