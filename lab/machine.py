@@ -76,5 +76,6 @@ def wait_for(what: str, holds: Callable[[], bool]) -> None:
     """Ask until it holds. Raises AssertionError when it never does."""
     deadline = time.monotonic() + HANGS_S
     while not holds():
-        assert time.monotonic() < deadline, f"still not: {what}"
+        if time.monotonic() > deadline:
+            raise AssertionError(f"still not: {what}") from TimeoutError()
         time.sleep(_POLL_S)

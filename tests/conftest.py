@@ -12,7 +12,7 @@ from hypothesis import HealthCheck, settings
 
 from cib.tree.xml import serialise
 from manage.configuration.working_copy import WorkingCopy
-from tests import turns
+from tests import results, selection
 from tests.run import HANGS, TEST_HANGS_S
 from tests.seeds import FULL
 
@@ -32,62 +32,39 @@ settings.register_profile(
 )
 settings.load_profile("pacekeeper")
 
-HERE = Path(__file__).parent
 COPIES_LOOKED_AT = 20
 """The last ones of a test."""
-SLOW = (
-    "bad_input", "differential", "property", "unit/cib/test_against_pacemaker.py", "unit/cib/test_power_cuts.py",
-    "unit/console/test_command.py", "unit/console/test_drafts", "unit/console/test_hidden.py",
-    "unit/console/test_keyboard.py", "unit/console/test_limits.py", "unit/console/test_past",
-    "unit/console/test_process.py", "unit/console/test_proxy.py", "unit/console/test_wizard_pages.py",
-    "unit/crmd/test_alert_examples.py", "unit/crmd/test_back_from_a_stop.py", "unit/crmd/test_chaos.py",
-    "unit/crmd/test_daemon_deaths.py", "unit/crmd/test_file_changes.py", "unit/crmd/test_journeys.py",
-    "unit/crmd/test_legacy_files.py", "unit/crmd/test_nobody_shuts_out_others.py",
-    "unit/crmd/test_private_attributes.py", "unit/crmd/test_remote_users.py", "unit/crmd/test_resets.py",
-    "unit/crmd/test_shutdown_locks.py", "unit/crmsh/test_agent_trial.py", "unit/crmsh/test_backups.py",
-    "unit/crmsh/test_one_document.py", "unit/crmsh/test_sbd.py", "unit/crmsh/test_shell_completion.py",
-    "unit/crmsh/test_warm.py", "unit/crmsh/test_warm_tools.py", "unit/heartbeat/test_command.py",
-    "unit/heartbeat/test_daemon.py", "unit/heartbeat/test_membership.py", "unit/heartbeat/test_two_nodes.py",
-    "unit/host/joining/test_listener.py", "unit/host/test_placing.py", "unit/lrmd/test_classic_plugins.py",
-    "unit/lrmd/test_daemon.py", "unit/lrmd/test_random_lives.py", "unit/options/test_effects.py",
-    "unit/pengine/test_growth.py", "unit/test_installation.py", "unit/test_no_circles.py", "wire",
-)  # fmt: skip
-"""What starts many processes, tries many inputs or plays whole clusters: `./run test --quick` leaves it out."""
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark what is slow by its place, or for its browser; and what `./run test` leaves to other runs."""
+def pytest_configure(config: pytest.Config) -> None:
+    if (path := os.environ.get(results.FILE_VARIABLE)) and not hasattr(config, "workerinput"):
+        config.pluginmanager.register(results.Recorder(Path(path)))
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo) -> None:
+    if call.excinfo is not None and not results.is_retryable(call.excinfo.value, call.when):
+        item.user_properties.append(results.NO_RETRY)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]):
+    """Add markers before pytest selects by marker, then apply the selection of `./run test`."""
     for item in items:
-        if item.path.relative_to(HERE).as_posix().startswith(SLOW) or "browser" in getattr(item, "fixturenames", ()):
+        if selection.is_slow(item):
             item.add_marker(pytest.mark.slow)
-    long = {item: marker.kwargs for item in items if (marker := item.get_closest_marker("long"))}
-    for item, said in long.items():
-        item.add_marker(pytest.mark.slow)
-        if item.config.getoption("timeout"):
-            item.add_marker(pytest.mark.timeout(max(TEST_HANGS_S, HANGS * said["seconds"])))
-    items.sort(key=lambda item: item not in long)  # begun last, one would leave the other processors idle
-    if seconds := os.environ.get("PACEKEEPER_TEST_TURNS"):
-        _leave_to_other_runs(items, long, int(seconds))
+        if (long := item.get_closest_marker("long")) and config.getoption("timeout"):
+            item.add_marker(pytest.mark.timeout(max(TEST_HANGS_S, HANGS * long.kwargs["seconds"])))
+    yield
+    if plan := os.environ.get(selection.PLAN_VARIABLE):
+        items[:] = selection.select(items, selection.Plan.read(Path(plan)))
+    items.sort(key=lambda item: not item.get_closest_marker("long"))  # started last, one would leave processors idle
 
 
 def pytest_collection_finish() -> None:
     """All modules and ten thousand tests stay to the end: the collector need not look through them again and again."""
     gc.freeze()
     gc.set_threshold(20_000)
-
-
-def _leave_to_other_runs(items, long, seconds):
-    tests = [
-        turns.Long(item.nodeid, said["seconds"], (item.nodeid.partition("::")[0], *said.get("watches", ())))
-        for item, said in long.items()
-        if not item.get_closest_marker("emulated")
-    ]
-    chosen = turns.choose(tests, turns.changed_paths(HERE.parent), turns.turn(HERE.parent), seconds) if tests else set()
-    for item in items:
-        if item.get_closest_marker("emulated"):
-            item.add_marker(pytest.mark.skip(reason="emulated machines are for --full"))
-        elif item in long and item.nodeid not in chosen:
-            item.add_marker(pytest.mark.skip(reason="takes long, and it is not its turn; --full has it"))
 
 
 @pytest.fixture(autouse=True)

@@ -1,11 +1,13 @@
-"""Runs everything that this machine can run, in stages, and lists at the end what was skipped and why.
+"""Runs the tests in stages, and lists at the end what was skipped and why.
 
-usage: ./run test [--quick | --full] [--only STAGE]... [--again]
+usage: ./run test [--quick | --extended | --full] [--only STAGE]... [--again]
 """
 
 import argparse
+import hashlib
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -17,6 +19,10 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
+
+import msgspec
+
+from tests import results, selection, turns
 
 ROOT = Path(__file__).parent.parent
 BIN = Path(sys.executable).parent
@@ -42,12 +48,15 @@ TEST_HANGS_S = 400
 HANGS = 20
 """A stage that takes so many times what it usually does is ended."""
 IN_ONE_PROCESS = tuple(
-    f"tests/{name}" for name in ("unit", "bad_input", "transcripts", "property", "differential", "wire")
+    f"tests/{name}" for name in ("unit", "bad_input", "transcripts", "property", "differential", "wire", "guards")
 )
-"""Tests that use one processor at a time. tests/conftest.py says which of them are slow."""
+"""Tests that use one processor at a time. tests/selection.py says which of them are slow."""
 AGAIN_MAX = 5
 """More failures than that are no accident."""
-FAILED = re.compile(r"^(?:FAILED|ERROR) (tests/\S+?(?:\[.*?\])?)(?: - .*)?$", re.MULTILINE)
+EXTENDED_STAGES = ("slow", "conformance", "lab", "simulation", "inputs")
+TESTS_FAILED, NO_TESTS = 1, 5
+"""Exit codes of pytest."""
+FULL_RUNS = ROOT / "build/full-test"
 INPUTS = "tests/lab/test_written_inputs.py"
 """What looks at what the clusters of the stage before have left."""
 
@@ -62,8 +71,8 @@ class Stage:
     """Whether `--quick` runs it."""
     minutes: float
     """What it takes on two cores."""
-    long_s: int = 20
-    """What its long tests may take together in an ordinary run, by their own estimates."""
+    long_s: int = 0
+    """The budget for its batch of long tests, by their declared times."""
     beside: str = ""
     """A stage that mostly waits. This one asks no clock, and runs on what that one leaves of the processors."""
 
@@ -76,7 +85,8 @@ class Outcome:
     ok: bool
     seconds: float
     output: str
-    unsteady: list[str]
+    tests: list[results.Result]
+    retried: list[str]
 
 
 def pytest(*arguments: str) -> tuple[str, ...]:
@@ -99,15 +109,15 @@ def stages(full: bool) -> list[Stage]:
         Stage("types", (str(BIN / "mypy"),), False, 4),
         Stage(
             "quick",
-            pytest_at_once("tests/unit", "tests/transcripts", "-m", "not slow and not lab"),
+            pytest_at_once("tests/unit", "tests/transcripts", "tests/guards", "-m", "not slow and not lab"),
             True,
             2,
         ),
-        Stage("slow", pytest_at_once(*IN_ONE_PROCESS, "-m", "slow and not lab"), False, 6 * factor),
-        Stage("conformance", pytest_at_once("tests/conformance", each="loadfile"), False, 10, 40),
+        Stage("slow", pytest_at_once(*IN_ONE_PROCESS, "-m", "slow and not lab"), False, 6 * factor, 100),
+        Stage("conformance", pytest_at_once("tests/conformance", each="loadfile"), False, 10, 100),
         # More clusters at once than processors would make nodes miss each other's signs of life.
-        Stage("lab", pytest_at_once("tests/lab", f"--ignore={INPUTS}"), False, 9 * factor, 220),
-        Stage("simulation", pytest_at_once("tests/simulation", "--timeout=0"), False, 4 * factor, 120, beside="lab"),
+        Stage("lab", pytest_at_once("tests/lab", f"--ignore={INPUTS}"), False, 9 * factor, 1200),
+        Stage("simulation", pytest_at_once("tests/simulation", "--timeout=0"), False, 4 * factor, 300, beside="lab"),
         Stage("inputs", pytest(INPUTS), False, 1 * factor),
     ]
 
@@ -117,7 +127,12 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="./run test", description=__doc__.splitlines()[0] if __doc__ else "")
     group = parser.add_mutually_exclusive_group()
     group.add_argument("--quick", action="store_true", help="lint and fast tests only, about two minutes")
-    group.add_argument("--full", action="store_true", help="all long tests, and thousands of seeds and inputs")
+    group.add_argument(
+        "--extended", action="store_true", help="the ordinary tests that a plain run omits, and a batch of long tests"
+    )
+    group.add_argument(
+        "--full", action="store_true", help="all tests, with thousands of seeds and inputs; resumes an interrupted run"
+    )
     names = [stage.name for stage in stages(full=False)]
     parser.add_argument(
         "--only",
@@ -129,53 +144,106 @@ def main() -> int:
     parser.add_argument(
         "--again",
         action="store_true",
-        help="run what has failed once more, alone: what passes then is named, and does not fail the run",
+        help="retry timeouts and setup errors once, alone; a failed assertion is never retried",
     )
     options = parser.parse_args()
-    hangs_s = TEST_HANGS_S * (10 if options.full else 1)
-    with tempfile.TemporaryDirectory(prefix="pacekeeper-inputs-") as inputs:
-        environment = {
-            **os.environ,
-            "PACEKEEPER_TEST_FULL": "1" if options.full else "",
-            "PACEKEEPER_KEPT_INPUTS": inputs,
-            "PYTEST_ADDOPTS": f"{os.environ.get('PYTEST_ADDOPTS', '')} --timeout={hangs_s}",
-            "PYTHONDONTWRITEBYTECODE": "",  # hundreds of processes would each compile what they import
-        }
-        return run_stages(options, environment)
-
-
-def run_stages(options: argparse.Namespace, environment: dict[str, str]) -> int:
-    """Run those that are asked for, and say what came of them."""
     chosen = [
         stage
         for stage in stages(options.full)
-        if (not options.only or stage.name in options.only) and (stage.quick or not options.quick)
+        if (not options.only or stage.name in options.only)
+        and (stage.quick or not options.quick)
+        and (stage.name in EXTENDED_STAGES or not options.extended)
     ]
-    outcomes: list[Outcome] = []
-
-    def of(stage: Stage) -> dict[str, str]:
-        return {**environment, "PACEKEEPER_TEST_TURNS": "" if options.full else str(stage.long_s)}
-
-    def finish(stage: Stage, process: subprocess.Popen[bytes] | None = None, log: Path | None = None) -> None:
-        print(f"== {stage.name}: {' '.join(stage.command)}", flush=True)  # noqa: T201
-        start = time.monotonic()
-        output, code = wait(stage, process, log) if process and log else run(stage, stage.command, of(stage))
-        unsteady = []
-        if options.again and code == 1 and (names := FAILED.findall(output)) and len(names) <= AGAIN_MAX:
-            print(f"== {stage.name}, again: {' '.join(names)}", flush=True)  # noqa: T201
-            _, code = run(stage, pytest(*names), of(stage))
-            unsteady = names if code == 0 else []
-        outcomes.append(Outcome(stage, code in (0, 5), time.monotonic() - start, output, unsteady))
-
-    for stage in chosen:
-        if other := next((each for each in chosen if each.beside == stage.name), None):
-            with in_the_background(other, of(other)) as (process, log):
-                finish(stage)
-                finish(other, process, log)
-        elif all(outcome.stage != stage for outcome in outcomes):
-            finish(stage)
+    if not chosen:
+        parser.error("these options select no stage")
+    suite = "full" if options.full else "extended" if options.extended else "standard"
+    with resumable_directory(chosen) if options.full else tempfile.TemporaryDirectory(prefix="pacekeeper-") as path:
+        outcomes = Runner(suite, Path(path), retry=options.again).run_stages(chosen)
     report(outcomes)
     return 0 if all(outcome.ok for outcome in outcomes) else 1
+
+
+@contextmanager
+def resumable_directory(chosen: list[Stage]) -> Iterator[Path]:
+    """Provide a directory that outlasts an interruption, for as long as the checkout's content stays the same."""
+    names = turns.git(ROOT, "ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")[:-1]
+    files = [ROOT / name for name in names] or [path for package in CODE for path in (ROOT / package).rglob("*.py")]
+    digest = hashlib.sha256(repr(chosen).encode())
+    for path in sorted(filter(Path.is_file, files)):
+        digest.update(bytes(path) + path.read_bytes())
+    directory = FULL_RUNS / digest.hexdigest()[:16]
+    if directory.exists():
+        print(f"== resuming an interrupted run; to start over, remove {directory}", flush=True)  # noqa: T201
+    directory.mkdir(parents=True, exist_ok=True)
+    yield directory
+    shutil.rmtree(directory)
+
+
+@dataclass(frozen=True)
+class Runner:
+    """Runs the stages of one suite, and keeps their results in a directory."""
+
+    suite: selection.Suite
+    directory: Path
+    retry: bool
+
+    def run_stages(self, chosen: list[Stage]) -> list[Outcome]:
+        outcomes: list[Outcome] = []
+        for stage in chosen:
+            if other := next((each for each in chosen if each.beside == stage.name), None):
+                with in_the_background(other, self._planned(other)) as background:
+                    outcomes += [self._finish(stage), self._finish(other, background)]
+            elif all(outcome.stage != stage for outcome in outcomes):
+                outcomes.append(self._finish(stage))
+        return outcomes
+
+    def _finish(self, stage: Stage, background: tuple[subprocess.Popen[bytes], Path] | None = None) -> Outcome:
+        print(f"== {stage.name}: {' '.join(stage.command)}", flush=True)  # noqa: T201
+        start = time.monotonic()
+        output, code = wait(stage, *background) if background else run(stage, stage.command, self._planned(stage))
+        failed = [test for test in self._results(stage) if test.outcome == "failed"]
+        retried = []
+        completed = code == 0 or (code == TESTS_FAILED and failed) or (code == NO_TESTS and self._results(stage))
+        if self.retry and 0 < len(failed) <= AGAIN_MAX and all(test.retryable for test in failed):
+            retried = [test.test for test in failed]
+            print(f"== {stage.name}, again: {' '.join(retried)}", flush=True)  # noqa: T201
+            run(stage, pytest(*retried), self._environment(stage))
+            failed = [test for test in self._results(stage) if test.test in retried and test.outcome != "passed"]
+        tests = self._results(stage)
+        if long := [test for test in tests if test.long]:
+            results.append(turns.history_file(), long)
+        return Outcome(stage, bool(completed) and not failed, time.monotonic() - start, output, tests, retried)
+
+    def _results(self, stage: Stage) -> list[results.Result]:
+        return list(results.read(self.directory / f"{stage.name}.jsonl").values())
+
+    def _environment(self, stage: Stage) -> dict[str, str]:
+        full = self.suite == "full"
+        return {
+            **os.environ,
+            results.FILE_VARIABLE: str(self.directory / f"{stage.name}.jsonl"),
+            selection.PLAN_VARIABLE: "",
+            "PACEKEEPER_TEST_FULL": "1" if full else "",
+            "PACEKEEPER_KEPT_INPUTS": str(self.directory / "inputs"),
+            "PYTEST_ADDOPTS": f"{os.environ.get('PYTEST_ADDOPTS', '')} --timeout={TEST_HANGS_S * (10 if full else 1)}",
+            "PYTHONDONTWRITEBYTECODE": "",  # hundreds of processes would each compile what they import
+        }
+
+    def _planned(self, stage: Stage) -> dict[str, str]:
+        """Write the stage's plan, and return the environment that names it."""
+        history = results.read(turns.history_file())
+        plan = selection.Plan(
+            self.suite,
+            finished=frozenset(test.test for test in self._results(stage)),
+            long_s=stage.long_s,
+            # A failed test goes to the front of the queue. One that cannot run on this machine must not stay there.
+            last_passed={name: -1 if test.outcome == "failed" else test.at for name, test in history.items()},
+            changed=turns.changed_paths(ROOT),
+            turn=turns.turn(ROOT),
+        )
+        path = self.directory / f"{stage.name}.plan"
+        path.write_bytes(msgspec.json.encode(plan))
+        return self._environment(stage) | {selection.PLAN_VARIABLE: str(path)}
 
 
 def run(stage: Stage, command: tuple[str, ...], environment: dict[str, str]) -> tuple[str, int]:
@@ -251,14 +319,13 @@ def report(outcomes: list[Outcome]) -> None:
         lines.append(f"{'ok' if each.ok else 'FAILED':7}{each.stage.name:12}{each.seconds:7.1f} s{after}")
     if skipped := [line for each in outcomes for line in re.findall(r"^SKIPPED (.*)", each.output, re.MULTILINE)]:
         lines += ["== skipped", *skipped]
-    if unsteady := [name for each in outcomes for name in each.unsteady]:
-        lines += ["== unsteady: failed beside others and passed alone", *unsteady]
-    passed, failed = len(unsteady), -len(unsteady)
-    for each in outcomes:
-        for count, kind in re.findall(r"(\d+) (passed|failed|error)", each.output.rstrip().rpartition("\n")[2]):
-            passed += int(count) if kind == "passed" else 0
-            failed += int(count) if kind != "passed" else 0
-    lines.append(f"{passed} passed, {max(failed, sum(not each.ok for each in outcomes))} failed")
+    if retried := [name for each in outcomes for name in each.retried]:
+        lines += ["== retried after a timeout or a setup error", *retried]
+    tests = [test for each in outcomes for test in each.tests]
+    if failed := [test.test for test in tests if test.outcome == "failed"]:
+        lines += ["== failed", *failed]
+    passed = sum(test.outcome == "passed" for test in tests)
+    lines.append(f"{passed} passed, {max(len(failed), sum(not each.ok for each in outcomes))} failed")
     print("\n".join(lines))  # noqa: T201
 
 

@@ -3,7 +3,7 @@
 import os
 import sysconfig
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from filecmp import cmp
 from pathlib import Path
 
@@ -17,6 +17,7 @@ from lab.namespaces.node import HANGS_S
 from lab.observer import Observer, StatusSample
 from tests.lab import released
 from tests.lab.kept_inputs import KeptInputs
+from tests.results import NO_RETRY
 from tests.run import CODE, ROOT
 
 KEYS = "auth 1\n1 sha256 a-secret-of-the-lab\n"
@@ -151,12 +152,15 @@ def kept_inputs(tmp_path_factory: pytest.TempPathFactory) -> KeptInputs:
 
 
 @pytest.fixture(autouse=True)
-def inputs_are_kept(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, kept_inputs: KeptInputs) -> None:
-    """Whatever lab a test makes, its inputs are collected before its directory goes."""
+def labs_are_examined(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, kept_inputs: KeptInputs) -> None:
+    """Before a lab is removed, collect its scheduler inputs, and make sure that no retry hides a double start."""
     close = Lab.close
 
     def collect_and_close(lab: Lab) -> None:
         kept_inputs.collect(lab, request.node.name)
+        with suppress(FileNotFoundError, ValueError):  # closed before, or a journal in a test's own format
+            if lab.double_mounts or double_starts(read(lab.journal)):
+                request.node.user_properties.append(NO_RETRY)
         close(lab)
 
     monkeypatch.setattr(Lab, "close", collect_and_close)

@@ -36,7 +36,7 @@ def wait_for(what: str, look: Callable[[], T | None]) -> T:
         if found:
             return found
         time.sleep(0.02)
-    raise AssertionError(f"not within {HANGS_S:g} s: {what}")
+    raise TimeoutError(f"not within {HANGS_S:g} s: {what}")
 
 
 class Cabled:

@@ -75,7 +75,7 @@ def wait_told(machine: Machine, pattern: str) -> None:
     try:
         wait_for(pattern, lambda: bool(re.search(pattern, status())))
     except AssertionError as error:
-        raise AssertionError(f"{error}\n{status()}") from None
+        raise AssertionError(f"{error}\n{status()}") from error
 
 
 def add(machine: Machine, name: str, agent: str) -> None:

@@ -1,15 +1,24 @@
-"""The share of the long tests that an ordinary run takes."""
+"""The rotation of long tests."""
 
 from tests.turns import Long, choose
 
-TESTS = [Long(f"test_{number}", 60, (f"room{number}/",)) for number in range(10)]
+TESTS = [Long(f"test_{number:02}", 60, (f"package{number}/",)) for number in range(12)]
 
 
-def test_a_run_keeps_to_its_time_and_every_test_has_its_turn():
-    runs = [choose([*TESTS, Long("test_longest", 900, ())], [], turn, 300) for turn in range(11)]
-    assert all(len(run) == 5 or run == {"test_longest"} for run in runs)
-    assert len(set().union(*runs)) == 11
+def test_machines_without_history_advance_by_a_whole_batch():
+    runs = [choose([*TESTS, Long("test_longest", 900, ())], ["package0/a.py"], turn, 240) for turn in range(5)]
+    assert all(len(run) == 4 or run == {"test_longest"} for run in runs)
+    assert len(set().union(*runs)) == 13
 
 
-def test_what_watches_a_changed_file_runs_out_of_turn():
-    assert choose(TESTS, ["room7/door.py", "README.md"], 0, 300) == {"test_0", "test_1", "test_2", "test_3", "test_7"}
+def test_least_recently_passed_tests_run_first():
+    passed, runs = {}, []
+    for now in range(1, 7):
+        runs.append(choose(TESTS, [], 0, 240, passed))
+        passed |= dict.fromkeys(runs[-1], now)
+    assert len(set().union(*runs[:3])) == len(TESTS)
+    assert runs[3:] == runs[:3]
+
+
+def test_a_test_that_watches_a_changed_file_runs_out_of_turn():
+    assert choose(TESTS, ["package7/a.py", "README.md"], 0, 240) == {"test_00", "test_01", "test_02", "test_07"}

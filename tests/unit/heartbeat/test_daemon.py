@@ -36,7 +36,7 @@ def wait_for(what: str, look: Callable[[], T | None]) -> T:
         if found:
             return found
         time.sleep(0.01)
-    raise AssertionError(f"not within {PATIENCE_S:g} s: {what}")
+    raise TimeoutError(f"not within {PATIENCE_S:g} s: {what}")
 
 
 class Node:

@@ -1,0 +1,91 @@
+"""Decides which tests belong to `./run test`, and to its options `--quick`, `--extended` and `--full`."""
+
+from pathlib import Path
+from typing import Literal, Self
+
+import msgspec
+import pytest
+
+from tests import turns
+
+PLAN_VARIABLE = "PACEKEEPER_TEST_PLAN"
+Suite = Literal["standard", "extended", "full"]
+
+SLOW = (
+    "conformance", "lab", "simulation",
+    "bad_input", "differential", "property", "unit/cib/test_against_pacemaker.py", "unit/cib/test_power_cuts.py",
+    "unit/console/test_command.py", "unit/console/test_drafts", "unit/console/test_hidden.py",
+    "unit/console/test_keyboard.py", "unit/console/test_limits.py", "unit/console/test_past",
+    "unit/console/test_process.py", "unit/console/test_proxy.py", "unit/console/test_wizard_pages.py",
+    "unit/crmd/test_alert_examples.py", "unit/crmd/test_back_from_a_stop.py", "unit/crmd/test_chaos.py",
+    "unit/crmd/test_daemon_deaths.py", "unit/crmd/test_file_changes.py", "unit/crmd/test_journeys.py",
+    "unit/crmd/test_legacy_files.py", "unit/crmd/test_nobody_shuts_out_others.py",
+    "unit/crmd/test_private_attributes.py", "unit/crmd/test_remote_users.py", "unit/crmd/test_resets.py",
+    "unit/crmd/test_shutdown_locks.py", "unit/crmsh/test_agent_trial.py", "unit/crmsh/test_backups.py",
+    "unit/crmsh/test_one_document.py", "unit/crmsh/test_sbd.py", "unit/crmsh/test_shell_completion.py",
+    "unit/crmsh/test_warm.py", "unit/crmsh/test_warm_tools.py", "unit/heartbeat/test_command.py",
+    "unit/heartbeat/test_daemon.py", "unit/heartbeat/test_membership.py", "unit/heartbeat/test_two_nodes.py",
+    "unit/host/joining/test_listener.py", "unit/host/test_placing.py", "unit/lrmd/test_classic_plugins.py",
+    "unit/lrmd/test_daemon.py", "unit/lrmd/test_random_lives.py", "unit/options/test_effects.py",
+    "unit/pengine/test_growth.py", "unit/test_installation.py", "unit/test_no_circles.py", "wire",
+)  # fmt: skip
+"""Tests that start many processes, try many inputs or simulate whole clusters. `--quick` omits them."""
+STANDARD = (
+    "bad_input/test_classic_files.py", "conformance/test_scheduler.py", "differential/test_transcripts.py",
+    "lab/test_install_to_failover.py", "lab/test_bundles.py", "lab/test_remote_nodes.py", "lab/test_corosync_engine.py",
+    "lab/test_released_members.py", "property/cib/test_replication.py",
+    "simulation/test_campaign.py", "simulation/test_promises.py", "simulation/test_remote_nodes.py",
+    "unit/console/test_keyboard.py", "wire",
+)  # fmt: skip
+"""The slow tests that `./run test` includes so that every layer is represented. `--extended` runs the others."""
+ALWAYS = ("lab/test_written_inputs.py",)
+"""Tests that check the output of whichever tests ran before them."""
+
+
+class Plan(msgspec.Struct, frozen=True):
+    """The input of a stage's selection. The runner fixes it, because all workers must select the same tests."""
+
+    suite: Suite
+    finished: frozenset[str]
+    """Tests that ran before the run was interrupted."""
+    long_s: float
+    last_passed: dict[str, float]
+    changed: list[str]
+    turn: int
+
+    @classmethod
+    def read(cls, path: Path) -> Self:
+        return msgspec.json.decode(path.read_bytes(), type=cls)
+
+
+def is_slow(item: pytest.Item) -> bool:
+    marked = item.get_closest_marker("long") or item.get_closest_marker("slow")
+    return bool(marked) or _is_listed(item, SLOW) or "browser" in getattr(item, "fixturenames", ())
+
+
+def select(items: list[pytest.Item], plan: Plan) -> list[pytest.Item]:
+    """Return the tests of the plan's suite."""
+    if plan.suite == "full":
+        return [item for item in items if item.nodeid not in plan.finished]
+    items = [item for item in items if _smallest_suite(item) == plan.suite or _is_listed(item, ALWAYS)]
+    long = {
+        item: turns.Long(
+            item.nodeid, marker.kwargs["seconds"], (item.nodeid.partition("::")[0], *marker.kwargs.get("watches", ()))
+        )
+        for item in items
+        if (marker := item.get_closest_marker("long"))
+    }
+    batch = turns.choose(list(long.values()), plan.changed, plan.turn, plan.long_s, plan.last_passed)
+    return [item for item in items if item not in long or item.nodeid in batch]
+
+
+def _smallest_suite(item: pytest.Item) -> Suite:
+    if item.get_closest_marker("emulated"):
+        return "full"
+    if item.get_closest_marker("long") or (is_slow(item) and not _is_listed(item, STANDARD)):
+        return "extended"
+    return "standard"
+
+
+def _is_listed(item: pytest.Item, prefixes: tuple[str, ...]) -> bool:
+    return item.nodeid.removeprefix("tests/").startswith(prefixes)

@@ -1,0 +1,132 @@
+"""The test runner retries only timeouts and setup errors, selects suites, and resumes a full run."""
+
+import pytest
+
+from tests import run, selection
+
+HEADER = """
+import pathlib, pytest, time
+def first_time(name="mark"):
+    mark = pathlib.Path(__file__).with_name(name)
+    first = not mark.exists()
+    mark.touch()
+    return first
+"""
+
+
+@pytest.fixture
+def run_suite(tmp_path, monkeypatch):
+    """Return a function that runs a test module as a stage, and returns the stage's outcome."""
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    monkeypatch.setenv("PYTHONPATH", str(run.ROOT))
+    monkeypatch.setattr(run, "ROOT", tmp_path)
+    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -p tests.conftest\n")
+
+    def run_module(source, suite="standard", directory="results", options=()):
+        (tmp_path / "test_it.py").write_text(HEADER + source)
+        (tmp_path / directory).mkdir(exist_ok=True)
+        stage = run.Stage("it", run.pytest(*options, "test_it.py"), True, 1, long_s=10)
+        (outcome,) = run.Runner(suite, tmp_path / directory, retry=True).run_stages([stage])
+        return outcome
+
+    return run_module
+
+
+def names(tests):
+    return sorted(test.test.partition("::test_")[2] for test in tests)
+
+
+@pytest.mark.slow
+def test_a_failed_assertion_is_never_retried(run_suite):
+    source = """
+@pytest.fixture
+def checked_before():
+    assert not first_time("before")
+@pytest.fixture
+def checked_after():
+    yield
+    assert not first_time("after")
+def test_call():
+    assert not first_time(), "db is active on two nodes"
+def test_setup(checked_before): ...
+def test_teardown_after_timeout(checked_after):
+    raise TimeoutError
+def test_timeout_in_cleanup():
+    try: assert False
+    finally: raise TimeoutError
+"""
+    outcome = run_suite(source, options=("-n", "1"))
+    assert (outcome.ok, outcome.retried) == (False, [])
+    assert [(test.outcome, test.retryable) for test in outcome.tests] == [("failed", False)] * 4
+
+
+@pytest.mark.slow
+def test_timeouts_and_setup_errors_are_retried(run_suite):
+    source = """
+@pytest.fixture
+def port():
+    if first_time("port"): raise OSError
+def test_setup(port): ...
+def test_timeout():
+    if first_time(): raise AssertionError("with the log") from TimeoutError()
+@pytest.mark.timeout(0.1 if first_time("limit") else 0, func_only=True)
+def test_hang(request):
+    time.sleep(1000 * request.node.get_closest_marker("timeout").args[0])
+"""
+    outcome = run_suite(source)
+    assert (outcome.ok, len(outcome.retried)) == (True, 3)
+
+
+@pytest.mark.slow
+def test_a_stage_without_tests_fails(run_suite):
+    assert not run_suite("").ok
+
+
+@pytest.mark.slow
+def test_a_resumed_run_repeats_no_test_and_keeps_its_failures(run_suite):
+    source = """
+def test_a():
+    assert not first_time("a")
+def test_b():
+    if first_time("b"): raise KeyboardInterrupt
+"""
+    assert names(run_suite(source, "full").tests) == ["a"]
+    outcome = run_suite(source, "full")
+    assert (outcome.ok, [test.outcome for test in outcome.tests]) == (False, ["failed", "passed"])
+
+
+@pytest.mark.slow
+def test_the_extended_suite_has_the_other_tests_and_rotates_the_long_ones(run_suite):
+    source = """
+def test_quick(): ...
+@pytest.mark.slow
+def test_slow(): ...
+@pytest.mark.long(seconds=7)
+@pytest.mark.parametrize("number", [1, 2])
+def test_long(number): ...
+"""
+    assert names(run_suite(source).tests) == ["quick"]
+    assert names(run_suite(source, "extended", "first").tests) == ["long[1]", "slow"]
+    assert names(run_suite(source, "extended", "second").tests) == ["long[2]", "slow"]
+
+
+def test_a_full_run_is_resumed_only_on_unchanged_code(tmp_path, monkeypatch):
+    monkeypatch.setattr(run, "ROOT", tmp_path)
+    monkeypatch.setattr(run, "FULL_RUNS", tmp_path / "build")
+    source = tmp_path / "cib/a.py"
+    source.parent.mkdir()
+    source.write_text("one")
+    with pytest.raises(KeyboardInterrupt), run.resumable_directory([]) as interrupted:
+        raise KeyboardInterrupt
+    assert interrupted.exists()
+    with run.resumable_directory([]) as resumed:
+        assert resumed == interrupted
+    assert not resumed.exists()
+    source.write_text("two")
+    with run.resumable_directory([]) as changed:
+        assert changed != interrupted
+
+
+@pytest.mark.parametrize("prefix", [*selection.STANDARD, *selection.ALWAYS])
+def test_the_tests_listed_for_the_standard_suite_exist(prefix):
+    assert (run.ROOT / "tests" / prefix).exists()
