@@ -48,11 +48,14 @@ def joined(cib: CibView, name: str, life: int, *, stopping: bool) -> list[Reques
 
 
 def in_container(cib: CibView, name: str, container: Container) -> list[Request]:
-    """A bundle's node is up."""
+    """Record that a bundle node is up.
+
+    `last_host` is kept when the container stops, so that the scheduler knows where its data is.
+    """
     state = state_of(cib, name)
     if state.in_ccm and (state.host, state.container) == container:
         return []
-    return [_up(cib, name, host=container.host, container=container.resource)]
+    return [_up(cib, name, host=container.host, container=container.resource, last_host=container.host)]
 
 
 def _up(cib: CibView, name: str, **values: str) -> Request:
