@@ -152,7 +152,8 @@ def check_all(directories: NodeDirectories, node: str) -> CheckedFiles:
 
     Where the node runs, its ha.cf is compared with those of the other members.
     """
-    checked = check_files(directories, node, only_ipv4=_only_ipv4(directories))
+    status = running_status(directories)
+    checked = check_files(directories, node, only_ipv4=status.only_ipv4 if status else ())
     right, lines = _check_apart(directories, checked.named)
     others = _compare_with_members(directories, node, checked.config) if checked.config is not None else []
     if checked.config is not None and checked.config.engine == "corosync" and (obstacle := service.obstacle(node)):
@@ -162,14 +163,14 @@ def check_all(directories: NodeDirectories, node: str) -> CheckedFiles:
     return CheckedFiles(checked.config, checked.keys, lines) if right else CheckedFiles(None, None, lines)
 
 
-def _only_ipv4(directories: NodeDirectories) -> tuple[str, ...]:
-    """As the node knows it, if it runs."""
+def running_status(directories: NodeDirectories) -> Status | None:
+    """Return the status of the local daemon, or None if it does not answer."""
     try:
         with BlockingConnection(directories.heartbeat_socket, timeout_s=5.0) as connection:
             connection.send(msgspec.msgpack.encode(StatusQuery()))
-            return msgspec.msgpack.decode(connection.receive(), type=Status).only_ipv4
+            return msgspec.msgpack.decode(connection.receive(), type=Status)
     except (DaemonUnreachable, TimeoutError, msgspec.MsgspecError):
-        return ()
+        return None
 
 
 def _compare_with_members(directories: NodeDirectories, node: str, config: HaConfig) -> list[Problem]:

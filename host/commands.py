@@ -55,6 +55,7 @@ ON_THIS_MACHINE = {
     "install": "crmsh.tools.placing:main_install",
     "uninstall": "crmsh.tools.placing:main_uninstall",
     "place": "crmsh.tools.placing:main_place",
+    "reopen-logs": "crmsh.tools.reopen_logs:main",
     "take-back": "crmsh.tools.placing:main_take_back",
 }
 """What `pacekeeper` does beside carrying out a command: `pacekeeper place`."""

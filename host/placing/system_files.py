@@ -31,14 +31,24 @@ _ROTATION = """\
     sharedscripts
 {duplicates}\
     postrotate
-        {reload} >/dev/null 2>&1 || true
-        systemctl reload pacekeeper-remoted >/dev/null 2>&1 || true
+        {reopen} >/dev/null 2>&1 || true
     endscript
 }}
 """
 _DUPLICATES = """\
     # an older Heartbeat may have left a file here that names some of them as well
     ignoreduplicates
+"""
+REOPEN_LOGS = "pacekeeper-reopen-logs.service"
+_REOPEN_LOGS = """\
+[Unit]
+Description=Reopen Pacekeeper's log files after log rotation
+
+[Service]
+Type=oneshot
+EnvironmentFile=-/etc/default/heartbeat
+EnvironmentFile=-/etc/sysconfig/heartbeat
+ExecStart={programs}/pacekeeper reopen-logs
 """
 REMOTE = "pacekeeper-remoted.service"
 CONSOLE = "pacekeeper-console.service"
@@ -111,22 +121,20 @@ def settings(programs: Path, family: Family) -> dict[Path, str]:
     rotation = Path("/etc/logrotate.d/ha-pacekeeper")  # read before a `heartbeat` in the same directory
     if family != DEBIAN:
         # The logrotate of RHEL 9 and SLES 15 knows no `ignoreduplicates`, and under SELinux it runs no cluster program.
-        return {rotation: _ROTATION.format(duplicates="", reload="systemctl reload heartbeat")}
+        return {rotation: _ROTATION.format(duplicates="", reopen=f"systemctl start {REOPEN_LOGS}")}
     return {
-        rotation: _ROTATION.format(duplicates=_DUPLICATES, reload=f"{programs}/heartbeat reload"),
+        rotation: _ROTATION.format(duplicates=_DUPLICATES, reopen=f"{programs}/pacekeeper reopen-logs"),
         Path("/etc/needrestart/conf.d/pacekeeper.conf"): _RESTARTS,
     }
 
 
 def units(directory: Path, programs: Path) -> dict[Path, str]:
-    """Those of an arbiter, a remote node, the web console and for what agents need; what keeps Pacemaker from starting.
-
-    `node_unit` has a node's own.
-    """
+    """Return the systemd files by path, except the member's own unit, which `node_unit` provides."""
     return {
         directory / "pacemaker.service.d/pacekeeper.conf": _PACEMAKER,
         directory / "heartbeat-arbiter.service": unit("heartbeat-arbiter.service", programs),
         directory / REMOTE: _of_remote_node(programs),
+        directory / REOPEN_LOGS: _REOPEN_LOGS.format(programs=programs),
         directory / CONSOLE: _CONSOLE.format(programs=programs, options=CONSOLE_OPTIONS),
         directory.with_name("system-generators") / "pacekeeper": _DEPENDENCIES,
     }

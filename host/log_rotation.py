@@ -1,0 +1,51 @@
+"""Make this machine's daemons reopen their log files, without applying edits of the configuration files.
+
+The arbiter and the web console log to the journal, so they have no files to reopen.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+
+import msgspec
+
+from crmd.remote_access.machines import is_remote_machine
+from heartbeat.checks import running_status
+from heartbeat.file_changes import FilesTaken, TakeFiles
+from host.joining import remote_service
+from ipc import exit_codes
+from ipc.blocking import BlockingConnection, DaemonUnreachable
+from ipc.directories import NodeDirectories
+from ipc.refusal import NotPermitted
+from manage.ground.failure import Failure
+
+ANSWER_S_MAX = 60.0
+
+
+def reopen_logs(directories: NodeDirectories) -> None:
+    """Reopen the logs of the member or remote node, if one runs here. Raises Failure, OSError."""
+    if not is_remote_machine(directories.config):
+        _reopen_on_member(directories)
+    elif pid := remote_service.process(directories):
+        os.kill(pid, signal.SIGHUP)
+
+
+def _reopen_on_member(directories: NodeDirectories) -> None:
+    """Request a trial reload, which reopens the logs and applies nothing.
+
+    After a package upgrade the running daemon is older than this code, so a new kind of request would not work.
+    """
+    was_running = running_status(directories) is not None
+    try:
+        with BlockingConnection(directories.heartbeat_socket, timeout_s=ANSWER_S_MAX) as connection:
+            connection.send(msgspec.msgpack.encode(TakeFiles(trial=True)))
+            answer = msgspec.msgpack.decode(connection.receive(), type=FilesTaken | NotPermitted)
+    except DaemonUnreachable:
+        # Version 0.1.0 rejects the request and reports no `commands`. It has no reload: SIGHUP only reopens its logs.
+        status = running_status(directories) if was_running else None
+        if status is not None and not status.commands:
+            os.kill(status.pid, signal.SIGHUP)
+        return
+    if isinstance(answer, NotPermitted):
+        raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, "cannot reopen the log files: run this command as root")
