@@ -10,6 +10,7 @@ from pathlib import Path
 
 import msgspec
 
+from heartbeat.cluster_queries import QueryFailed, member_trials
 from heartbeat.config.alike import alike_values, differences
 from heartbeat.config.authkeys import AuthKeys, parse_authkeys, read_authkeys
 from heartbeat.config.classic_lines import NOTHING_NAMED, ForImport
@@ -26,8 +27,6 @@ from ipc.problems import Problem, has_errors, render
 
 APART_S_MAX = 300.0
 """Where it takes so long it hangs; on a busy machine a second of work may take many, and that keeps no node off."""
-MEMBERS_S_MAX = 20.0
-"""For the others' files. A node is restarted when its cluster is in trouble, too, and that must not wait for long."""
 WITHOUT_PASSWORD = frozenset({"meatware", "null", "ssh", "suicide"})
 """Types of classic fencing devices that need none."""
 
@@ -174,21 +173,12 @@ def running_status(directories: NodeDirectories) -> Status | None:
 
 
 def _compare_with_members(directories: NodeDirectories, node: str, config: HaConfig) -> list[Problem]:
-    try:
-        BlockingConnection(directories.crmd_socket).close()
-    except DaemonUnreachable:  # its socket may be left of the last run
-        return []
     path = directories.config / "ha.cf"
-    command, environment = module_command("crmsh.tools.members_settings")
-    environment = {**os.environ, **environment, **directories.environment()}
     try:
-        done = subprocess.run(
-            command, env=environment, cwd="/", capture_output=True, text=True, check=True, timeout=MEMBERS_S_MAX
-        )
-        members = msgspec.json.decode(done.stdout, type=dict[str, dict[str, str]])
-    except (OSError, subprocess.SubprocessError, msgspec.MsgspecError) as error:
-        why = error.stderr.strip() if isinstance(error, subprocess.CalledProcessError) else "they did not answer"
-        return [Problem("info", path, 0, f"not compared with the other nodes: {why}")]
+        trials = member_trials(directories)
+    except QueryFailed as error:
+        return [Problem("info", path, 0, f"not compared with the other nodes: {error}")]
+    members = {name: {setting.name: setting.in_file for setting in trial.settings} for name, trial in trials.items()}
     expected = "the same on all nodes before any of them is restarted"
     found = differences({**members, node: alike_values(config)})
     return [Problem("warning", path, 0, sentence, expected=expected) for _, sentence in found]

@@ -16,6 +16,7 @@ import msgspec
 
 from heartbeat import arbiter_command, by_systemd
 from heartbeat.checks import check_all
+from heartbeat.cluster_queries import FORCE_VARIABLE, QueryFailed, restart_risks
 from heartbeat.config.comparison import worded
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.corosync import service
@@ -124,6 +125,13 @@ def _parser() -> argparse.ArgumentParser:
     )
     parser.add_argument("action", choices=actions, help=text)
     parser.add_argument("--foreground", action="store_true", help="with start: run in this process")
+    parser.add_argument(
+        "-F",
+        "--force",
+        action="store_true",
+        default=os.environ.get(FORCE_VARIABLE) == "1",
+        help=f"with reload or restart: proceed even if it costs membership, quorum or fencing ({FORCE_VARIABLE}=1)",
+    )
     parser.add_argument("--config", type=Path, metavar="DIR", help="ha.cf, authkeys, haresources (/etc/ha.d)")
     parser.add_argument("--state", type=Path, metavar="DIR", help="what survives a reboot (/var/lib/pacekeeper)")
     parser.add_argument("--run", type=Path, metavar="DIR", help="sockets and locks (/run/pacekeeper)")
@@ -416,6 +424,8 @@ def _wait_for_exit(pid: int) -> bool:
 def _restart(options: argparse.Namespace, directories: NodeDirectories) -> int:
     """Check first: a node that could not start again is not stopped."""
     result = _check(options, directories, quiet=True)
+    if result == OK and not options.force:
+        result = _check_restart(directories)
     if result != OK:
         _complain("heartbeat: nothing was stopped")
         return result
@@ -423,6 +433,20 @@ def _restart(options: argparse.Namespace, directories: NodeDirectories) -> int:
         # One job of systemd's: it goes on where this command ends, as with a login over an address that moves away.
         return _stop(options, directories, restarts_unit=True) or _wait_for_start(directories)
     return _stop(options, directories) or _start(options, directories)
+
+
+def _check_restart(directories: NodeDirectories) -> int:
+    """Print the risks of a restart. A node that does not answer may be restarted, since that may repair it."""
+    try:
+        risks = restart_risks(directories)
+    except QueryFailed as error:
+        _complain(f"heartbeat: warning: could not check whether the restart is safe: {error}")
+        return OK
+    if not risks:
+        return OK
+    for line in (*risks, "to restart anyway, run 'heartbeat restart -F'"):
+        _complain(f"heartbeat: {line}")
+    return FAILED
 
 
 def _wait_for_start(directories: NodeDirectories) -> int:
@@ -446,7 +470,7 @@ def _reload(options: argparse.Namespace, directories: NodeDirectories) -> int:
     """Have the running node take what ha.cf and authkeys say now."""
     try:
         with BlockingConnection(directories.heartbeat_socket, timeout_s=RELOAD_S_MAX) as connection:
-            _tell(connection, TakeFiles())
+            _tell(connection, TakeFiles(force=options.force))
             taken = _permitted(msgspec.msgpack.decode(connection.receive(), type=FilesTaken | NotPermitted))
     except TimeoutError:
         _complain(f"heartbeat: it did not answer within {RELOAD_S_MAX:g} s; its log will say what came of it")

@@ -243,6 +243,8 @@ class TakeFiles(msgspec.Struct, frozen=True, tag=True):
     change: FileChange | None = None
     trial: bool = False
     """Only say what would come of it."""
+    force: bool = False
+    """Reload this node even if that costs membership or quorum."""
 
 
 class FilesTaken(msgspec.Struct, frozen=True, tag=True):
@@ -261,3 +263,12 @@ class FilesTaken(msgspec.Struct, frozen=True, tag=True):
     """Told on a trial."""
     settings: tuple[Setting, ...] = ()
     """Told on a trial, by versions that know of it."""
+    keys_in_force: Keys | None = None
+    """On a trial: the keys that the node uses now. `keys` are those in its file."""
+    restart_risks: tuple[str, ...] = ()
+    """On a trial: why a restart with these files would cost the node its links or its fencing."""
+
+    @property
+    def running_keys(self) -> Keys | None:
+        """Return the keys that the node uses now. For an earlier version they are known only if no file has changed."""
+        return self.keys_in_force or (None if self.changes else self.keys)

@@ -14,6 +14,7 @@ from crmd.messages import ChangeFiles, Failed, FilesChanged, NodeFiles
 from crmd.peer_messages import FILES, FilesOrder, Forward, ForwardAnswer, Term
 from crmd.recorded.cib_view import CibView
 from crmd.timers import Timer, Whose
+from heartbeat.config.key_compatibility import ADVICE, accepts, key_conflicts
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from ipc import exit_codes
 from ipc.units import Milliseconds
@@ -92,7 +93,7 @@ class FileChanges:
         _, _, request = self._queue[0]
         if self._trial and not request.trial:
             wrong = [text for name, taken in answers.items() if not taken.ok for text in _told(name, taken)]
-            if wrong or (wrong := _apart(answers)):
+            if wrong or (wrong := _apart(answers) or _unsafe_switch(answers)):
                 self._refuse("nothing was changed anywhere, because it can't be done on every member", tuple(wrong))
                 self._begin(now)
             else:
@@ -116,14 +117,17 @@ def _told(name: str, taken: FilesTaken) -> list[str]:
     return [f"{name}: {problem}" for problem in taken.problems]
 
 
+def _unsafe_switch(answers: dict[str, FilesTaken]) -> list[str]:
+    return [f"{conflict}: {ADVICE}" for conflict in key_conflicts(answers).values()]
+
+
 def _apart(answers: dict[str, FilesTaken]) -> list[str]:
     """Who would seal with a key that others have not. Whatever is changed, each member goes on with its files as a
     whole, and somebody may have edited them."""
     keys = {name: taken.keys for name, taken in answers.items() if taken.keys is not None}
     problems = []
     for name, own in keys.items():
-        key = next(key for key in own.keys if key.number == own.sealing)
-        without = [other for other, theirs in keys.items() if key not in theirs.keys]
+        without = [other for other, theirs in keys.items() if not accepts(theirs, own)]
         if without:
             problems.append(f"{name} would seal with its key {own.sealing}, which {', '.join(without)} would not have")
     return problems

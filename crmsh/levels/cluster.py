@@ -11,8 +11,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from crmd.client_errors import ClientError
+from crmsh.levels.confirmations import with_answers
 from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
 from crmsh.levels.waiting import wait_until_idle
+from heartbeat.cluster_queries import FORCE_VARIABLE
 from ipc.digits import is_number
 from ipc.on_demand import on_demand
 from manage.actions.editing import set_property
@@ -33,6 +35,7 @@ if TYPE_CHECKING:
         cluster_join,
         cluster_leave,
         cluster_remote_nodes,
+        cluster_restart,
         cluster_timing,
         fencing_wizard,
         key_rotation,
@@ -52,6 +55,7 @@ else:
     cluster_join = on_demand("crmsh.levels.cluster_join")
     cluster_leave = on_demand("crmsh.levels.cluster_leave")
     cluster_remote_nodes = on_demand("crmsh.levels.cluster_remote_nodes")
+    cluster_restart = on_demand("crmsh.levels.cluster_restart")
     cluster_timing = on_demand("crmsh.levels.cluster_timing")
     cluster_fence_test = on_demand("crmsh.levels.cluster_fence_test")
     corosync_here = on_demand("host.corosync.here")
@@ -92,6 +96,27 @@ def _service(action: str) -> Run:
             _heartbeat(session, action)
 
     return run
+
+
+@with_answers
+def restart(session: ShellSession, arguments: list[str]) -> None:
+    """Restart nodes, unless that would cost membership, quorum or fencing."""
+    nodes, is_remote = _nodes(session, arguments), cluster_remote_nodes.is_this_machine()
+    if is_remote and not nodes:
+        cluster_remote_nodes.serve(session, "restart")
+        return
+    is_approved = session.force or (not is_remote and cluster_restart.check(session, nodes))
+    if corosync_here.is_engine():
+        if is_approved or len(nodes) != 1:
+            _with_corosync(session, "restart", nodes)
+        else:
+            _everywhere(session, nodes, ["crm", "cluster", "restart"], by_ssh=True)
+    elif nodes:
+        # Approved nodes must not check again: each would see the others stopping, and refuse.
+        prefix = ["env", f"{FORCE_VARIABLE}=1"] if is_approved else []
+        _by_kind(session, nodes, [*prefix, "heartbeat", "restart"], "restart", by_ssh=True)
+    else:
+        _heartbeat(session, "restart", *(["--force"] if is_approved else []))
 
 
 def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None:
@@ -257,6 +282,13 @@ no member now, another user) it goes over ssh.
 
 What goes through the cluster ends with the cluster software of that node. Give
 --ssh for a command that stops or restarts it, or leaves something running."""
+
+
+def _about_restart() -> str:
+    return """\
+The restart is refused if the remaining nodes would lose quorum, if the cluster
+would have no quorum afterwards, or if edited files would keep a node from
+rejoining or from being fenced. -F restarts anyway."""
 
 
 def _about_removal() -> str:
@@ -516,8 +548,8 @@ LEVEL = Level(
                 arguments=("node",), repeat=True, example="start --all"),
         Command("stop", _service("stop"), "stop [--all|NODE…]", "move resources away and stop the cluster there",
                 arguments=("node",), repeat=True, example="stop n2"),
-        Command("restart", _service("restart"), "restart [--all|NODE…]", "stop and start", arguments=("node",),
-                repeat=True, example="restart n2"),
+        Command("restart", restart, "restart [-F] [--all|NODE…]", "stop and start", arguments=("node",),
+                repeat=True, example="restart n2", more=_about_restart),
         Command("enable", _boot("enable"), "enable [--all|NODE…]", "start the cluster with the machine",
                 arguments=("node",), repeat=True, example="enable --all"),
         Command("disable", _boot("disable"), "disable [--all|NODE…]", "do not start the cluster with the machine",

@@ -61,6 +61,10 @@ class Shell(Protocol):
         """Go on with what the files say now, or with a change in them."""
         ...
 
+    async def reload(self, take: TakeFiles) -> FilesTaken:
+        """Like `take_files`, for a request that the DC has not checked against the other members."""
+        ...
+
     def note(self, note: Note) -> None:
         """Write to the log."""
 
@@ -133,7 +137,7 @@ class ControlSocket:
                     await self._serve_stop(connection, stop)
                 case TakeFiles() as take:
                     if self._may(connection, Deed.RELOAD, "have this node take changed files"):
-                        connection.send(_encode(await self._shell.take_files(take)))
+                        connection.send(_encode(await self._shell.reload(take)))
         except msgspec.MsgspecError as error:
             text = f"A client of {connection.peer.pid} said what is not understood: {str(error)[:200]!a}"
             self._visitors.tell(connection, "control.malformed", text)

@@ -4,10 +4,12 @@ Nothing here touches what is at work. What comes out is either an answer that sa
 that the daemon needs to go on with the new files.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+
+from msgspec.structs import replace
 
 from heartbeat.checks import CheckedFiles, check_files
 from heartbeat.config import authkeys_editing
@@ -18,6 +20,7 @@ from heartbeat.config.ha_cf import HaConfig
 from heartbeat.config.ha_cf_editing import CannotChange, with_moved_address, with_node, with_times, without_node
 from heartbeat.config.links import Ucast
 from heartbeat.crypto.key_box import BadBox, KeyLock
+from heartbeat.daemon.watchdog_feeder import kept
 from heartbeat.file_changes import (
     AddKey,
     AddNode,
@@ -32,11 +35,13 @@ from heartbeat.file_changes import (
     SetTimes,
     TakeFiles,
 )
-from heartbeat.network.link_changes import LinkChanges, prepare
+from heartbeat.network.link_changes import LinkChanges, prepare, remaining
 from heartbeat.network.links import LinkError, UdpLink, address_of
 from heartbeat.network.pings import Pings
+from heartbeat.realtime import boot_clock
 from ipc.directories import NodeDirectories
 from ipc.saved_text import as_utf8
+from ipc.units import Milliseconds
 from ipc.whole_files import replace_file
 
 
@@ -65,6 +70,12 @@ class Ready:
     """None: the same addresses as before."""
     answer: FilesTaken
 
+    def discard(self) -> None:
+        """Close the sockets that were opened for the new configuration."""
+        self.links.undo()
+        if self.pings is not None:
+            self.pings.close()
+
 
 def read_again(
     take: TakeFiles, running: FilesInForce, lock: KeyLock, open_pings: Callable[[HaConfig], Pings] | None
@@ -88,7 +99,8 @@ def read_again(
         return FilesTaken(take.number, ok=False, problems=(f"{directory / 'ha.cf'}: {text}",))
     answer = _answer(take, running, checked, checked.config, checked.keys, lock)
     if take.trial:
-        return answer
+        risks = tuple(_restart_risks(running, checked.config))
+        return replace(answer, keys_in_force=lock.show(running.keys), restart_risks=risks)
     try:
         links = prepare(running.links, checked.config.links, running.bind)
     except LinkError as error:
@@ -111,6 +123,24 @@ def _answer(
     changes = (*compared.changes, *compare_keys(running.keys, keys))
     settings = settings_of(running.config, config) if take.trial else ()
     return FilesTaken(take.number, True, changes, compared.later, checked.lines, lock.show(keys), settings=settings)
+
+
+def _restart_risks(running: FilesInForce, file: HaConfig) -> Iterator[str]:
+    """Yield the harm that only a restart would do. A reload keeps the watchdog, and any link that is still needed."""
+    since = Milliseconds(boot_clock() - running.config.deadtime)
+    heard = [(link, name) for link in running.links for name, last in list(link.heard.items()) if last.at >= since]
+    with suppress(LinkError):  # `check_files` reports names that do not resolve
+        staying = remaining(running.links, file.links)
+        if lost := {name for _, name in heard} - {name for link, name in heard if link in staying}:
+            yield (
+                f"ha.cf on {running.node} has none of the links on which it hears {', '.join(sorted(lost))}: "
+                "add the new links on all nodes and reload them first"
+            )
+    if file.watchdog is None and kept(running.directories.run):
+        yield (
+            f"ha.cf on {running.node} has no watchdog, but the cluster relies on it to fence that node: "
+            "restore the line, or first configure a fencing device and set fencing-watchdog-timeout=0"
+        )
 
 
 def _changed(change: FileChange, running: FilesInForce, lock: KeyLock) -> Mapping[str, bytes]:

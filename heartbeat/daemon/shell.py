@@ -11,7 +11,7 @@ import signal
 import traceback
 from abc import ABC, abstractmethod
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Any, ClassVar, Generic, TypeVar
@@ -30,6 +30,7 @@ from heartbeat.daemon.last_words_process import LastWordsProcess
 from heartbeat.daemon.log import Log
 from heartbeat.daemon.node_now import node_now
 from heartbeat.daemon.reload import Ready
+from heartbeat.daemon.reload_guard import OVERRIDE, ask_member_keys, counts_votes_by_ha_cf, key_risks, vote_risks
 from heartbeat.daemon.state_file import write_state
 from heartbeat.daemon.watchdog_feeder import WatchdogFeeder
 from heartbeat.events import (
@@ -43,7 +44,7 @@ from heartbeat.events import (
     PromiseReset,
     RebootNode,
 )
-from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow, RemoveNode, TakeFiles
+from heartbeat.file_changes import FilesTaken, Keys, LinkNow, NodeNow, RemoveNode, TakeFiles
 from heartbeat.layer import MessagingLayer
 from heartbeat.messages import Engine, LinkStatus, LongPause, Member, Status
 from heartbeat.network.refusals import Refusals
@@ -266,16 +267,39 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         self._will.reopen_log()
 
     def _hung_up(self) -> None:
-        task = asyncio.get_running_loop().create_task(self.take_files(TakeFiles()))
+        task = asyncio.get_running_loop().create_task(self.reload(TakeFiles()))
         self._reloads.add(task)
         task.add_done_callback(self._reloads.discard)
 
-    async def take_files(self, take: TakeFiles) -> FilesTaken:
-        """Go on with what ha.cf and authkeys say now, or after a change in them; log files are opened anew, too."""
+    async def reload(self, take: TakeFiles) -> FilesTaken:
+        """Apply ha.cf and authkeys on this node alone, unless that would cost membership or quorum."""
+        if take.force or take.trial or take.change is not None:
+            return await self.take_files(take)
+        # The query includes a trial on this node, so it must not run under the lock that `take_files` holds.
+        reported = await asyncio.to_thread(ask_member_keys, self._place.directories, self._keys.keys)
+        by_ha_cf = await asyncio.to_thread(counts_votes_by_ha_cf, self._place.directories)
+        return await self.take_files(take, lambda ready: self._reload_risks(ready, reported, by_ha_cf=by_ha_cf))
+
+    def _reload_risks(self, ready: Ready, reported: Mapping[str, Keys], *, by_ha_cf: bool) -> list[str]:
+        members = () if self._layer.view is None else self._layer.view.names
+        old, new = self._lock.show(self._keys.keys), self._lock.show(ready.keys)
+        risks = key_risks(self._place.name, members, old, new, reported)
+        if self._layer.quorum.quorate and by_ha_cf:
+            risks += vote_risks(members, self._config.nodes, ready.config.nodes)
+        return risks
+
+    async def take_files(self, take: TakeFiles, risks_of: Callable[[Ready], list[str]] = lambda _: []) -> FilesTaken:
+        """Apply ha.cf and authkeys, after the requested change if there is one, unless `risks_of` finds a risk.
+
+        A request without a change also reopens the log files. Log rotation relies on a trial doing so.
+        """
         if take.change is None:
             self._reopen_logs()
         async with self._taking:
             ready = await asyncio.to_thread(self._read_files, take)
+            if isinstance(ready, Ready) and (risks := risks_of(ready)):
+                ready.discard()
+                ready = FilesTaken(take.number, ok=False, problems=(*risks, OVERRIDE))
             answer = ready.answer if isinstance(ready, Ready) else ready
             if isinstance(ready, Ready):
                 self._take(ready, take)

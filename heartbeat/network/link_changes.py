@@ -54,6 +54,12 @@ def prepare(present: Iterable[UdpLink], links: tuple[Link, ...], bind: str | Non
     return changes
 
 
+def remaining(present: Iterable[UdpLink], links: tuple[Link, ...]) -> list[UdpLink]:
+    """Return the open links that are also among the configured `links`. Raises LinkError."""
+    wanted = {_identity(plan) for plan in planned(links)}
+    return [link for link in present if _identity(link.plan) in wanted]
+
+
 def _identity(plan: LinkPlan) -> tuple[str, str, int]:
     match plan.lines[0]:
         case Bcast(device, port):
@@ -91,4 +97,4 @@ def _set_targets(link: UdpLink, plan: LinkPlan, targets: tuple[tuple[str, int], 
     link.plan, link.targets, link.local = plan, targets, local
 
 
-__all__ = ["LinkChanges", "LinkError", "prepare"]
+__all__ = ["LinkChanges", "LinkError", "prepare", "remaining"]

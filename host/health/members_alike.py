@@ -6,14 +6,17 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from crmd.messages import NodeFiles
 from heartbeat.addresses import is_ipv6
 from heartbeat.config.alike import OF_STARTS, differences
+from heartbeat.config.key_compatibility import ADVICE, key_conflicts
 from heartbeat.file_changes import LinkNow, NodeNow
 from host.health import ring_alike
 from host.joining.join_checks import CLOCKS_MS_MAX
 from host.joining.messages import Finding
+from host.restarting.risks import file_risks
 from ipc.distribution import this_family
 from manage.ground.durations import in_words
 from manage.status.finding import REMEMBERED_S
@@ -22,6 +25,7 @@ _HA_CF = "/etc/ha.d/ha.cf"
 _AUTHKEYS = "/etc/ha.d/authkeys"
 _STATE = "/var/lib/pacekeeper"
 _COPY = f"'crm cluster copy {_HA_CF}' from a node where it is right, then 'heartbeat reload'"
+_KEYS_FIRST = "repair authkeys first"
 _INFO = re.compile(r": info: ")
 _ERROR = re.compile(r": error: ")
 
@@ -42,14 +46,15 @@ def compare(members: Sequence[NodeFiles], off: Sequence[str], took_ms: int) -> l
         differences({each.node: {one.name: one.in_file for one in each.taken.settings} for each in members})
     )
     rings = {node: told.ring for node, told in now.items() if told.ring is not None}
+    conflicts = key_conflicts({member.node: member.taken for member in members})
+    node_findings = () if rings else (*_nodes(now), *_addresses(now), *_left_over(now))
+    if conflicts:  # their remedies reload the files
+        node_findings = tuple(replace(each, remedy=_KEYS_FIRST) for each in node_findings)
     return [
         Aspect("all nodes were looked at", tuple(_absent(members, off))),
-        Aspect("ha.cf and authkeys have no fault, and are in force", tuple(_files(members, in_files))),
+        Aspect("ha.cf and authkeys have no fault, and are in force", tuple(_files(members, in_files, conflicts))),
         Aspect(_alike(members), tuple(_unlike(members, in_files))),
-        Aspect(
-            "all nodes know the same nodes and keys",
-            (*(() if rings else (*_nodes(now), *_addresses(now), *_left_over(now))), *_keys(members)),
-        ),
+        Aspect("all nodes know the same nodes and keys", (*node_findings, *_keys(members))),
         *(_of_corosync(rings, {member.node for member in members}) if rings else ()),
         Aspect("on every link each node hears all others", (*_links(now), *_narrow(now), *_without_ipv6(now))),
         Aspect("all nodes can write to their disks", tuple(_disks(now)), urgent=True),
@@ -76,9 +81,17 @@ def _absent(members: Sequence[NodeFiles], off: Sequence[str]) -> Iterator[Findin
             yield Finding(f"{member.node} told nothing of itself: {why}", "'heartbeat check' there says more")
 
 
-def _files(members: Sequence[NodeFiles], unlike: dict[str, str]) -> Iterator[Finding]:
-    """`unlike`: by directive what differs between the files. Nothing is advised that would put that in force."""
+def _files(members: Sequence[NodeFiles], unlike: dict[str, str], conflicts: dict[str, str]) -> Iterator[Finding]:
+    """Report errors and pending edits. Advise a reload or restart only if the edits are safe to apply.
+
+    `unlike`: the differences between the members' ha.cf, by directive. `conflicts`: the result of `key_conflicts`.
+    """
+    trials = {member.node: member.taken for member in members}
+    for conflict in conflicts.values():
+        yield Finding(conflict, f"do not reload or restart that node; {ADVICE}")
     wait = "not to be put in force before ha.cf is alike on all nodes" if unlike else ""
+    if conflicts:
+        wait = _KEYS_FIRST
     for member in members:
         for line in member.taken.problems:
             if not _INFO.search(line):
@@ -88,7 +101,7 @@ def _files(members: Sequence[NodeFiles], unlike: dict[str, str]) -> Iterator[Fin
             yield Finding(changed, wait or "'heartbeat reload' there", refuses=False)
         for text in member.taken.later:
             if text.partition(":")[0] not in unlike:
-                way = wait or "'heartbeat restart' there, when it suits"
+                way = wait or next(file_risks(trials, member.node), "") or "'heartbeat restart' there, when it suits"
                 yield Finding(f"{member.node}: {text}", way, refuses=False)
 
 
@@ -178,7 +191,7 @@ def _keys(members: Sequence[NodeFiles]) -> Iterator[Finding]:
         usual = max(held.values(), key=list(held.values()).count)
         others = ", ".join(node for node, keys in held.items() if keys != usual)
         text = f"authkeys has other keys on {others} than on the other nodes"
-        yield Finding(text, "give all the same file before a key is changed: 'crm cluster copy /etc/ha.d/authkeys'")
+        yield Finding(text, f"on a node whose file was not edited, run 'crm cluster copy {_AUTHKEYS}'")
 
 
 def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:

@@ -28,6 +28,8 @@ class Files:
         self.data = dict.fromkeys(names, OLD)
         self.locks = {name: KeyLock() for name in names}
         self.broken: dict[str, str] = {}
+        self.running: AuthKeys | None = None
+        """The keys in use on all nodes, if the files were edited since."""
 
     def keys(self, name: str) -> AuthKeys:
         keys = parse_authkeys(self.data[name], Path("authkeys")).keys
@@ -36,6 +38,7 @@ class Files:
 
     def take(self, name: str, take: TakeFiles) -> FilesTaken:
         data, lock = self.data[name], self.locks[name]
+        running = self.running or self.keys(name)
         try:
             if name in self.broken:
                 raise CannotChange(self.broken[name])
@@ -48,7 +51,7 @@ class Files:
             self.all_hear_each_other()
         keys = parse_authkeys(data, Path("authkeys")).keys
         assert keys is not None
-        return FilesTaken(take.number, ok=True, keys=lock.show(keys))
+        return FilesTaken(take.number, ok=True, keys=lock.show(keys), keys_in_force=lock.show(running))
 
     def all_hear_each_other(self) -> None:
         for one in self.data:
@@ -162,3 +165,11 @@ def test_a_member_that_can_not_change_its_files_is_waited_for_by_nobody(cluster:
     cluster.settle()
     with pytest.raises(ClientError, match="of a version that can do it"):
         Tool(cluster, "n1").change_files(None)
+
+
+def test_a_key_replaced_in_all_files_is_not_applied_as_a_side_effect(cluster: Stage, files: Files) -> None:
+    files.running = files.keys("n1")
+    files.data = dict.fromkeys(files.data, b"auth 1\n1 sha1 new\n")
+    with pytest.raises(ClientError, match="nothing was changed anywhere") as caught:
+        Tool(cluster, "n1").change_files(AddNode("n4"))
+    assert "on n1 would disconnect it from n2, n3" in caught.value.details[0]

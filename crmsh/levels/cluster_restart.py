@@ -1,0 +1,34 @@
+"""The check before `crm cluster restart`."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+from crmd.client import ClientError
+from crmsh.levels.framework import CommandError, ShellSession
+from host.corosync import here
+from host.restarting.facts import corosync_start_errors, gather
+from host.restarting.risks import restart_risks
+from manage.actions.other_nodes import is_here
+from manage.backend import BackendError
+
+
+def check(session: ShellSession, nodes: Sequence[str]) -> bool:
+    """Raise CommandError if restarting `nodes` (default: this node) would cost membership, quorum or fencing.
+
+    Return False if the cluster cannot be reached from here, so that the nodes have to check for themselves.
+    """
+    own, on_corosync = os.uname().nodename, here.is_engine()
+    names = [own if is_here(name) else name for name in nodes] or [own]
+    try:
+        facts = gather(session.backend.client())
+    except (BackendError, ClientError):
+        return False
+    risks = restart_risks(facts, names, with_corosync=on_corosync)
+    if on_corosync and own in names:
+        risks += corosync_start_errors(own)
+    if risks:
+        text = f"restarting {', '.join(names)} is not safe, so nothing was stopped (-F restarts anyway)"
+        raise CommandError(text, tuple(f"  {risk}" for risk in dict.fromkeys(risks)))
+    return True

@@ -1,0 +1,33 @@
+"""`python -m crmsh.tools.cluster_queries trials|restart`: answers `heartbeat.cluster_queries` in JSON."""
+
+from __future__ import annotations
+
+import sys
+
+import msgspec
+
+from crmd.client import Client, ClientError
+from host.restarting.facts import gather, member_trials
+from host.restarting.risks import restart_risks
+from ipc.directories import NodeDirectories
+from manage.ground.failure import Failure
+
+
+def main(subject: str) -> int:
+    """Print the answer, or the reason why there is none."""
+    answer: object
+    try:
+        with Client.connect(NodeDirectories.from_environment()) as client:
+            if subject == "restart":
+                answer = restart_risks(gather(client), [client.state().node], with_corosync=False)
+            else:
+                answer = member_trials(client)
+    except (ClientError, Failure) as error:
+        sys.stderr.write(f"{error.text}\n")
+        return error.rc
+    sys.stdout.buffer.write(msgspec.json.encode(answer))
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1]))

@@ -1,0 +1,52 @@
+"""Queries about the other members. They need the controller's client, so they run in a separate process."""
+
+import os
+import subprocess
+from typing import TypeVar
+
+import msgspec
+
+from heartbeat.file_changes import FilesTaken
+from ipc.blocking import BlockingConnection, DaemonUnreachable
+from ipc.directories import NodeDirectories
+from ipc.module_command import module_command
+
+ANSWER_S_MAX = 20.0
+"""Short, because administrators also restart nodes when the cluster is in trouble."""
+FORCE_VARIABLE = "HEARTBEAT_FORCE"
+"""Set to 1, it means `heartbeat -F`. Earlier versions reject that option but ignore the variable."""
+
+Answer = TypeVar("Answer")
+
+
+class QueryFailed(Exception):
+    """The cluster did not answer; the message gives the reason."""
+
+
+def member_trials(directories: NodeDirectories) -> dict[str, FilesTaken]:
+    """Return each member's result of a trial reload. Raises QueryFailed."""
+    return _query(directories, "trials", dict[str, FilesTaken]) or {}
+
+
+def restart_risks(directories: NodeDirectories) -> list[str]:
+    """Return the reasons why this node must not be restarted now. Raises QueryFailed."""
+    return _query(directories, "restart", list[str]) or []
+
+
+def _query(directories: NodeDirectories, subject: str, kind: type[Answer]) -> Answer | None:
+    """Return None if no controller runs here."""
+    try:
+        BlockingConnection(directories.crmd_socket).close()
+    except DaemonUnreachable:  # the socket file may be left over from the last run
+        return None
+    command, environment = module_command("crmsh.tools.cluster_queries")
+    environment = {**os.environ, **environment, **directories.environment()}
+    try:
+        done = subprocess.run(
+            [*command, subject], env=environment, cwd="/", capture_output=True, check=True, timeout=ANSWER_S_MAX
+        )
+        return msgspec.json.decode(done.stdout, type=kind)
+    except subprocess.CalledProcessError as error:
+        raise QueryFailed(error.stderr.decode(errors="replace").strip()) from None
+    except (OSError, subprocess.TimeoutExpired, msgspec.MsgspecError):
+        raise QueryFailed("the members did not answer") from None

@@ -1,0 +1,43 @@
+"""Decide whether a change of authkeys would disconnect a node from its peers (pure)."""
+
+from collections.abc import Mapping
+
+from heartbeat.file_changes import FilesTaken, Keys
+
+ADVICE = "restore the previous authkeys; to change the key, run 'crm cluster rotate-key'"
+
+
+def accepts(receiver: Keys, sender: Keys) -> bool:
+    """Return whether `receiver` has the key with which `sender` signs its messages."""
+    return any(key.number == sender.sealing and key in receiver.keys for key in sender.keys)
+
+
+def compatible(one: Keys, other: Keys) -> bool:
+    """Return whether two nodes accept each other's messages."""
+    return accepts(one, other) and accepts(other, one)
+
+
+def lost_peers(old: Keys, new: Keys, peers: Mapping[str, Keys]) -> list[str]:
+    """Return the peers that are compatible with a node's old keys but not with its new ones."""
+    return [name for name, keys in peers.items() if compatible(old, keys) and not compatible(new, keys)]
+
+
+def disconnection(node: str, lost: list[str]) -> str:
+    """Describe the result of `lost_peers`."""
+    return f"the keys in authkeys on {node} would disconnect it from {', '.join(lost)}, and a node could be fenced"
+
+
+def key_conflicts(trials: Mapping[str, FilesTaken]) -> dict[str, str]:
+    """Return, by member, why it must not load its authkeys while the others still use their present keys.
+
+    Members never switch at the same instant, so identical new files are not enough.
+    """
+    running = {node: keys for node, trial in trials.items() if (keys := trial.running_keys) is not None}
+    conflicts = {}
+    for node, trial in trials.items():
+        peers = {name: keys for name, keys in running.items() if name != node}
+        # A member that does not report its running keys is connected, so they are compatible with a peer's.
+        old = running.get(node) or next(iter(peers.values()), None)
+        if old is not None and trial.keys is not None and (lost := lost_peers(old, trial.keys, peers)):
+            conflicts[node] = disconnection(node, lost)
+    return conflicts

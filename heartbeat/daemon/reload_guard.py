@@ -1,0 +1,43 @@
+"""Refuse a reload of one node that would cost it membership or quorum."""
+
+from collections.abc import Collection, Mapping
+from contextlib import suppress
+
+from heartbeat.cluster_queries import QueryFailed, member_trials
+from heartbeat.config.authkeys import AuthKeys, read_authkeys
+from heartbeat.config.key_compatibility import ADVICE, disconnection, lost_peers
+from heartbeat.daemon.state_file import StateUnreadable, read_state
+from heartbeat.file_changes import Keys
+from ipc.directories import NodeDirectories
+
+OVERRIDE = "to apply the files anyway, run 'heartbeat reload -F'"
+
+
+def ask_member_keys(directories: NodeDirectories, running: AuthKeys) -> dict[str, Keys]:
+    """Return the running keys of the members that report them. Blocks; asks only if authkeys has changed here."""
+    if read_authkeys(directories.config / "authkeys").keys not in (None, running):
+        with suppress(QueryFailed):
+            trials = member_trials(directories)
+            return {node: keys for node, trial in trials.items() if (keys := trial.running_keys) is not None}
+    return {}
+
+
+def counts_votes_by_ha_cf(directories: NodeDirectories) -> bool:
+    """Return whether this node has no stored list of voters. It stores one once it has been part of a majority."""
+    with suppress(OSError, StateUnreadable):
+        return not read_state(directories.state, first_generation=0).nodes
+    return True
+
+
+def key_risks(node: str, members: Collection[str], old: Keys, new: Keys, reported: Mapping[str, Keys]) -> list[str]:
+    """Return why `node` must not change its keys. A member that reported none is assumed to use the `old` ones."""
+    lost = lost_peers(old, new, {name: reported.get(name, old) for name in members if name != node})
+    return [f"{disconnection(node, lost)}: {ADVICE}"] if lost else []
+
+
+def vote_risks(members: Collection[str], voters: Collection[str], new: Collection[str]) -> list[str]:
+    """Return why a quorate node that still counts votes by ha.cf must not switch to a `new` list of nodes."""
+    present = sum(name in members for name in new)
+    if len(new) <= len(voters) or 2 * present > len(new):
+        return []
+    return [f"only {present} of the {len(new)} nodes in ha.cf are online, so quorum would be lost: start more nodes"]

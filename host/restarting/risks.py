@@ -1,0 +1,110 @@
+"""Decide whether a restart of members would cost membership, quorum or fencing (pure)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from heartbeat.config.ha_cf_values import duration
+from heartbeat.config.key_compatibility import ADVICE, key_conflicts
+from heartbeat.file_changes import FilesTaken, RingNow
+from manage.drill.votes import Votes
+
+_COLD_START = "undo the change, or make it on all nodes and run 'crm cluster stop --all; crm cluster start --all'"
+_RING_IDENTITY = ("totem.crypto_", "totem.secauth", "totem.cluster_name", "totem.transport", "totem.config_version")
+"""A starting Corosync must agree with the running ones on these settings."""
+
+
+class ClusterFacts(Struct, frozen=True):
+    """The state of the cluster before a restart."""
+
+    members: tuple[str, ...]
+    voters: tuple[str, ...]
+    needs_quorum: bool
+    """The cluster has quorum, and no-quorum-policy is not `ignore`."""
+    votes: Votes
+    wait_for_all: bool
+    on_corosync: bool = False
+    trials: Mapping[str, FilesTaken] = {}
+    """Each member's result of a trial reload; empty if the members could not be asked."""
+
+
+def rings_in(trials: Mapping[str, FilesTaken]) -> dict[str, RingNow]:
+    """Return the state of Corosync by member."""
+    return {node: trial.now.ring for node, trial in trials.items() if trial.now and trial.now.ring}
+
+
+def restart_risks(facts: ClusterFacts, nodes: Collection[str], *, with_corosync: bool) -> list[str]:
+    """Return the reasons against restarting `nodes` together.
+
+    `with_corosync`: Corosync is restarted too, and all the nodes stop before any of them starts.
+    """
+    rings = rings_in(facts.trials)
+    voting = {*facts.members, *(name for ring in rings.values() for name in ring.ring)}
+    risks: list[str] = []
+    if facts.needs_quorum and (with_corosync or not facts.on_corosync):
+        risks += _quorum_risks(facts, voting, set(nodes))
+    is_cold_start = with_corosync and voting <= set(nodes)
+    for node in (name for name in nodes if name in facts.trials):
+        trial = facts.trials[node]
+        if not trial.ok and trial.now is not None:  # without `now`, the node merely did not answer
+            risks += (f"{node} could not start again: {problem}" for problem in trial.problems)
+        risks += trial.restart_risks if is_cold_start else file_risks(facts.trials, node)
+        if with_corosync and node in rings:
+            risks += _corosync_risks(rings, node, is_cold_start=is_cold_start)
+    return risks
+
+
+def _quorum_risks(facts: ClusterFacts, voting: set[str], nodes: set[str]) -> Iterator[str]:
+    voters = facts.voters
+    staying = [name for name in voters if name in voting - nodes]
+    absent = ", ".join(name for name in voters if name not in voting | nodes)
+    if staying:
+        if voting & nodes and not facts.votes.suffice(staying, voting, voters):
+            offline = ", ".join(name for name in voters if name not in voting)
+            advice = f"start {offline} first" if offline else "restart fewer nodes at a time, or add a quorum device"
+            yield f"{', '.join(staying)} would lose quorum during the restart: {advice}"
+    elif absent:
+        returning = [name for name in voters if name in nodes]
+        fresh = replace(facts.votes, shrinks=False, tie_breakers=())  # these rules keep quorum, but never grant it
+        if facts.wait_for_all or not fresh.suffice(returning, voters, voters):
+            why = " (wait_for_all)" if facts.wait_for_all else ""
+            yield f"there would be no quorum after the restart{why}, and no service would run: start {absent} first"
+
+
+def file_risks(trials: Mapping[str, FilesTaken], node: str) -> Iterator[str]:
+    """Yield the reasons why `node` must not restart with its ha.cf and authkeys while the other members run."""
+    yield from trials[node].restart_risks
+    if conflict := key_conflicts(trials).get(node):
+        yield f"{conflict}: {ADVICE}"
+    new = {setting.name: setting.in_file for setting in trials[node].settings}
+    for peer, trial in trials.items():
+        running = {setting.name: setting.in_force for setting in trial.settings}
+        if peer == node or not (new and running):
+            continue
+        if _stream_ports(new).isdisjoint(_stream_ports(running)):
+            yield f"{node} would use another TCP port than {peer}, and could not connect to it: {_COLD_START}"
+        if "deadtime" in new and (_beats_too_slowly(new, running) or _beats_too_slowly(running, new)):
+            yield f"keepalive and deadtime in ha.cf on {node} would make it lose contact with {peer}: {_COLD_START}"
+
+
+def _stream_ports(settings: Mapping[str, str]) -> set[str]:
+    return set(settings["udpport" if settings["streamport"] == "none" else "streamport"].split())
+
+
+def _beats_too_slowly(sender: Mapping[str, str], receiver: Mapping[str, str]) -> bool:
+    return duration(sender["keepalive"]) >= duration(receiver["deadtime"])
+
+
+def _corosync_risks(rings: Mapping[str, RingNow], node: str, *, is_cold_start: bool) -> Iterator[str]:
+    ring = rings[node]
+    if not ring.conf:
+        yield f"Corosync could not start again on {node}: {ring.trouble}"
+        return
+    if ring.is_encrypted and (others := [name for name, each in rings.items() if each.conf and each.key != ring.key]):
+        yield f"Corosync's key file differs between {node} and {', '.join(others)}: run 'crm cluster rotate-key'"
+    changed = [path for path in ring.not_in_force if path.startswith(_RING_IDENTITY)]
+    if changed and not (is_cold_start and all(each.conf == ring.conf for each in rings.values())):
+        yield f"{node} could not rejoin with the changed {', '.join(changed)} in its corosync.conf: {_COLD_START}"

@@ -1,0 +1,123 @@
+"""A reload that would cost membership or quorum is refused, and health does not advise it."""
+
+import asyncio
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+from msgspec.structs import replace
+
+from crmd.messages import NodeFiles
+from heartbeat.checks import check_files
+from heartbeat.config.authkeys import parse_authkeys
+from heartbeat.crypto.key_box import KeyLock
+from heartbeat.daemon import reload_guard, shell
+from heartbeat.daemon.log import Log
+from heartbeat.daemon.loop import HeartbeatDaemon
+from heartbeat.daemon.reload import FilesInForce, read_again
+from heartbeat.daemon.watchdog_feeder import keep
+from heartbeat.events import DurableState
+from heartbeat.file_changes import FilesTaken, TakeFiles
+from heartbeat.network.links import LastHeard, planned
+from heartbeat.realtime import boot_clock
+from ipc.directories import NodeDirectories
+from tests.unit.heartbeat.test_alike import member, told
+from tests.unit.heartbeat.test_daemon import free_port
+
+OLD, REPLACED = "auth 1\n1 sha1 old\n", "auth 1\n1 sha1 new\n"
+ADDED, SELECTED, DROPPED = f"{OLD}2 sha1 new\n", "auth 2\n1 sha1 old\n2 sha1 new\n", "auth 2\n2 sha1 new\n"
+
+
+def shown(text):
+    return KeyLock().show(parse_authkeys(text.encode(), Path("authkeys")).keys)
+
+
+def write_files(path, keys=OLD, more=""):
+    links = f"udpport {free_port('127.0.0.1')}\nucast lo 127.0.0.1\n"
+    (path / "ha.cf").write_text(f"auto_failback on\ndeadtime 3600\nnode n1 n2\n{links}{more}")
+    (path / "authkeys").write_text(keys)
+    (path / "authkeys").chmod(0o600)
+    directories = NodeDirectories(*[path] * 4)
+    return directories, check_files(directories, "n1")
+
+
+def is_applied(path, old, new, *, members=("n1", "n2"), more="", force=False):
+    """Return whether the daemon of n1, quorate in a view of `members`, applies the edited files."""
+    directories, files = write_files(path, old)
+    log, applied = Log("n1", None, None, None, path / "log"), []
+
+    async def reload():
+        place = shell.NodePlace("n1", directories, None, is_machine=False)
+        daemon = HeartbeatDaemon(place, files.config, files.keys, DurableState(), log)
+        layer = SimpleNamespace(view=SimpleNamespace(names=members), quorum=SimpleNamespace(quorate=True))
+        vars(daemon).update(_layer=layer, _take=lambda ready, _: applied.append(ready.discard()))
+        write_files(path, new, more)
+        return await daemon.reload(TakeFiles(force=force))
+
+    answer = asyncio.run(reload())
+    log.close()
+    assert answer.ok == bool(applied)
+    assert answer.ok or reload_guard.OVERRIDE in answer.problems
+    return answer.ok
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "peer", "is_safe"),
+    [
+        (OLD, REPLACED, OLD, False),
+        (OLD, REPLACED, None, False),
+        (OLD, OLD.replace("sha1", "sha256"), OLD, False),
+        (ADDED, SELECTED, OLD, False),
+        (SELECTED, DROPPED, ADDED, False),
+        (OLD, ADDED, OLD, True),
+        (ADDED, SELECTED, ADDED, True),
+        (SELECTED, DROPPED, SELECTED, True),
+        (REPLACED, OLD, OLD, True),
+    ],
+)
+def test_keys_are_applied_only_if_the_peer_stays_connected(tmp_path, monkeypatch, old, new, peer, is_safe):
+    trials = {"n2": FilesTaken(0, True, keys=shown(new), keys_in_force=shown(peer))} if peer else {}
+    monkeypatch.setattr(reload_guard, "member_trials", lambda _: trials)
+    assert is_applied(tmp_path, old, new) == is_safe
+
+
+def test_a_forced_reload_and_a_lone_node_accept_any_key(tmp_path):
+    assert is_applied(tmp_path, OLD, REPLACED, force=True)
+    assert is_applied(tmp_path, OLD, REPLACED, members=("n1",))
+
+
+def test_node_lines_must_not_cost_quorum(tmp_path):
+    assert not is_applied(tmp_path, OLD, OLD, members=("n1",), more="node n3\n")
+    assert is_applied(tmp_path, OLD, OLD, more="node n3\n")
+
+
+def test_a_trial_reports_the_link_and_watchdog_that_a_restart_would_lose(tmp_path):
+    directories, files = write_files(tmp_path, more="watchdog /dev/watchdog\n")
+    keep(tmp_path, 5000)
+    (plan,) = planned(files.config.links)
+    link = SimpleNamespace(plan=plan, heard={"n2": LastHeard("127.0.0.2", boot_clock())})
+    running = FilesInForce("n1", None, directories, files.config, files.keys, (link,))
+    assert read_again(TakeFiles(trial=True), running, KeyLock(), None).restart_risks == ()
+    (tmp_path / "ha.cf").write_text("node n1 n2\nucast lo 127.0.0.1\n")
+    links, watchdog = read_again(TakeFiles(trial=True), running, KeyLock(), None).restart_risks
+    assert "none of the links on which it hears n2" in links
+    assert "has no watchdog" in watchdog
+
+
+def with_keys(name, file, *, is_released=False):
+    taken = member(name, file="debug 1", named=("10.0.0.9",)).taken
+    changes = () if file == OLD else ("key 1: changed",)
+    running = None if is_released else shown(OLD)
+    return NodeFiles(name, replace(taken, changes=changes, keys=shown(file), keys_in_force=running))
+
+
+@pytest.mark.parametrize(("others", "is_released"), [(OLD, False), (OLD, True), (REPLACED, False)])
+def test_health_advises_no_reload_or_restart_with_conflicting_keys(others, is_released):
+    files = {"n1": others, "n2": others, "n3": REPLACED}
+    found = "\n".join(told(*(with_keys(name, file, is_released=is_released) for name, file in files.items())))
+    assert "on n3 would disconnect it from n1, n2" in found
+    assert "heartbeat re" not in found
+
+
+def test_health_advises_a_harmless_reload():
+    assert "changed: 'heartbeat reload' there" in told(*(with_keys(name, ADDED) for name in ("n1", "n2", "n3")))[0]
