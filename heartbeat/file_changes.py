@@ -197,6 +197,22 @@ class RingNow(msgspec.Struct, frozen=True):
     votes: int = 0
     needed: int = 0
     device: DeviceState = ""
+    startup_options: tuple[str, ...] = ()
+    """The enabled votequorum options that only a restart of Corosync disables."""
+
+
+class WatchdogNow(msgspec.Struct, frozen=True):
+    """The state of a node's watchdog, for health checks and for commands that change timeouts."""
+
+    timeout_ms: int
+    """0 if no watchdog is armed that is certain to reset the node."""
+    needed_ms: int
+    """The shortest timeout with which the node can promise its reset."""
+    longest_ms: int
+    """The longest timeout that the node can switch to now. 0 if no limit is known."""
+    is_wanted: bool
+    """`fencing-watchdog-timeout` is set, and the cluster has enough nodes for it."""
+    is_promised: bool
 
 
 class NodeNow(msgspec.Struct, frozen=True):
@@ -221,6 +237,8 @@ class NodeNow(msgspec.Struct, frozen=True):
     """None: its version can neither measure nor change them, or that of a node which passed this on."""
     ring: RingNow | None = None
     """None: Corosync is not its engine."""
+    watchdog: WatchdogNow | None = None
+    """None: the node, or a node that relayed this, runs an older version."""
 
     @property
     def all_links(self) -> tuple[LinkNow, ...]:
