@@ -51,11 +51,15 @@ class Machine:
         if not self.node.is_on:
             self.node.boot()
 
+    def launch(self) -> None:
+        """Start the daemon without waiting for it. Raises LabError."""
+        python = shlex.quote(str(self.node.commands / "python"))
+        self.node.run(["sh", "-c", f"mkdir -p {Path(LOG).parent}; setsid -f {python} -I -m {DAEMON} >>{LOG} 2>&1"])
+
     def start(self) -> None:
         """Start the daemon, and wait until it listens. Raises LabError."""
         before = self.log().count("waiting for the cluster")
-        python = shlex.quote(str(self.node.commands / "python"))
-        self.node.run(["sh", "-c", f"mkdir -p {Path(LOG).parent}; setsid -f {python} -I -m {DAEMON} >>{LOG} 2>&1"])
+        self.launch()
         self.lab.wait_for(
             f"{DAEMON} listens on {self.node.name}", lambda: self.log().count("waiting for the cluster") > before
         )

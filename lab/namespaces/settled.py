@@ -3,13 +3,15 @@
 import hashlib
 import re
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 
 from cib.document import Document
 from cib.errors import CibError
 from crmd.client import Client, ClientError
 from crmd.messages import ClusterState
+from lab.namespaces import remote_machines
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab
 from lab.namespaces.node import LabError
@@ -43,9 +45,13 @@ class NotSettled(AssertionError):
 class Judge:
     """Looks at a lab from outside. Each check raises NotSettled."""
 
-    def __init__(self, lab: Lab, resources: tuple[str, ...], operator: Callable[[], None]) -> None:
+    def __init__(
+        self, lab: Lab, resources: tuple[str, ...], operator: Callable[[], None], members: Sequence[str] = ()
+    ) -> None:
         """`operator` is called again and again while the cluster is waited for: he starts nodes that were fenced."""
         self._lab = lab
+        self._members = list(members or lab.nodes)
+        """The other nodes of the lab are remote nodes."""
         self._operator = operator
         self._resources = resources
         self._log_read = dict.fromkeys(lab.nodes, 0)
@@ -66,11 +72,15 @@ class Judge:
         if before != after:
             raise NotSettled(f"daemons are replaced although nothing is wrong: {before} became {after}")
 
+    def log_file(self, name: str) -> Path:
+        """Return the log of a member or a remote node."""
+        return self._lab[name].file(LOG if name in self._members else remote_machines.LOG)
+
     def check_logs(self) -> None:
         """No log may hold a traceback, or a daemon's end by an error of its own, that was not there before."""
         found = []
-        for name, node in self._lab.nodes.items():
-            path = node.file(LOG)
+        for name in self._lab.nodes:
+            path = self.log_file(name)
             text = path.read_text(errors="replace") if path.exists() else ""
             new, self._log_read[name] = text[self._log_read[name] :], len(text)
             found += [f"{name}: {line}" for line in new.splitlines() if ALARMS.search(line)]
@@ -101,8 +111,8 @@ class Judge:
 
     def _replicas(self) -> dict[str, NodeReport]:
         found = {}
-        for name, node in self._lab.nodes.items():
-            with Client.connect(node.directories()) as client:
+        for name in self._members:
+            with Client.connect(self._lab[name].directories()) as client:
                 state = client.state()
                 found[name] = NodeReport(state, client.query())
         return found
@@ -118,7 +128,7 @@ class Judge:
             f"{'idle' if each.idle else 'busy'} cib {'.'.join(map(str, each.cib_version))}"
             for each in states
         )
-        if any(set(each.members) != set(self._lab.nodes) for each in states):
+        if any(set(each.members) != set(self._members) for each in states):
             return f"the nodes are not together: {told}"
         if len({(each.dc, each.view) for each in states}) != 1 or not states[0].dc:
             return f"not one DC: {told}"

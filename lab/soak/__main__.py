@@ -1,12 +1,18 @@
 """`./run soak`: see lab.soak."""
 
 import argparse
+import os
 import random
 import sys
 import tempfile
+from collections.abc import Callable
 from pathlib import Path
 
+from heartbeat.config.engine import ENGINES
+from heartbeat.messages import Engine
+from lab.namespaces import containers, corosync
 from lab.namespaces.node import LabError
+from lab.soak.combined import CombinedSite
 from lab.soak.report import as_json, as_text
 from lab.soak.site import Site, lacking
 from lab.soak.soak import Soak
@@ -18,7 +24,7 @@ NOT_HERE = 3
 def main() -> int:
     """0: all is well; 1: the result is not good (`report.SoakResult`); 130: Ctrl-C."""
     options = _options()
-    if reason := lacking():
+    if reason := lacking() or (options.engine == "corosync" and corosync.missing()):
         sys.stderr.write(f"soak: it can't run here: {reason}\n")
         return NOT_HERE
     seed = options.seed if options.seed is not None else random.SystemRandom().randrange(1, 1_000_000)
@@ -31,7 +37,7 @@ def main() -> int:
     say(f"seed {seed}")
     site: Site | None = None
     try:
-        site = Site(random.Random(seed).choice((2, 3)))
+        site = _site(options, seed, say)
         soak = Soak(site, seed, say)
         soak.run(options.minutes)
         if options.logs is not None:
@@ -52,12 +58,29 @@ def main() -> int:
     return 0 if soak.result.good else 1
 
 
+def _site(options: argparse.Namespace, seed: int, say: Callable[[str], None]) -> Site:
+    """Build the cluster with every feature that this machine supports, and report the features that it lacks."""
+    engine: Engine = options.engine or (
+        corosync.usual_engine() if os.environ.get(corosync.ENGINE_VARIABLE) else "corosync"
+    )
+    if engine == "corosync" and (reason := corosync.missing()):
+        say(f"Using the heartbeat engine: {reason}.")
+        engine = "heartbeat"
+    if not options.database_only:
+        if not (reason := containers.missing()):
+            return CombinedSite(3, engine)
+        say(f"Running without the remote node, the bundle and the guest: {reason}.")
+    return Site(random.Random(seed).choice((2, 3)), engine)
+
+
 def _options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
-        prog="./run soak", description="PostgreSQL under random faults; every acknowledged row is counted."
+        prog="./run soak", description="Run services under random faults, and check every acknowledged write."
     )
     parser.add_argument("minutes", type=float, metavar="MINUTES", help="how long")
     parser.add_argument("--seed", type=int, help="the same faults again")
+    parser.add_argument("--engine", choices=ENGINES, help="the messaging layer (default: corosync, if installed)")
+    parser.add_argument("--database-only", action="store_true", help="omit the remote node, the bundle and the guest")
     parser.add_argument("--json", action="store_true", help="print one JSON object at the end; progress goes to stderr")
     parser.add_argument("--logs", type=Path, metavar="DIR", help="keep the nodes' logs there, also if all is well")
     return parser.parse_args()

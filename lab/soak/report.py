@@ -17,6 +17,13 @@ class RoundResult(msgspec.Struct, frozen=True):
     fencings: int
 
 
+class Writes(msgspec.Struct, frozen=True):
+    """The count of a service's acknowledged writes, and the numbers of the lost ones."""
+
+    acknowledged: int
+    lost: list[int]
+
+
 class SoakResult(msgspec.Struct):
     """Everything; it is good when nothing is lost, nothing ran twice, the cluster came to rest each time, and no daemon
     failed by itself."""
@@ -36,11 +43,15 @@ class SoakResult(msgspec.Struct):
     """Outages that lasted for the client as long as the cluster's history says."""
     misjudged: list[str] = []
     """The others."""
+    engine: str = "heartbeat"
+    writes: dict[str, Writes] = {}
+    """By service: the guest and the bundle of a combined soak."""
 
     @property
     def good(self) -> bool:
         """Whether every promise was kept."""
-        return not (self.lost or self.twice or self.unrest or self.defects or self.misjudged)
+        lost = self.lost or any(each.lost for each in self.writes.values())
+        return not (lost or self.twice or self.unrest or self.defects or self.misjudged)
 
     @property
     def worst(self) -> RoundResult | None:
@@ -62,9 +73,13 @@ def as_text(result: SoakResult) -> str:
     """For people, what matters most at the end."""
     outages = sorted(one.outage_s for one in result.rounds)
     lines = [
-        f"{len(result.rounds)} rounds in {result.minutes:.0f} minutes on {result.nodes} nodes, "
+        f"{len(result.rounds)} rounds in {result.minutes:.0f} minutes on {result.nodes} nodes ({result.engine}), "
         f"{sum(one.fencings for one in result.rounds)} fencings",
         f"rows acknowledged: {result.rows}, lost: {_listed(list(map(str, result.lost)))}",
+        *(
+            f"writes acknowledged by {service}: {each.acknowledged}, lost: {_listed(list(map(str, each.lost)))}"
+            for service, each in result.writes.items()
+        ),
         f"active on two nodes: {_listed(result.twice)}",
     ]
     if (worst := result.worst) is not None:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from lab.namespaces.harm import GONE, Agenda, weighted
 from lab.namespaces.node import LabError, Node
-from lab.soak.site import MARKERS, Site
+from lab.soak.site import MARKERS, SERVICE, Site
 
 FAULTS = (
     ("power", 4),
@@ -40,7 +40,7 @@ class SoakFault:
     on_active: bool
     after_s: float
     lasts_s: float
-    daemon: str
+    daemons: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +69,7 @@ def describe(fault: SoakFault) -> str:
         "cut": f"link between the active and another node cut for {seconds}",
         "cut_one_way": f"{where} is not heard by one other for {seconds}",
         "isolate": f"{where} reaches nobody for {seconds}",
-        "daemon": f"{fault.daemon} of {where} killed",
+        "daemon": f"{' and '.join(fault.daemons)} of {where} killed",
         "failing_stop": "the service is to move, and its stop fails",
         "database": "the database is killed",
         "restart": f"heartbeat stop on {where}",
@@ -87,7 +87,7 @@ def draw(seed: int, number: int) -> Round:
             on_active=rng.random() < 0.7,
             after_s=rng.uniform(0, APART_S),
             lasts_s=rng.uniform(0.3, 8.0) if rng.random() < 0.8 else rng.uniform(8.0, 15.0),
-            daemon=rng.choice(DAEMONS),
+            daemons=(rng.choice(DAEMONS),),
         )
         for _ in range(rng.choice((1, 1, 2)))
     )
@@ -104,6 +104,9 @@ class Harm:
         self._round = planned
         self._undo = Agenda()
         self._commands: list[subprocess.Popen[str]] = []
+
+    def __str__(self) -> str:
+        return str(self._round)
 
     def do(self) -> None:
         """All faults. When it returns none lasts any longer; devices and machines stay as they are in this round."""
@@ -126,8 +129,11 @@ class Harm:
     def end(self) -> None:
         """After the cluster came to rest: devices are quick again, and nothing is left of what was asked for."""
         self._lab.fencing_delay_s = self._lab.fencing_late_s = 0.0
+        self._clear(SERVICE)
+
+    def _clear(self, resource: str) -> None:
         with contextlib.suppress(LabError, subprocess.TimeoutExpired):  # where it did not come to rest
-            next(iter(self._lab.nodes.values())).run(["crm", "resource", "clear", "service"], check=False)
+            next(iter(self._lab.nodes.values())).run(["crm", "resource", "clear", resource], check=False)
 
     def _nodes(self, fault: SoakFault) -> tuple[Node, Node]:
         """The node that is meant, and another one."""
@@ -161,7 +167,8 @@ class Harm:
                 self._lab.cut(node.name, name)
 
     def _daemon(self, fault: SoakFault, node: Node, _other: Node) -> None:
-        node.kill_daemon(fault.daemon)
+        for daemon in fault.daemons:
+            node.kill_daemon(daemon)
 
     def _failing_stop(self, fault: SoakFault, _node: Node, _other: Node) -> None:
         active = self._site.active()

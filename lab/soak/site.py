@@ -7,10 +7,12 @@ import sys
 import threading
 from pathlib import Path
 
+from heartbeat.messages import Engine
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available, boottime
 from lab.namespaces.node import LabError, Node
 from lab.soak.client import noted
+from lab.soak.report import Writes
 
 ADDRESS = "172.16.20.100"
 SERVICE = "service"
@@ -78,9 +80,10 @@ def lacking() -> str:
 class Site:
     """Runs from its making to `close`. Nodes that are off, or without heartbeat, come back by themselves."""
 
-    def __init__(self, count: int) -> None:
+    def __init__(self, count: int, engine: Engine | None = None) -> None:
         """Raises LabError."""
-        self.lab = Lab.create([f"node{number}" for number in range(1, count + 1)])
+        self.members = [f"node{number}" for number in range(1, count + 1)]
+        self.lab = Lab.create(self.members, engine=engine)
         self.boot_s = 1.5
         """What a node takes from its power, or its last end, to `heartbeat start`."""
         self.kept_down: set[str] = set()
@@ -89,7 +92,7 @@ class Site:
         self.acknowledged = self.lab.directory / "acknowledged"
         self._closing = threading.Event()
         self._threads: list[threading.Thread] = []
-        self._client: subprocess.Popen[str] | None = None
+        self._clients: list[subprocess.Popen[str]] = []
         try:
             self._lay()
         except BaseException:
@@ -97,30 +100,40 @@ class Site:
             raise
 
     def _lay(self) -> None:
-        lab, names = self.lab, " ".join(self.lab.nodes)
-        lab.write_cluster_files(HA_CF.format(names=names), KEYS)
-        for node in lab.nodes.values():
-            node.extra_directories = (*node.extra_directories, PLACE)
+        lab = self.lab
+        self._write_files()
         device = lab.shared_disk(256)
         lab.boot()
         lab.client.boot()
         self._make_database(lab["node1"], device)
-        lab.start()
-        text = CONFIGURATION.format(
-            lab=lab.directory, names=names, device=device, place=PLACE, binaries=binaries(), address=ADDRESS
-        )
-        text += "".join(MARKER.format(name=name, lab=lab.directory) for name in MARKERS)
-        text += f"group {SERVICE} fs db {MARKERS[0]} ip\nlocation prefer {SERVICE} 5: node1\n"
+        self._start()
+        text = self._configuration()
         load = ["crm", "-F", "configure", "load", "update", "-"]
         lab.wait_for(
             "the configuration is taken", lambda: not lab["node1"].run(load, stdin=text, check=False).returncode
         )
         self.acknowledged.touch()
-        self._client = lab.client.spawn(self._client_command("insert"))
+        self._clients.append(lab.client.spawn(self._client_command("insert")))
         for work in (self._watch_address, *(lambda node=node: self._keep_up(node) for node in lab.nodes.values())):
             thread = threading.Thread(target=work, daemon=True)
             thread.start()
             self._threads.append(thread)
+
+    def _write_files(self) -> None:
+        self.lab.write_cluster_files(HA_CF.format(names=" ".join(self.members)), KEYS)
+        for node in self.lab.nodes.values():
+            node.extra_directories = (*node.extra_directories, PLACE)
+
+    def _start(self) -> None:
+        self.lab.start(self.members)
+
+    def _configuration(self) -> str:
+        lab, names = self.lab, " ".join(self.lab.nodes)
+        text = CONFIGURATION.format(
+            lab=lab.directory, names=names, device=lab.devices[0], place=PLACE, binaries=binaries(), address=ADDRESS
+        )
+        text += "".join(MARKER.format(name=name, lab=lab.directory) for name in MARKERS)
+        return text + f"group {SERVICE} fs db {MARKERS[0]} ip\nlocation prefer {SERVICE} 5: node1\n"
 
     def _make_database(self, node: Node, device: str) -> None:
         node.run(["mount", device, PLACE])
@@ -137,8 +150,8 @@ class Site:
         for thread in self._threads:
             thread.join(timeout=START_S)
         self.lab.close()
-        if self._client is not None:
-            self._client.communicate()
+        for client in self._clients:
+            client.communicate()
 
     # -- what a site does by itself --------------------------------------------------------------------------------
 
@@ -146,14 +159,20 @@ class Site:
         """What firmware and init do."""
         while not self._closing.wait(LOOK_S * 4):
             with contextlib.suppress(LabError, OSError, subprocess.TimeoutExpired):
-                if node.is_on and node.daemon_pids("heartbeat"):
+                if node.is_on and self._software_runs(node):
                     continue
                 if self._closing.wait(self.boot_s):
                     return
                 if not node.is_on:
                     node.boot()
                 if node.name not in self.kept_down:
-                    node.run(["heartbeat", "start"], check=False, timeout=START_S)
+                    self._start_software(node)
+
+    def _software_runs(self, node: Node) -> bool:
+        return bool(node.daemon_pids("heartbeat"))
+
+    def _start_software(self, node: Node) -> None:
+        node.run(["heartbeat", "start"], check=False, timeout=START_S)
 
     def _watch_address(self) -> None:
         while not self._closing.wait(LOOK_S):
@@ -179,6 +198,10 @@ class Site:
     def rows(self) -> list[tuple[int, float]]:
         """Number and time of each acknowledged row."""
         return noted(self.acknowledged)
+
+    def writes(self) -> dict[str, Writes]:
+        """Return the acknowledged and lost writes of each service other than the database."""
+        return {}
 
     def twice(self) -> list[str]:
         """Everything that was ever active on two nodes."""

@@ -15,8 +15,10 @@ import msgspec
 from crmd.incidents.records import Outage
 from lab.namespaces.lab import boottime
 from lab.namespaces.node import LabError
-from lab.namespaces.settled import LOG, Judge, NotSettled
+from lab.namespaces.settled import POLL_S, Judge, NotSettled
 from lab.soak.client import PATIENCE_S
+from lab.soak.combined import CombinedSite
+from lab.soak.combined_rounds import CombinedHarm
 from lab.soak.report import RoundResult, SoakResult
 from lab.soak.rounds import Harm, Round, draw
 from lab.soak.site import MARKERS, SERVICE, Site
@@ -24,6 +26,7 @@ from lab.soak.site import MARKERS, SERVICE, Site
 REST_S = 180.0
 """How long a cluster may take after the last fault: a slow device may be asked twice, failures expire after 60 s."""
 LOOK_S = 0.1
+INPUTS = "/var/lib/pacekeeper/pengine"
 INCIDENTS = "/var/lib/pacekeeper/incidents"
 
 
@@ -33,9 +36,9 @@ class Soak:
     def __init__(self, site: Site, seed: int, say: Callable[[str], None]) -> None:
         self._site = site
         self._say = say
-        self._judge = Judge(site.lab, MARKERS, lambda: None)
+        self._judge = Judge(site.lab, MARKERS, lambda: None, site.members)
         self._begun = boottime()
-        self.result = SoakResult(seed=seed, nodes=len(site.lab.nodes), rounds=[])
+        self.result = SoakResult(seed=seed, nodes=len(site.lab.nodes), rounds=[], engine=site.lab.engine)
 
     def run(self, minutes: float) -> None:
         """Go on for so long, or until the cluster does not come to rest."""
@@ -48,6 +51,7 @@ class Soak:
             self.result.unrest = str(error)
         self.result.minutes = (boottime() - self._begun) / 60
         self.result.rows = len(self._site.rows())
+        self.result.writes = self._site.writes()
         self.result.twice = self._site.twice()
         if not self.result.unrest:
             self._compare_outages()
@@ -63,20 +67,21 @@ class Soak:
         return [at + ahead for _, at in self._site.rows()]
 
     def _round(self, planned: Round) -> None:
-        self._say(f"{planned.number}: {planned}")
+        site = self._site
+        harm = CombinedHarm(site, planned, self.result.seed) if isinstance(site, CombinedSite) else Harm(site, planned)
+        self._say(f"{planned.number}: {harm}")
         begun, fencings = boottime(), len(self._site.lab.fencings)
-        harm = Harm(self._site, planned)
         harm.do()
         healed = boottime()
         try:
             self._await_rest()
         except NotSettled as error:
-            raise NotSettled(f"{error}, after round {planned.number}: {planned}") from error
+            raise NotSettled(f"{error}, after round {planned.number}: {harm}") from error
         finally:
             harm.end()
         one = RoundResult(
             number=planned.number,
-            cause=str(planned),
+            cause=str(harm),
             outage_s=outage([at for _, at in self._site.rows()], begun),
             rest_s=boottime() - healed,
             fencings=len(self._site.lab.fencings) - fencings,
@@ -96,6 +101,7 @@ class Soak:
         while trouble := self._trouble(deadline):
             if time.monotonic() > deadline:
                 raise NotSettled(trouble)
+            time.sleep(POLL_S)
         try:
             self._judge.check_logs()
         except NotSettled as error:
@@ -118,10 +124,12 @@ class Soak:
         """Copy what the nodes and the agents wrote, and when the client had its rows."""
         directory.mkdir(parents=True, exist_ok=True)
         for name, node in self._site.lab.nodes.items():
-            log = node.file(LOG)
+            log = self._judge.log_file(name)
             (directory / f"{name}.log").write_bytes(log.read_bytes() if log.exists() else b"")
             if (incidents := node.file(INCIDENTS)).exists():
                 shutil.copytree(incidents, directory / f"{name}.incidents", dirs_exist_ok=True)
+            if (inputs := node.file(INPUTS)).exists():
+                shutil.copytree(inputs, directory / f"{name}.pengine", dirs_exist_ok=True)
         (directory / "rows").write_text("".join(f"{at:.3f}\n" for at in self._times_of_rows()))
         (directory / "journal").write_bytes(self._site.lab.journal.read_bytes())
 
