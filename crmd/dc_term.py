@@ -269,7 +269,8 @@ class DcTerm:
     def _take_role(self, dc: Coordinator, members: tuple[str, ...], now: Milliseconds) -> None:
         votes = self._cib.voters
         told = sum(name in votes for name in dc.answered)
-        role = dc_role(dc.term, members, votes, self._membership.quorum, told=told)
+        confirmed_in = self._member.local_replica.point.stamp.view
+        role = dc_role(dc.term, members, votes, self._membership.quorum, told=told, confirmed_in=confirmed_in)
         self._member.local_replica.role(role, now)
 
     # what the DC hears
