@@ -10,6 +10,11 @@ import msgspec
 
 ProcessName = Literal["crmd", "lrmd"]
 
+STOP_ALL_OPTION = "--stop-all"
+"""Makes lrmd run without a supervisor, stop all resources that an earlier lrmd recorded, and exit."""
+SELF_STOP_FINISHED = "finished"
+"""A file in lrmd's run directory. It exists if the last lrmd exited after running all the stops that it had to run."""
+
 
 class Attach(msgspec.Struct, frozen=True, tag=True):
     """Child to supervisor, first message of a connection: who is calling."""

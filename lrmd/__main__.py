@@ -6,6 +6,7 @@ import sys
 from ipc.directories import NodeDirectories
 from ipc.ordinary import give_up_realtime
 from ipc.output import follow_rotation
+from ipc.supervision import STOP_ALL_OPTION
 from lrmd.agent_environment import inherited
 from lrmd.daemon import EXIT_LOCKED, ExecutorDaemon, take_lock
 
@@ -20,7 +21,7 @@ def main() -> int:
         sys.stderr.write(f"lrmd: another executor holds {directories.run / 'lrmd.lock'}; it must end first\n")
         return EXIT_LOCKED
     with lock:
-        return asyncio.run(ExecutorDaemon(directories, inherited()).serve())
+        return asyncio.run(ExecutorDaemon(directories, inherited()).serve(stop_all=STOP_ALL_OPTION in sys.argv[1:]))
 
 
 if __name__ == "__main__":

@@ -118,8 +118,11 @@ class ExecutorDaemon:
         self._handling = False
         self._ended: asyncio.Future[int] | None = None
 
-    async def serve(self) -> int:
-        """Run until the core says Exit or somebody ends the process; the exit code."""
+    async def serve(self, *, stop_all: bool = False) -> int:
+        """Run until the core or a signal ends the process, and return the exit code.
+
+        With `stop_all`, stop all resources instead of connecting to a supervisor.
+        """
         loop = asyncio.get_running_loop()
         self._ended = loop.create_future()
         loop.set_exception_handler(self._crashed)
@@ -136,7 +139,7 @@ class ExecutorDaemon:
         for run_id, pid in alive.items():
             self._watch(run_id, pid, self._leftover_gone)
         server = await unix.serve(self._directories.lrmd_socket, self._clients.serve)
-        supervisor = asyncio.create_task(self._supervisor.follow())
+        supervisor = asyncio.create_task(self._stop_all() if stop_all else self._supervisor.follow())
         supervisor.add_done_callback(self._link_ended)
         try:
             return await self._ended
@@ -145,6 +148,9 @@ class ExecutorDaemon:
             server.close()
             self._end_unnoted()
             self._processes.close()
+
+    async def _stop_all(self) -> None:
+        self._take(StopEverything("the previous executor and its supervisor have died"))
 
     def _reopen_logs(self) -> None:
         """The log file was renamed."""
@@ -363,6 +369,7 @@ class ExecutorDaemon:
             case Note():
                 self._log(effect)
             case EndExecutor():
+                self._run.mark_finished()
                 self._log(Note("notice", "executor.exit", f"The executor ends: {effect.reason}", {"code": effect.code}))
                 self._end(effect.code)
             case _:

@@ -107,6 +107,11 @@ class Executor:
         """Resources that may be active here, oldest start first."""
         return tuple(self._registry.active)
 
+    @property
+    def has_finished(self) -> bool:
+        """Whether a self-stop has run to its end."""
+        return self._exiting
+
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
         """Take one event; the effects are to be performed in their order."""
         self._now = now

@@ -21,6 +21,7 @@ from ipc.decoding import from_msgpack
 from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
 from ipc.note import Note
+from ipc.supervision import SELF_STOP_FINISHED
 from ipc.units import Milliseconds
 from lrmd.events import NoteOperation, Recovered, SavedHead, SavedResource, UnfinishedOperation
 from lrmd.messages import Operation
@@ -67,6 +68,8 @@ class RunDirectory:
         if _read_text(life) != boot_identity():
             self._wipe()
             self._replace(life, boot_identity().encode())
+        with contextlib.suppress(OSError):
+            (self._root / SELF_STOP_FINISHED).unlink()
         records = self._read_all("resource-", SavedResource)
         notes = self._read_all("run-", OperationNote)
         self._notes = {note.run_id: note for note in notes}
@@ -80,6 +83,10 @@ class RunDirectory:
             at=int(time.time()),
         )
         return recovered, {each.run_id: each.pid for each in leftovers if each.alive}
+
+    def mark_finished(self) -> None:
+        """Record that this executor has completed its self-stop, and needs no replacement."""
+        self._replace(self._root / SELF_STOP_FINISHED, b"")
 
     def save_resource(self, record: SavedResource) -> None:
         """Replace a resource's record."""

@@ -9,6 +9,7 @@ import sys
 from crmd.remote_access.machines import DEFAULT_PORT
 from ipc.digits import is_number
 from ipc.directories import NodeDirectories
+from remoted import after_exit
 from remoted.daemon import run
 
 PORT_VARIABLE = "PCMK_remote_port"
@@ -26,7 +27,13 @@ def main(argv: list[str] | None = None) -> int:
         default=os.environ.get(PORT_VARIABLE) or str(DEFAULT_PORT),
         help=f"the TCP port to which the cluster's nodes connect (default: {PORT_VARIABLE}, else {DEFAULT_PORT})",
     )
-    return run(NodeDirectories.from_environment(), parser.parse_args(argv).port)
+    parser.add_argument(
+        "--after-exit",
+        action="store_true",
+        help="used by systemd: stop the services if fencing is off and the daemon has ended without stopping them",
+    )
+    options, directories = parser.parse_args(argv), NodeDirectories.from_environment()
+    return after_exit.run(directories) if options.after_exit else run(directories, options.port)
 
 
 def _port(text: str) -> int:

@@ -49,6 +49,11 @@ class Lease(msgspec.Struct, frozen=True):
         return self.state is LeaseState.HELD
 
     @property
+    def is_binding(self) -> bool:
+        """Whether the cluster may rely on this node to stop its resources by itself."""
+        return self.state in (LeaseState.HELD, LeaseState.REVOKED)
+
+    @property
     def backstop_at(self) -> int:
         """When other processes must enforce the lease, or 0 for never."""
         return self.ends_at + BACKSTOP_MS if self.is_held else 0

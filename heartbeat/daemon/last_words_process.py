@@ -11,6 +11,7 @@ import msgspec
 
 from heartbeat.crypto.datagram_seal import DatagramSealer
 from heartbeat.daemon.log import Log
+from heartbeat.daemon.saved_plan import discard_plan
 from heartbeat.last_words_plan import DISMISSAL, EMPTYING_WORDS, FINAL_WORDS, HOLDS_MS, LastWordsPlan
 from heartbeat.lock_file import take_lock
 from heartbeat.messages import Member
@@ -88,6 +89,10 @@ class LastWordsProcess:
     def dismiss(self) -> None:
         """This process ends in good order: nothing is to be said."""
         self._words = ()  # so that `keep`, called once more before the end, makes nobody ready
+        self._end_process()
+        discard_plan(self._directories.run)
+
+    def _end_process(self) -> None:
         connection, self._connection = self._connection, None
         process, self._process = self._process, None
         if connection is None or process is None:
@@ -153,7 +158,7 @@ class LastWordsProcess:
 
 
 def _hand_over(connection: socket.socket, plan: LastWordsPlan) -> None:
-    """As a file in memory: it has no largest size, comes as a whole or not at all, and is read only when needed."""
+    """As a file in memory: it has no largest size, and comes as a whole or not at all."""
     descriptor = os.memfd_create("testament", os.MFD_CLOEXEC)
     with open(descriptor, "wb") as file:
         file.write(msgspec.msgpack.encode(plan))

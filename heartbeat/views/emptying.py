@@ -23,11 +23,16 @@ class Emptying:
         self._lives: dict[str, Member] = {}
         self._over: dict[str, Member] = {}
         """The life of each node that said its very last word: what it said before may come late."""
+        self._failed: dict[str, Member] = {}
 
     @property
     def nodes(self) -> tuple[str, ...]:
         """Their names, sorted."""
         return tuple(sorted(self._lives))
+
+    def stop_failed(self, down: tuple[str, ...]) -> tuple[str, ...]:
+        """Return the nodes that reported a failed stop, have not rejoined, and are not known to be `down`."""
+        return tuple(sorted(name for name in self._failed if name not in down))
 
     def heard(self, word: LastWord, now: Milliseconds) -> list[EmptyingEffect]:
         """A last word of a life; the caller knows of no later one of this node."""
@@ -43,6 +48,9 @@ class Emptying:
             text = f"The messaging process of {name} died; what runs there is being stopped"
             return [timer, Note("warning", "peer.emptying", text, {"peer": name})]
         self._over[name] = word.sender
+        self._failed.pop(name, None)
+        if word.remains == "failed":
+            self._failed[name] = word.sender
         if self._lives.pop(name, None) is None:
             return []
         if word.remains == "empty":
@@ -61,6 +69,9 @@ class Emptying:
 
     def installed(self, view: View) -> list[EmptyingEffect]:
         """A node that is back in a view, with a later life, tells itself what it runs."""
+        for member in view.members:
+            if member > self._failed.get(member.name, member):
+                del self._failed[member.name]
         back = [
             member.name
             for member in view.members

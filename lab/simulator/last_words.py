@@ -4,15 +4,30 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from heartbeat.last_words import LOOK_MS, SUCCESSOR_MS
-from heartbeat.last_words_plan import FINAL_WORDS, HOLDS_MS, QUICK_MS, pauses_ms
+from heartbeat.daemon.orphaned_resources import POLL_MS
+from heartbeat.last_words_plan import EMPTYING_MS_MAX, FINAL_WORDS, HOLDS_MS, QUICK_MS, pauses_ms
 from heartbeat.packets import LastWord, Remains
+from heartbeat.supervision.emergency_stop import EmergencyStop
+from ipc.supervision import StopEverything
+from lab.simulator.executor import ExecutorProcess
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from heartbeat.messages import Member
     from lab.simulator.machine import SimulatedMachine
+
+
+class StopAllExecutor(ExecutorProcess):
+    """`lrmd --stop-all`."""
+
+    def __init__(self, machine: SimulatedMachine) -> None:
+        super().__init__(machine)
+        self.born_at += EMPTYING_MS_MAX  # exempts it from the time limit for reaching a supervisor
+
+    def _begin(self) -> None:
+        super()._begin()
+        self.dispatch(StopEverything("the previous executor and its supervisor have died"))
 
 
 class LastWords:
@@ -26,7 +41,7 @@ class LastWords:
         self._executor = machine.executor
         self._pauses = pauses_ms()
         self._next_at: int = machine.world.now
-        self._free_since: int | None = None
+        self._stop = EmergencyStop()
         self._look()
 
     def _after(self, delay_ms: int, action: Callable[[], None]) -> None:
@@ -34,32 +49,32 @@ class LastWords:
             if not self._machine.powered or self._machine.boots != self._boot:
                 return
             if self._machine.paused:
-                self._after(LOOK_MS, action)
+                self._after(POLL_MS, action)
             else:
                 action()
 
         self._machine.world.after(delay_ms, act)
 
     def _look(self) -> None:
-        now = self._machine.world.now
-        if self._machine.executor is not None:
-            if self._machine.executor is not self._executor:
-                return  # a later life has begun, and nobody would listen
-            self._free_since = None
-        elif not self._machine.disk.run.active_order:
-            self._finish("empty", FINAL_WORDS)
-            return
-        else:
-            self._free_since = now if self._free_since is None else self._free_since
-            if now - self._free_since >= SUCCESSOR_MS:
-                if self._machine.executor_was_killed:
-                    self._machine.cluster.invariants.resources.abandoned(self._machine.name)
-                self._finish("failed", FINAL_WORDS)
+        machine, last = self._machine, self._executor
+        if machine.executor not in (None, last):
+            return  # a later life has begun, and nobody would listen
+        step = self._stop.next_step(
+            executor_runs=machine.executor is not None,
+            any_active=bool(machine.disk.run.active_order),
+            self_stop_finished=not machine.executor_was_killed if last is None else last.core.has_finished,
+        )
+        match step:
+            case "empty" | "failed":
+                self._finish(step, FINAL_WORDS)
                 return
+            case "replace":
+                self._executor = machine.executor = StopAllExecutor(machine)
+        now = machine.world.now
         if now >= self._next_at:
             self._send(LastWord(self._life, "emptying", HOLDS_MS))
             self._next_at = now + next(self._pauses)
-        self._after(LOOK_MS, self._look)
+        self._after(POLL_MS, self._look)
 
     def _finish(self, remains: Remains, words: int) -> None:
         self._send(LastWord(self._life, remains, 0))

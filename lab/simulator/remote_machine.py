@@ -11,6 +11,7 @@ from heartbeat.supervision.events import ChildAttached, ProcessExited
 from ipc.note import Note
 from ipc.supervision import StopEverything, ViewState
 from ipc.timers import CancelTimer, SetTimer
+from lab.simulator.last_words import StopAllExecutor
 from lab.simulator.machine import SimulatedMachine
 from lab.simulator.supervisor import SimulatedSupervisor
 from remoted.events import (
@@ -85,6 +86,14 @@ class SimulatedRemote(SimulatedMachine):
         self.wanted = False
         if self.messaging is not None:
             self.messaging.post(StopAsked())
+
+    def _init_restarts(self) -> None:
+        """Restart the daemon, or run `pacekeeper-remoted --after-exit` if the unit is being stopped."""
+        super()._init_restarts()
+        if self.powered and self.has_systemd and self.messaging is None and self.lease.is_binding:
+            if self.executor is not None:
+                self.executor.die("SIGKILL: it belongs to an earlier daemon")
+            self.executor = StopAllExecutor(self)
 
     def follow_launcher(self, host: SimulatedMachine) -> None:
         """A guest has power while its resource is active."""

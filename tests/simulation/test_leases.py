@@ -59,3 +59,10 @@ def test_a_restart_of_a_reachable_node_interrupts_nothing():
     stage.run(60_000)
 
     assert (stage.where("db"), stage.started("db")) == (["r1"], 1)
+
+
+def test_resources_are_stopped_when_both_processes_are_killed_during_a_shutdown():
+    stage, machine = isolated()
+    machine.stop_messaging()
+    kill_both(machine)
+    assert_clean_failover(stage)

@@ -45,7 +45,7 @@ SHELLS = {
     "pengine": {"__main__", "local_zone"},
     "remoted": {
         "__main__", "brought_secrets", "daemon", "executor_process", "hang_watch", "listener", "tool_relay", "trust",
-        "lease_file",
+        "after_exit", "lease_file",
     },
     "stonith": set[str](),
 }  # fmt: skip

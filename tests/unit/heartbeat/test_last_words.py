@@ -1,6 +1,5 @@
 """What is said for a messaging process that died, who says it when, and what the others make of it."""
 
-import fcntl
 import os
 import socket
 from itertools import pairwise
@@ -19,7 +18,7 @@ from heartbeat.events import (
     Persist,
     Persisted,
 )
-from heartbeat.last_words import SUCCESSOR_MS, Speaker, await_end
+from heartbeat.last_words import await_end
 from heartbeat.last_words_plan import DISMISSAL, EMPTYING_WORDS, HOLDS_MS, pauses_ms
 from heartbeat.messages import Member, NodesEmptying, StillHere, View, ViewInstalled, Welcome
 from heartbeat.packets import Heartbeat, LastWord, Packet, Remains
@@ -30,7 +29,6 @@ from ipc.directories import NodeDirectories
 from ipc.note import Note
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
-from lrmd.run_directory import RunDirectory
 from tests.unit.heartbeat.cluster import SETTINGS
 from tests.unit.heartbeat.test_node import A, B, Bench, heartbeats, of, told
 from tests.unit.heartbeat.test_seal import ALICE, SALT, keys
@@ -110,6 +108,15 @@ def test_a_node_that_is_back_in_a_view_speaks_for_itself() -> None:
     assert not emptying.nodes
 
 
+def test_a_failed_stop_is_remembered_until_the_node_is_down_or_back() -> None:
+    emptying = Emptying()
+    emptying.heard(word("failed"), NOW)
+    emptying.installed(View(2, "a", (A, B)))
+    assert (emptying.stop_failed(()), emptying.stop_failed(("b",))) == (("b",), ())
+    emptying.installed(View(3, "a", (A, AGAIN)))
+    assert emptying.stop_failed(()) == ()
+
+
 # the life that follows
 
 
@@ -174,43 +181,6 @@ def test_a_word_holds_until_the_next_but_one() -> None:
 # the one who speaks
 
 
-class Node:
-    """What an executor leaves in the run directory."""
-
-    def __init__(self, run: Path) -> None:
-        self.run = run
-        self._executor = RunDirectory(NodeDirectories(run, run, run, run), lambda _: None)
-        self._executor.load()
-        self.speaker = Speaker(last_words_plan.LastWordsPlan("a", (), (), (), (), None), run)
-
-    def active(self, *names: str) -> None:
-        self._executor.save_order(names)
-
-
-@pytest.fixture
-def node(tmp_path: Path) -> Node:
-    return Node(tmp_path)
-
-
-def test_a_node_is_empty_when_its_executor_has_ended_and_left_nothing(node: Node) -> None:
-    with (node.run / "lrmd.lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        node.active()
-        assert node.speaker.remains(NOW) == "emptying"
-    assert node.speaker.remains(NOW) == "empty"
-
-
-def test_what_an_executor_could_not_stop_is_not_taken_for_empty(node: Node) -> None:
-    node.active("db")
-    assert node.speaker.remains(NOW) == "emptying"  # another executor may be on its way
-    assert node.speaker.remains(NOW + SUCCESSOR_MS) == "failed"
-
-
-def test_an_order_of_start_that_cannot_be_read_counts_as_something_active(node: Node) -> None:
-    (node.run / "lrmd" / "order").write_bytes(b"\xff\xff")
-    assert node.speaker.remains(NOW) == "emptying"
-
-
 def leave(connection: socket.socket, will: last_words_plan.LastWordsPlan) -> None:
     descriptor = os.memfd_create("testament")
     os.write(descriptor, msgspec.msgpack.encode(will))
@@ -227,7 +197,7 @@ def test_the_newest_plan_counts_unless_the_process_left_in_good_order(dismissed:
                 leave(mine, last_words_plan.LastWordsPlan(name, (), (), (), (), None))
             if dismissed:
                 mine.send(DISMISSAL)
-        left = await_end(its)
+        left = await_end(its, lambda _: None)
     assert (None if left is None else left.node) == (None if dismissed else "second")
 
 
@@ -235,7 +205,7 @@ def test_a_process_that_died_before_it_left_a_plan_has_nothing_to_say() -> None:
     mine, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     mine.close()
     with its:
-        assert await_end(its) is None
+        assert await_end(its, lambda _: None) is None
 
 
 def test_nobody_is_made_ready_to_speak_for_a_process_that_left_in_good_order(tmp_path: Path) -> None:

@@ -1,0 +1,71 @@
+"""Carries out `EmergencyStop` with the executor's files in the run directory and a real replacement process."""
+
+import os
+import subprocess
+from collections.abc import Callable
+
+import msgspec
+
+from heartbeat.lock_file import is_locked
+from heartbeat.packets import Remains
+from heartbeat.supervision.emergency_stop import EmergencyStop
+from ipc.directories import NodeDirectories
+from ipc.module_command import module_command
+from ipc.note import Note
+from ipc.supervision import SELF_STOP_FINISHED, STOP_ALL_OPTION
+
+POLL_MS = 50
+
+
+class OrphanedResources:
+    """The resources of a node whose supervising daemon has died.
+
+    An executor holds `lrmd.lock` while it runs. It adds a resource to `lrmd/order` before starting it, and removes the
+    resource only after a successful stop.
+    """
+
+    def __init__(self, directories: NodeDirectories, note: Callable[[Note], None]) -> None:
+        self._directories = directories
+        self._note = note
+        self._stop = EmergencyStop()
+        self._replacement: subprocess.Popen[bytes] | None = None
+
+    def poll(self) -> Remains:
+        """Start an executor if one is needed, and return the progress of the stops."""
+        run = self._directories.run
+        is_replaced = self._replacement is not None and self._replacement.poll() is None
+        step = self._stop.next_step(
+            executor_runs=is_replaced or is_locked(run / "lrmd.lock"),
+            any_active=self._any_active(),
+            self_stop_finished=(run / "lrmd" / SELF_STOP_FINISHED).exists(),
+        )
+        match step:
+            case "empty" | "failed":
+                return step
+            case "replace":
+                self._start_executor()
+        return "emptying"
+
+    def _any_active(self) -> bool:
+        """Return whether any resource may be active. An unreadable list counts as active."""
+        try:
+            content = (self._directories.run / "lrmd" / "order").read_bytes()
+            return bool(msgspec.msgpack.decode(content, type=tuple[str, ...]))
+        except FileNotFoundError:
+            return False
+        except (OSError, ValueError, msgspec.MsgspecError):
+            return True
+
+    def _start_executor(self) -> None:
+        self._note(Note("warning", "executor.replaced", "lrmd is not running. Starting it to stop all resources"))
+        command, environment = module_command("lrmd")
+        try:
+            self._replacement = subprocess.Popen(
+                [*command, STOP_ALL_OPTION],
+                stdin=subprocess.DEVNULL,
+                cwd="/",
+                env={**os.environ, **self._directories.environment(), **environment},
+                start_new_session=True,
+            )
+        except OSError as error:
+            self._note(Note("error", "process.failed", f"lrmd cannot be started: {error.strerror}"))

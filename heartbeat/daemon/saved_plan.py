@@ -1,0 +1,48 @@
+"""A copy of the last-words plan in the run directory, for the case that all processes of the node are killed.
+
+The file exists from the start of a node until it has left cleanly or its last words are complete. It holds no key.
+"""
+
+import contextlib
+import os
+from pathlib import Path
+
+import msgspec
+
+from heartbeat.last_words_plan import LastWordsPlan
+from ipc.decoding import from_msgpack
+
+_NAME = "last-words.plan"
+
+
+class SavedPlan(msgspec.Struct, frozen=True):
+    """Everything that another process needs to take over from `heartbeat.last_words`."""
+
+    plan: LastWordsPlan
+    environment: dict[bytes, bytes]
+    """Agents must be stopped in the environment in which they were started."""
+    on_corosync: bool
+
+
+def save_plan(run: Path, saved: SavedPlan) -> None:
+    """Replace the file atomically. Raises OSError."""
+    temporary = run / f".{_NAME}.new"
+    with open(os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
+        file.write(msgspec.msgpack.encode(saved))
+    temporary.replace(run / _NAME)
+
+
+def load_plan(run: Path) -> SavedPlan | None:
+    """Return the saved plan, if there is one. A damaged file yields a plan without messages, so the stops still run."""
+    try:
+        return from_msgpack((run / _NAME).read_bytes(), SavedPlan)
+    except FileNotFoundError:
+        return None
+    except (ValueError, msgspec.DecodeError):
+        return SavedPlan(LastWordsPlan(os.uname().nodename, (), (), (), (), None), dict(os.environb), on_corosync=False)
+
+
+def discard_plan(run: Path) -> None:
+    """Record that nothing is left to do."""
+    with contextlib.suppress(OSError):
+        (run / _NAME).unlink()
