@@ -52,3 +52,13 @@ def sentences(
     if quorum.quorate and not quorum.config_writes:
         told.append("The other nodes have not been seen: configuration is written only with --force.")
     return tuple(told)
+
+
+def failed_stops(nodes: tuple[str, ...], *, fencing: bool) -> tuple[str, ...]:
+    """Return a warning for each lost node that could not stop its resources and will not be fenced."""
+    return tuple(
+        f"Resources may be running twice: heartbeat died on {node}, and not all resources there could be stopped. "
+        f"Stop them by hand or power off {node}, then run 'stonith_admin --confirm={node}'."
+        for node in nodes
+        if not fencing
+    )
