@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from typing import Literal
 
 from lab.simulator import bundles
+from lab.simulator.corosync.conf import CorosyncConf
 
 FAULTS_BEGIN_MS = 15_000
 FAULTS_END_MS = 110_000
@@ -224,39 +225,6 @@ class Storm:
     clients: int
     pause_ms: int
     """Of a client between two writes, at most."""
-
-
-@dataclass(frozen=True)
-class CorosyncConf:
-    """What corosync.conf says."""
-
-    node_ids: tuple[int, ...]
-    token_ms: int = 1000
-    two_node: bool = False
-    wait_for_all: bool = False
-    auto_tie_breaker: bool = False
-    last_man_standing: bool = False
-    device_votes: int = 0
-    payload_bytes: int = 64 * 1024
-    """What is longer goes by a stream. Simulated documents are small, so in most seeds this is, too."""
-    same_pids: bool = False
-    """Our daemon has the same number at each start, as in a container."""
-
-    @property
-    def consensus_ms(self) -> int:
-        """As by default."""
-        return self.token_ms * 6 // 5
-
-    @property
-    def device_ms(self) -> int:
-        """sync_timeout of the device."""
-        return 8 * self.token_ms if self.device_votes else 0
-
-    @property
-    def options(self) -> str:
-        """Those of votequorum, as people name them."""
-        names = ("two_node", "wait_for_all", "auto_tie_breaker", "last_man_standing", "device_votes")
-        return " ".join(name.removesuffix("_votes") for name in names if getattr(self, name)) or "plain"
 
 
 @dataclass(frozen=True)
