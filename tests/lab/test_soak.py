@@ -1,7 +1,11 @@
 """A short soak, and that it would have told of a lost row and of a disk that is mounted twice."""
 
+from contextlib import closing
+
 import pytest
 
+from lab.namespaces import containers, corosync
+from lab.soak.combined import AGENT, BUNDLE, GUEST, CombinedSite
 from lab.soak.site import ADDRESS, PLACE, Site, lacking
 from lab.soak.soak import Soak
 from tests.seeds import FULL, first_seed
@@ -35,3 +39,18 @@ def test_a_database_keeps_every_acknowledged_row_under_faults(capsys: pytest.Cap
         site.lab.wait_for("the second mount is seen", lambda: bool(site.twice()))
     finally:
         site.close()
+
+
+@pytest.mark.timeout(900 + MINUTES * 60)
+@pytest.mark.long(seconds=90, watches=("lab/soak/", "crmd/dc/", "remoted/"))
+def test_the_combined_soak_passes_and_detects_a_guest_that_runs_twice():
+    if reason := lacking() or corosync.missing() or containers.missing():
+        pytest.skip(reason)
+    with closing(CombinedSite(3, "corosync")) as site:
+        soak = Soak(site, first_seed("the soak"), print)
+        soak.run(MINUTES + 0.5)
+        assert soak.result.good, soak.result
+        assert all(soak.result.writes[service].acknowledged for service in (GUEST, BUNDLE))
+        other = next(node for node in site.lab.nodes.values() if node is not site.host(GUEST))
+        other.run([AGENT, "start"], env={"OCF_RESKEY_file": f"{site.lab.directory}/ledgers/{GUEST}"})
+        site.lab.wait_for("writes are lost", lambda: site.writes()[GUEST].lost)

@@ -3,7 +3,8 @@
 import json
 
 from lab.soak.client import noted
-from lab.soak.report import RoundResult, SoakResult, as_json, as_text
+from lab.soak.ledger import lost_writes
+from lab.soak.report import RoundResult, SoakResult, Writes, as_json, as_text
 from lab.soak.rounds import FAULTS, draw
 from lab.soak.soak import outage
 
@@ -48,3 +49,11 @@ def test_a_lost_row_something_twice_no_rest_and_a_defect_each_count_as_failure()
         result = SoakResult(seed=1, nodes=2, **trouble)
         assert not result.good
         assert "FAILED" in as_text(result)
+
+
+def test_overwritten_and_missing_writes_are_lost_and_fail_the_soak(tmp_path):
+    (tmp_path / "acknowledged").write_text("".join(f"{number} 1.0 host\n" for number in (10, 20, 21, 30)))
+    (tmp_path / "stored").write_text("1 10\n1 99\n2 20\n2 21\n3")
+    lost = lost_writes(tmp_path / "acknowledged", tmp_path / "stored")
+    assert lost == [20, 30]
+    assert not SoakResult(seed=1, nodes=4, writes={"guest": Writes(4, lost)}).good
