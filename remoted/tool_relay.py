@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 
 from crmd.messages import ClientRequest, Failed, FromBundle, Subscribe, UpdateAttribute
 from crmd.remote_messages import ToolBytes
+from crmd.serving.listener import trusted_accounts
 from crmd.serving.machine_channels import CHANNELS_MAX, REQUEST_BYTES_MAX, WAITING_MAX
 from crmd.wire import MalformedClientMessage, decode_request, encode, number_of
 from ipc import exit_codes, unix
@@ -75,7 +76,7 @@ class ToolRelay:
 
     async def serve(self, connection: unix.Connection) -> None:
         """One tool, until it is gone."""
-        if not may(connection.who, Deed.ACT_FOR):
+        if not await _is_permitted(connection):
             connection.take_at_most(REQUEST_BYTES_MAX)
             text = f"on a remote node only {those_who_may(Deed.ACT_FOR)} may ask the cluster"
             if (payload := await connection.receive()) is not None:
@@ -128,6 +129,11 @@ class ToolRelay:
 
 
 _NO_OWNER = "no node of the cluster is connected to this machine; 'crm status' on one of them says why"
+
+
+async def _is_permitted(connection: unix.Connection) -> bool:
+    """Return whether the user may use the tools. Recognizing hacluster takes a name lookup, which may block."""
+    return may(connection.who, Deed.ACT_FOR) or connection.peer.uid in await asyncio.to_thread(trusted_accounts)
 
 
 def _fail(tool: _Tool, number: int, rc: int, text: str) -> None:

@@ -47,6 +47,7 @@ from crmd.messages import (
     LookAround,
     Messaging,
     Outline,
+    PrivateValues,
     QueryCib,
     QueryNode,
     QueryPrivate,
@@ -173,6 +174,8 @@ class ClientApi:
         if it is not None:
             it.outstanding.discard(reply.id)
             it.answered.set()
+            if it.masked is not None and isinstance(reply, PrivateValues):
+                reply = it.masked.private_values(reply)
             it.send(reply)
 
     def _tell(self, opened: _Open, reply: ClientReply) -> None:

@@ -1,5 +1,10 @@
 """What a machine may ask, read and say, were it captured."""
 
+import asyncio
+import pwd
+from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
+
 import msgspec
 import pytest
 
@@ -11,10 +16,17 @@ from crmd.peer_messages import Results
 from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE
 from crmd.remote_messages import Owned
 from crmd.serving import machine_rights
+from crmd.serving.api import ClientApi
+from crmd.serving.machine_channels import MachineChannel
 from crmd.serving.machine_rights import of_machine
 from crmd.serving.machine_words import decode_from_machine
 from crmd.serving.masked_cib import MaskedCib
+from crmd.wire import decode_reply, encode
+from ipc.credentials import Credentials
+from ipc.permissions import Who
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
+from remoted.tool_relay import ToolRelay
+from tests.unit.lrmd.process import eventually
 
 CIB = Document.from_bytes(b"""<cib admin_epoch="0" epoch="1" num_updates="0"><configuration>
 <nodes><node id="1" uname="n1"/><node id="db7" uname="db7" type="remote"/>
@@ -147,6 +159,79 @@ def test_secret_values_are_neither_read_nor_guessed():
 def test_nor_is_a_password_inside_of_a_value(value):
     document = Document.from_bytes(CIB.to_bytes().replace(b"10.0.0.1", value.encode()), "cib")
     assert b"hush" not in MaskedCib(lambda: document).read(Request("query"), "")
+
+
+def with_attribute(name, value="hush"):
+    content = CIB.to_bytes().replace(b'name="a" value="1"', f'name="{name}" value="{value}"'.encode())
+    document = Document.from_bytes(content.replace(b'id="cache"', b'id="keydb"'))
+    return MaskedCib(lambda: document)
+
+
+TRANSIENT = "/cib/status/node_state[@uname='db7']/transient_attributes/instance_attributes/nvpair"
+
+
+@pytest.mark.parametrize("xpath", ["", "/cib/status/node_state", TRANSIENT])
+@pytest.mark.parametrize(
+    ("name", "is_masked"),
+    [
+        *((name, True) for name in ("repl_password", "keydb_password", "master-key")),
+        *((name, False) for name in ("lsn", "master-keydb:0", "fail-count-keydb#start_0", "keydb-data-status")),
+    ],
+)
+def test_secret_transient_attributes_are_masked(xpath, name, is_masked):
+    assert (b"hush" not in with_attribute(name).read(Request("query", xpath=xpath), "")) == is_masked
+
+
+def test_a_transient_secret_cannot_be_matched_by_value():
+    with pytest.raises(NotFoundError):
+        with_attribute("token").read(Request("query", xpath=f"{TRANSIENT}[@value='hush']"), "")
+
+
+@pytest.mark.parametrize(
+    "element",
+    [
+        b'<podman options="-e DB_PASSWORD=hush"/>',
+        b'<expression attribute="api_token" operation="eq" value="hush"/>',
+        b'<lrm_rsc_op exit-reason="cannot mount with password=hush"/>',
+    ],
+)
+def test_secrets_outside_of_nvpairs_are_masked(element):
+    document = Document.from_bytes(CIB.to_bytes().replace(b'<podman image="i"/>', element))
+    assert b"hush" not in MaskedCib(lambda: document).read(Request("query"), "")
+
+
+def test_private_and_dampened_attributes_are_masked():
+    rows = (("n1", "api_token", "hush"), ("n1", "lsn", "7"))
+
+    async def scene():
+        def ask(client, request, *_):
+            api.answer(client, asks.PrivateValues(request.id, rows, rows))
+
+        masked, sent = MaskedCib(lambda: CIB), []
+        api = ClientApi(masked, ask, None, pytest.fail, masked=masked)
+        channel = MachineChannel("db7", 1, SimpleNamespace(queued_bytes=0, send=sent.append))
+        channel.put(encode(asks.QueryPrivate(1)))
+        serving = asyncio.create_task(api.serve_machine(channel))
+        await eventually(lambda: sent)
+        channel.close()
+        await serving
+        return decode_reply(sent[0].payload)
+
+    expected = (("n1", "api_token", "******"), ("n1", "lsn", "7"))
+    assert asyncio.run(scene()) == asks.PrivateValues(1, expected, expected)
+
+
+@pytest.mark.parametrize(("uid", "is_relayed"), [(189, True), (190, False)])
+def test_hacluster_is_the_only_member_of_haclient_that_may_use_the_tools(monkeypatch, uid, is_relayed):
+    monkeypatch.setattr(pwd, "getpwnam", {"hacluster": SimpleNamespace(pw_uid=189)}.__getitem__)
+    requests = AsyncMock(side_effect=[encode(asks.QueryPrivate(1)), None])
+    connection = Mock(who=Who.MEMBER, peer=Credentials(1, uid, 189), receive=requests)
+    relay, relayed = ToolRelay(), []
+    relay.owner_changed(relayed.append)
+
+    asyncio.run(relay.serve(connection))
+
+    assert (bool(relayed), connection.send.called) == (is_relayed, not is_relayed)
 
 
 def said(**changes):
