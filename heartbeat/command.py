@@ -81,6 +81,7 @@ def main(arguments: list[str] | None = None) -> int:
         "status": _status,
         "check": _check,
         "arbiter": _arbiter,
+        "after-exit": _after_exit,
     }
     try:
         asks_here = options.node and options.action not in ("stop", "check", "arbiter")
@@ -121,9 +122,10 @@ def _parser() -> argparse.ArgumentParser:
     actions = ("start", "stop", "restart", "reload", "force-reload", "try-restart", "status", "check", "arbiter")
     text = (
         "check: only check ha.cf, authkeys and haresources; reload: take ha.cf and authkeys as they are now; "
-        "arbiter: decide from here between the two nodes of a cluster"
+        "arbiter: decide from here between the two nodes of a cluster; "
+        "after-exit: used by systemd to stop the resources of a node whose processes were all killed"
     )
-    parser.add_argument("action", choices=actions, help=text)
+    parser.add_argument("action", choices=(*actions, "after-exit"), help=text)
     parser.add_argument("--foreground", action="store_true", help="with start: run in this process")
     parser.add_argument(
         "-F",
@@ -163,6 +165,12 @@ def _arbiter(options: argparse.Namespace, directories: NodeDirectories) -> int:
         program = shutil.which(sys.argv[0]) or sys.argv[0]  # a launcher may give the name alone
         return arbiter_command.enable(directories, [str(Path(program).absolute()), "arbiter", *words])
     return arbiter_command.run(directories, _node(options), options.port, options.bind)
+
+
+def _after_exit(_options: argparse.Namespace, directories: NodeDirectories) -> int:
+    from heartbeat.daemon import after_exit  # noqa: PLC0415 - other actions do not need the daemon's modules
+
+    return after_exit.run(directories)
 
 
 def _directories(options: argparse.Namespace) -> NodeDirectories:
