@@ -25,10 +25,10 @@ from crmsh.levels.cluster_join import (
 from crmsh.levels.confirmations import has_person, refuse_file, with_answers
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.addresses import is_link_local, on_device, plain
+from heartbeat.config.corosync_nodes import LINKS_MAX
 from heartbeat.config.engine import ENGINES
 from heartbeat.messages import Engine
 from host.corosync import here
-from host.corosync.node_list import LINKS_MAX
 from host.joining.first_start import begin, first_files
 from host.joining.inviting import VALID_MIN
 from host.joining.join_checks import about_name
