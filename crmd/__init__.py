@@ -9,7 +9,7 @@ it asks for into an outbox (`outbox`), and the controller gives that to the part
     a DC is to be chosen            member.election; member.accepted_dc says whom this node obeys
     the DC's orders, their results  member.local_executor, then dc.results
     something is to be done         dc.execution, dc.fencing_orders
-    a remote machine answers or not member.connections, then dc.remote_nodes; dc.routes says how orders reach it
+    a remote machine answers or not member.connections, then dc.remote
     a tool asks                     serving.requests; for what only the DC can do, dc.tool_requests
     a private attribute changes     serving.private_requests, dc.private_changes, member.private_attributes
     the CIB changed                 local_replica

@@ -45,10 +45,10 @@ from crmd.dc.outbox import (
     TakeRole,
     Write,
 )
-from crmd.dc.remote_nodes import REMOTE_TIMER
+from crmd.dc.remote.nodes import REMOTE_TIMER
+from crmd.dc.remote.routes import Routes
 from crmd.dc.resets import Resets
 from crmd.dc.results import ARRIVED_TIMER
-from crmd.dc.routes import Routes
 from crmd.dc.transition import ACTION_TIMER
 from crmd.events import ControllerSettings, StopWorker, ToPolicyEngine
 from crmd.local_member import LocalMember
@@ -299,7 +299,7 @@ class DcTerm:
             case ForwardAnswer(number):
                 dc.register.heard(sender, number, now)
             case OfRemote():
-                if (done := dc.remotes.heard(sender, message, now)) is not None:
+                if (done := dc.remotes.joins.receive(sender, message, now)) is not None:
                     dc.order_done(message.node, done, now)
             case FilesAnswer(term, taken):
                 if term == dc.term:

@@ -37,7 +37,7 @@ from crmd.dc.outbox import (
 from crmd.dc.pending_operations import entries
 from crmd.dc.private_changes import PrivateChanges
 from crmd.dc.register import NodeRegister
-from crmd.dc.remote_nodes import RemoteNodes
+from crmd.dc.remote.nodes import RemoteNodes
 from crmd.dc.resets import Resets
 from crmd.dc.tool_requests import DcClients
 from crmd.events import ControllerSettings, KeepInput
@@ -170,7 +170,7 @@ class Coordinator:
         if own is not None:
             self._answered.add(self._me.name)
             self.register.told(own, self._me.name)
-            self.remotes.member_told(self._me.name, own.connections, now)
+            self.remotes.joins.member_changed(self._me.name, own.connections, now)
         self.join.fencing = self._cib.options().stonith_enabled
         self.join.begin(members, peers, own, now, known, previous)
         self._beat(now)
@@ -219,7 +219,7 @@ class Coordinator:
             return
         self._answered.add(sender)
         self.register.told(request, sender)
-        self.remotes.member_told(sender, request.connections, now)
+        self.remotes.joins.member_changed(sender, request.connections, now)
         if self._agreed:
             # Until it is acknowledged (again), its replica does not count.
             self.take_role()
@@ -284,7 +284,7 @@ class Coordinator:
     def _phase_changed(self, entry: JoinMember, why: str, state: State, now: Milliseconds) -> None:
         if entry.phase in (JoinPhase.ABSENT, JoinPhase.GONE, JoinPhase.OFFERED):
             self.register.away(entry.member.name, now)
-            self.remotes.member_told(entry.member.name, (), now)
+            self.remotes.joins.member_changed(entry.member.name, (), now)
             self.clients.files.away(entry.member.name, now)
             if self._agreed:
                 self.take_role()
@@ -373,7 +373,7 @@ class Coordinator:
             self._only_stops = False
             self.execution.abort("nothing is waited for any more", now)
         self.execution.look_at_ended(now)
-        self.remotes.go_on(now)
+        self.remotes.check_watched(now)
         self._dirty = max(self._dirty, self.execution.take_recompute())
         match state:
             case State.INTEGRATION:
@@ -429,7 +429,7 @@ class Coordinator:
         own = self._me.name not in self.recorded_members()
         self.execution.disturbed_at = None  # all is known now, and nothing more is to be expected
         self.register.record(self._quorum, self._left, now)
-        self.remotes.recorded(now)
+        self.remotes.joins.members_recorded(now)
         return own
 
     def nodes_reset_themselves(self, now: Milliseconds) -> None:
@@ -462,9 +462,9 @@ class Coordinator:
         if requests := self.remotes.upkeep(self._quorum):
             self._outbox.write(Upkeep("which remote nodes are used"), requests)
             return
-        if now < self.remotes.awaited_until and self.remotes.are_joining:
-            if self._held_until != self.remotes.awaited_until:
-                self._held_until = self.remotes.awaited_until
+        if now < self.remotes.joins.wait_until and self.remotes.joins.pending:
+            if self._held_until != self.remotes.joins.wait_until:
+                self._held_until = self.remotes.joins.wait_until
                 self._outbox.timer(HOLD_TIMER, self._held_until)
             return
         repetition = self.execution.repetition
@@ -521,7 +521,7 @@ class Coordinator:
         self._dirty = max(self._dirty, self.execution.take_recompute())
         if state is not State.POLICY_ENGINE or self._dirty or self._writes or not self.execution.is_as_told:
             return
-        graph = self.remotes.decided(graph, now, quorate=self._quorum.quorate)
+        graph = self.remotes.admit(graph, now, quorate=self._quorum.quorate)
         # On a member that is given nothing yet nobody looks what runs.
         probed = self.register.probed()
         absent = tuple(mark for mark in self._cib.left_running() if mark.node not in probed)
@@ -616,7 +616,7 @@ class Coordinator:
             case FencedRecorded():
                 self.execution.fencings.written(purpose, ok, now)
                 self.join.exclude(purpose.target)
-                self.remotes.member_told(purpose.target, (), now)
+                self.remotes.joins.member_changed(purpose.target, (), now)
             case JoinRecorded():
                 if ok:
                     self.private.recorded()

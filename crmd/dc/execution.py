@@ -13,21 +13,22 @@ from typing import Literal
 from cib.requests import Request
 from cib.values.attribute_names import failures_of
 from cib.values.scalars import INFINITY
-from crmd.dc import containers
 from crmd.dc.abort_reasons import Due
-from crmd.dc.containers import NodesPart
 from crmd.dc.fencing_orders import FENCE_RETRY_TIMER, FencingOrders
 from crmd.dc.foreign_operations import ForeignOperations
 from crmd.dc.in_flight_load import Load
 from crmd.dc.join import Join
 from crmd.dc.outbox import ActionWritten, DcOutbox, Upkeep
 from crmd.dc.pending_operations import UnderWay, under_way_since
-from crmd.dc.remote_doubts import changes_connections, connection_of, starts_a_bundle
+from crmd.dc.remote import containers
+from crmd.dc.remote.containers import NodesPart
+from crmd.dc.remote.graph_filter import changes_connections, connection_of, starts_a_bundle
+from crmd.dc.remote.routes import Routes
+from crmd.dc.remote.session import LinkLost
 from crmd.dc.repeated_decisions import Repetition
 from crmd.dc.resets import Resets
 from crmd.dc.result_verdict import FailureOffsets, Judgement, in_words, is_unanswered_probe, judge
 from crmd.dc.results import ResultIntake
-from crmd.dc.routes import Routes
 from crmd.dc.transition import Completed, Fire, Progress, Transition, TransitionEffect
 from crmd.outbox import Outbox, take
 from crmd.peer_messages import (
@@ -277,6 +278,15 @@ class Execution:
                     transition.fail(action.id, now)
                     self._go_on(now)
 
+    def remote_lost(self, node: str, now: Milliseconds) -> None:
+        """Handle the loss of a joined remote node's link: remember its operations in flight, then fail them."""
+        self.routes.apply(node, LinkLost(self.resources_in_flight(node)))
+        self.node_away(node, now)
+
+    def resources_in_flight(self, node: str) -> frozenset[str]:
+        """Return the resources with an operation in flight on a node or in its containers."""
+        return frozenset(each.operation.resource for each in self.under_way({node, *self.routes.inside(node)}))
+
     def inside(self, host: str, table: ResourceTable | None, parts: dict[str, NodesPart]) -> list[Request]:
         """What is to be written of the nodes of bundles when their host joins. Takes out of `parts` those that are
         elsewhere by now: their container is found twice, and stopped."""
@@ -351,7 +361,7 @@ class Execution:
             self._fire_event(action, key, stamp, now)
         elif action.kind == PSEUDO_EVENT:
             self._outbox.note("notice", "guest.down", f"{node} is down with what it ran in", node=node)
-            self._outbox.write(Upkeep("that a guest is down"), self.routes.is_down(node, fenced=True))
+            self._outbox.write(Upkeep("that a guest is down"), self.routes.mark_down(node, fenced=True))
             self.node_away(node, now)
         elif not self.routes.takes_orders(node):
             self._failed(action, key, f"{node or 'its node'} takes no orders", now)

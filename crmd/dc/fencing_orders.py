@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from crmd.dc.outbox import ActionWritten, DcOutbox, FencedRecorded, FenceTarget, Upkeep
+from crmd.dc.remote.routes import Routes
 from crmd.dc.resets import Resets
-from crmd.dc.routes import Routes
 from crmd.events import ToHeartbeat
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.orders import meta
@@ -200,7 +200,7 @@ class FencingOrders:
             self._outbox.write(Upkeep("what runs on a node"), requests, force=True)
         if self._cib.takes_histories_along(entry.target):
             self._transitions.abort(f"what was to migrate from {entry.target} has to be looked for", now)
-        down = self._routes.is_down(entry.target, fenced=True) if is_remote else self._cib.fenced(entry.target)
+        down = self._routes.mark_down(entry.target, fenced=True) if is_remote else self._cib.fenced(entry.target)
         self._outbox.write(FencedRecorded(entry.target), down)
 
     def _unfenced(self, entry: _Fencing, now: Milliseconds) -> None:

@@ -13,12 +13,12 @@ from msgspec.structs import replace
 
 from cib.requests import Request as CibRequest
 from cib.values.attribute_names import SHUTDOWN, promotion_score_name
-from crmd.dc import containers
 from crmd.dc.admission import Admission
 from crmd.dc.execution import Execution
 from crmd.dc.join import Join, JoinMember, JoinPhase
 from crmd.dc.outbox import DcOutbox, JoinRecorded, NodesEntered, Upkeep
 from crmd.dc.quarantine import runs_nothing, spared, waits_for_quorum
+from crmd.dc.remote import containers
 from crmd.dc.resets import Resets
 from crmd.peer_messages import NODE_NUMBERS, FencingHere, JoinRequest, Term
 from crmd.recorded import shutdown_locks

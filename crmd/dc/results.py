@@ -13,8 +13,8 @@ from typing import Protocol
 from cib.status import recorded_task
 from cib.values.attribute_names import fail_count_name, last_failure_name
 from crmd.dc.outbox import DcOutbox, ResultsRecorded
+from crmd.dc.remote.routes import Routes
 from crmd.dc.result_verdict import Judgement
-from crmd.dc.routes import Routes
 from crmd.peer_messages import Recorded, ResultKey, result_key
 from crmd.recorded import live_migrations, shutdown_locks
 from crmd.recorded.cib_view import CibView
@@ -40,6 +40,9 @@ class Judges(Protocol):
 
     def heed(self, node: str, result: Finished, judgement: Judgement, now: Milliseconds) -> None:
         """Go on by a result that is in the CIB."""
+
+    def remote_lost(self, node: str, now: Milliseconds) -> None:
+        """Handle the loss of a joined remote node's link."""
 
 
 class ResultIntake:
@@ -74,17 +77,19 @@ class ResultIntake:
         """ARRIVED_TIMER fired."""
         arrived, self._arrived = self._arrived[:RESULTS_PER_TURN], self._arrived[RESULTS_PER_TURN:]
         for node, results in arrived:
-            self._take_in(node, results)
+            self._take_in(node, results, now)
         if self._arrived:
             self._outbox.timer(ARRIVED_TIMER, now)
 
-    def _take_in(self, node: str, results: tuple[Finished, ...]) -> None:
+    def _take_in(self, node: str, results: tuple[Finished, ...], now: Milliseconds) -> None:
         """Write the results that are new, with what they do to fail counts."""
         fresh = self._fresh(node, results)
         if old := tuple(result for result in results if result not in fresh):
             self._say_recorded(node, old)
             for result in old:
                 self._judges.landed(node, result)
+        for remote in self._routes.disconnected_by(node, fresh):
+            self._judges.remote_lost(remote, now)
         if fresh:
             self.write(node, fresh)
 

@@ -19,7 +19,7 @@ WAIT_S = 60
 START = "op start timeout=5s"
 """So long each member tries a machine that was fenced."""
 SHELL = ("remoted/", "crmd/daemon/machine_", "crmd/daemon/link_stream.py")
-CORES = ("crmd/member/connections.py", "crmd/dc/remote_nodes.py", "crmd/dc/remote_doubts.py", "crmd/dc/routes.py")
+CORES = ("crmd/member/connections.py", "crmd/dc/remote/")
 KEYS = f"auth 1\n1 aes256-gcm {'5a' * 32}\n"
 
 

@@ -2,7 +2,7 @@
 
 from unittest.mock import Mock
 
-from crmd.dc.routes import Routes
+from crmd.dc.remote.routes import Routes
 from crmd.member.connections import Connections
 
 
@@ -12,4 +12,4 @@ def no_connections():
 
 
 def no_routes():
-    return Mock(Routes, after_result=lambda _node, _result: [])
+    return Mock(Routes, after_result=lambda _node, _result: [], disconnected_by=lambda _node, _results: ())

@@ -18,6 +18,7 @@ from heartbeat.messages import Quorum
 
 NOT_ALL = "not all members are of a version that runs remote nodes"
 TOO_FEW = "its first use waits until more than half of the nodes are up"
+NOT_YET_USED = (NOT_ALL, TOO_FEW)
 
 
 class FirstUse:

@@ -1,0 +1,144 @@
+"""Handles the messages that members relay from remote and guest nodes.
+
+A node joins each new DC, and joins again through each new owner. It first reports its resources and its operations in
+flight. After that, the DC accepts the node's messages only from that owner.
+"""
+
+from __future__ import annotations
+
+from crmd.dc.execution import Execution
+from crmd.dc.join import Join
+from crmd.dc.outbox import DcOutbox, Upkeep
+from crmd.dc.remote import containers
+from crmd.dc.remote.reachability import capable_members
+from crmd.dc.remote.session import Joined
+from crmd.peer_messages import (
+    Leased,
+    OfRemote,
+    OrderDone,
+    Recorded,
+    RemoteState,
+    Results,
+    Rival,
+    Sought,
+    Stopping,
+    TryToReach,
+    result_key,
+)
+from crmd.recorded import remote_states
+from crmd.recorded.cib_view import CibView
+from ipc.units import Milliseconds
+
+JOINS_MS = 500
+"""How long a decision waits for the remote nodes of members that have just joined."""
+
+
+class RemoteJoins:
+    """The joins of remote and guest nodes in one DC term."""
+
+    def __init__(self, outbox: DcOutbox, cib: CibView, join: Join, execution: Execution) -> None:
+        self._outbox = outbox
+        self._cib = cib
+        self._join = join
+        self._execution = execution
+        self._routes = execution.routes
+        self._early: list[tuple[str, OfRemote]] = []
+        """Messages that arrived before the state of the relaying member was recorded."""
+        self._rivals: dict[str, str] = {}
+        """By node, a member of another partition that tried to claim it."""
+        self.wait_until = Milliseconds(0)
+        """Until when a decision waits for pending joins."""
+
+    @property
+    def pending(self) -> bool:
+        """Whether a state report is expected from any node."""
+        return any(session.joining_through for session in self._routes.sessions.values())
+
+    @property
+    def advice(self) -> tuple[str, ...]:
+        """Warnings for the cluster status."""
+        return tuple(f"{_rival_warning(node, other)}." for node, other in self._rivals.items())
+
+    def member_changed(self, member: str, connections: tuple[str, ...], now: Milliseconds) -> None:
+        """Disconnect the nodes of a member that joins or is lost, and expect joins on the connections that it holds."""
+        self._early = [each for each in self._early if each[0] != member]
+        for node, session in list(self._routes.sessions.items()):
+            self._routes.cancel_join(node, member)
+            if session.owner == member:
+                self._execution.remote_lost(node, now)
+        for node in connections:
+            self._routes.expect_join(node, member)
+
+    def members_recorded(self, now: Milliseconds) -> None:
+        """Handle the messages that waited for the members' state to be recorded."""
+        early, self._early = self._early, []
+        for member, message in early:
+            self.receive(member, message, now)
+        self.wait_until = Milliseconds(now + JOINS_MS)
+
+    def receive(self, member: str, relayed: OfRemote, now: Milliseconds) -> OrderDone | None:
+        """Handle a member's message about a node. Return the answer to an order, which the caller delivers."""
+        entry = self._join.find(member)
+        if entry is None or not self._join.joined(member):
+            return None
+        if not entry.recorded:
+            self._early.append((member, relayed))
+            return None
+        node, message = relayed.node, relayed.message
+        session = self._routes.session(node)
+        is_owner = session.owner == member
+        match message:
+            case RemoteState() if not session.is_stale((message.life, message.number)):
+                self._accept(member, node, message, now)
+            case Sought():
+                self._routes.expect_join(node, member)
+                if is_owner:
+                    self._execution.remote_lost(node, now)
+                    self._execution.abort(f"the link to {node} is lost", now)
+            case TryToReach():
+                for each in capable_members(self._join):
+                    self._outbox.say(each, message)
+            case Results(results) if is_owner:
+                self._execution.came(node, results, now)
+            case OrderDone() if is_owner:
+                return message
+            case Stopping() if is_owner:
+                self._outbox.write(Upkeep("a remote node's shutdown request"), self._cib.ask_to_leave(node))
+                self._execution.abort(f"{node} is shutting down", now)
+            case Leased() if is_owner and (requests := remote_states.leased(self._cib, node)):
+                self._outbox.write(Upkeep("a remote node's lease"), requests)
+            case Rival(other) if is_owner and self._join.find(other) is None and self._rivals.get(node) != other:
+                self._rivals[node] = other
+                self._outbox.note("warning", "remote.rival", _rival_warning(node, other), node=node, rival=other)
+                self._execution.look_again(now)
+        return None
+
+    def _accept(self, member: str, node: str, state: RemoteState, now: Milliseconds) -> None:
+        """Make the member the node's owner, and record the state that the node reported."""
+        before = remote_states.state_of(self._cib, node)
+        had_orders = bool(self._execution.resources_in_flight(node))
+        self._execution.node_away(node, now)
+        unprobed = frozenset(each.resource for each in state.table.resources if each.unknown)
+        self._routes.apply(node, Joined(member, (state.life, state.number), unprobed))
+        if (before.life, bool(before.in_ccm)) != (state.life, True):
+            self._outbox.note("notice", "remote.joined", f"{node} has joined through {member}", node=node)
+        parts = containers.by_node(node, state.table, state.unrecorded, state.in_flight)
+        # The node may be compromised, so it is trusted only about the bundles that the cluster has placed on it.
+        foreign = [parts.pop(name) for name in sorted(parts.keys() - {node, *self._routes.inside(node)})]
+        if keys := tuple(result_key(result) for part in foreign for result in part.results):
+            self._routes.say(node, Recorded(keys))
+        own = parts[node].table(state.table)
+        assert own is not None
+        marks = remote_states.joined(self._cib, node, state.life, stopping=state.stopping)
+        histories = [*remote_states.history(self._cib, node, own), *self._execution.inside(node, state.table, parts)]
+        if marks or histories:
+            self._outbox.write(Upkeep("the state of a remote node"), [*marks, *histories])
+        self._execution.take_over(parts, state.table, now)
+        if histories or had_orders or state.in_flight or state.stopping or (marks and before.in_ccm):
+            self._execution.abort(f"{node} has joined", now)
+        elif marks:
+            self._execution.look_again(now)
+
+
+def _rival_warning(node: str, other: str) -> str:
+    return f"The cluster is split: {other} is running outside this partition and has tried to connect to {node}"

@@ -1,0 +1,322 @@
+"""Applies the states of remote nodes to each decision, and runs the writes and deadlines that end those states."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from cib.configuration import ConfiguredRemote
+from cib.requests import Request
+from cib.typed.status_view import RemoteStateView
+from cib.typed.status_view import remote_states as recorded_states
+from crmd.dc.execution import Execution
+from crmd.dc.join import Join
+from crmd.dc.outbox import DcOutbox, Upkeep
+from crmd.dc.remote import graph_filter
+from crmd.dc.remote.first_use import NOT_YET_USED, FirstUse
+from crmd.dc.remote.joins import RemoteJoins
+from crmd.dc.remote.reachability import AFTER_CHANGE_MS, Reachability
+from crmd.dc.remote.session import Link, NoAnswer, RetryStarted
+from crmd.dc.remote.states import (
+    BLOCKED,
+    Block,
+    Facts,
+    History,
+    Kind,
+    Presence,
+    State,
+    classify,
+    restriction,
+    waits_for_lease,
+)
+from crmd.dc.resets import Resets
+from crmd.recorded import remote_states
+from crmd.recorded.cib_view import CibView
+from crmd.recorded.connection_results import CONNECTION
+from crmd.recorded.remote_states import state_of
+from crmd.recorded.result_places import may_run
+from crmd.remote_messages import emptied_ms, silence_ms, takeover_ms
+from crmd.timers import Timer, Whose
+from heartbeat.messages import ClusterSettings, Quorum
+from ipc.units import Milliseconds
+from lrmd.messages import OcfExit
+from pengine.graph import Graph
+
+REMOTE_TIMER = Timer(Whose.DC, "remote")
+
+
+class _Observation(NamedTuple):
+    """The facts about a node that can change without causing a new decision by themselves."""
+
+    link: Link
+    joining_through: frozenset[str]
+    host: str | None
+    accepts_orders: bool
+    being_fenced: bool
+    member_being_fenced: bool
+
+
+class RemoteNodes:
+    """The remote, guest and bundle nodes in one DC term."""
+
+    def __init__(
+        self,
+        outbox: DcOutbox,
+        me: str,
+        cib: CibView,
+        join: Join,
+        execution: Execution,
+        resets: Resets,
+        settings: ClusterSettings,
+    ) -> None:
+        self._outbox = outbox
+        self._cib = cib
+        self._join = join
+        self._execution = execution
+        self._routes = execution.routes
+        self._resets = resets
+        self._settings = settings
+        self._first_use = FirstUse(cib, join)
+        self._reachability = Reachability(outbox, me, cib, join, execution)
+        self._watched: dict[str, _Observation] = {}
+        """The nodes that restricted the last graph, as they were at that decision."""
+        self._must_stop = False
+        """Whether the loss of quorum requires this partition to stop its resources."""
+        self._takeover_deadline: int | None = None
+        """Until when those stops wait for a quorate partition to take the remote nodes over."""
+        self._timer_at: int | None = None
+        self.joins = RemoteJoins(outbox, cib, join, execution)
+        self.states: dict[str, State] = {}
+        """The state of each node at the last decision."""
+        self.advice: tuple[str, ...] = ()
+
+    # decisions
+
+    def upkeep(self, quorum: Quorum) -> list[Request]:
+        """Return the writes that must precede a decision: they record whether remote nodes may be used yet."""
+        if requests := self._first_use.upkeep(quorum):
+            return requests
+        if why := self._first_use.why_not:
+            if not (quorum.quorate or self._cib.options().no_quorum_policy == "ignore"):
+                return []
+            states = (state_of(self._cib, node) for node in self._cib.remote_nodes())
+            unused = (each.name for each in states if not each.in_ccm and each.absent != why)
+            return [request for node in unused for request in remote_states.unused(node, why)]
+        waiting = (each.name for each in self._reachability.absent() if each.absent in NOT_YET_USED)
+        return [request for node in waiting for request in remote_states.back(self._cib, node)]
+
+    def admit(self, graph: Graph, now: Milliseconds, *, quorate: bool) -> Graph:
+        """Return the part of a graph that may run now, and start the writes and deadlines that release the rest."""
+        if changes := graph_filter.maintenance_changes(graph):
+            self._outbox.write(Upkeep("the maintenance of remote nodes"), remote_states.maintenance(changes))
+        if self._first_use.why_not:
+            graph = graph_filter.without_bundles(graph)
+        facts = self._facts(graph)
+        states = {node: classify(each) for node, each in facts.items()}
+        restrictions = {
+            node: restriction(state, facts[node], self._history(node))
+            for node, state in states.items()
+            if BLOCKED[state]
+        }
+        cluster_size = len(self._cib.node_names()) + len(self._cib.remote_nodes())
+        allowed = graph_filter.without_blocked(graph, restrictions, cluster_size)
+
+        for node, state in states.items():
+            self._enter(node, state, facts[node], now)
+        self.states = states
+        self._watched = self._observe(restrictions) if allowed is not graph else {}
+        self.advice = (*self._first_use.advice, *self.joins.advice, *self._advice(facts))
+        if facts:
+            allowed = self._await_takeover(allowed, now, quorate=quorate)
+            self._set_timer(now)
+        return allowed
+
+    def _enter(self, node: str, state: State, facts: Facts, now: Milliseconds) -> None:
+        """Perform the side effects of a state. Repeating them does not extend a deadline."""
+        deadtime_ms = self._settings.deadtime_ms
+        if state is not self.states.get(node):
+            self._outbox.note("debug", "remote.state", f"{node} is in state {state.name}", node=node, state=state.name)
+        if state is State.STALE_FAILURE:
+            members = self._failed_on_others(node)
+            requests = [request for member in members for request in self._cib.delete_resource_history(member, node)]
+            self._outbox.write(Upkeep("outdated failures of a connection"), requests)
+            self._execution.look_again(now)
+        elif state is State.LAST_ATTEMPT and facts.session.link is not Link.RETRYING:
+            self._routes.apply(node, RetryStarted(now + silence_ms(deadtime_ms)))
+            self._reachability.ping_by(node, now)
+        elif state is State.NO_LEASE:
+            self._routes.set_lease_deadline(node, None)
+        elif waits_for_lease(state, facts) and facts.session.lease_deadline is None:
+            self._routes.set_lease_deadline(node, now + emptied_ms(deadtime_ms, self._settings.stop_grace_ms))
+
+    def _await_takeover(self, graph: Graph, now: Milliseconds, *, quorate: bool) -> Graph:
+        """Delay the stops on remote nodes after a loss of quorum, so that a quorate partition can take the nodes over.
+
+        That partition starts their resources nowhere else until it owns the node, has fenced it, or the lease is over.
+        """
+        must_stop = not quorate and self._cib.options().no_quorum_policy not in ("ignore", "freeze")
+        if must_stop != self._must_stop:
+            self._must_stop = must_stop
+            self._takeover_deadline = now + takeover_ms(self._settings.deadtime_ms) if must_stop else None
+        if self._takeover_deadline is None:
+            return graph
+        remotes = {node for node, remote in self._cib.remote_nodes().items() if not remote.launcher}
+        bundles = {node for node, host in self._routes.hosts().items() if host in remotes}
+        return graph_filter.without_stops(graph, remotes | bundles)
+
+    def check_watched(self, now: Milliseconds) -> None:
+        """Request a new decision if a node that restricted the last graph has changed. Called after every event."""
+        if not self._watched:
+            return
+        changed = [node for node, current in self._observe(self._watched).items() if current != self._watched[node]]
+        for node in changed:
+            del self._watched[node]
+        if not self._watched:
+            self._execution.abort(f"the state of {changed[0]} changed", now)
+        elif changed:
+            self._execution.look_again(now)  # an abort would interrupt the connections to the other nodes
+
+    # queries
+
+    def _facts(self, graph: Graph) -> dict[str, Facts]:
+        remotes, options = self._cib.remote_nodes(), self._cib.options()
+        records = {node: RemoteStateView(node) for node in remotes}
+        records |= {each.name: each for each in recorded_states(self._cib.document)}
+        if not records:
+            return {}
+        in_flight = (each.operation for each in self._execution.under_way())
+        connecting = graph_filter.connected_by(graph) | {op.resource for op in in_flight if op.agent == CONNECTION}
+        fenced, excluded = graph_filter.fenced_by(graph), self._reachability.excluded_members()
+        return {
+            node: Facts(
+                kind=_kind(records[node], remotes.get(node)),
+                presence=_presence(records[node]),
+                session=self._routes.session(node),
+                accepts_orders=observed.accepts_orders,
+                being_fenced=observed.being_fenced,
+                member_being_fenced=observed.member_being_fenced,
+                graph_connects=node in connecting,
+                graph_fences=node in fenced,
+                failed_on_others=node in fenced and bool(self._failed_on_others(node)),
+                has_excluded_members=node in excluded,
+                fencing_enabled=options.stonith_enabled,
+                startup_fencing=options.startup_fencing,
+                has_lease=not records[node].unleased,
+                in_maintenance=records[node].in_maintenance,
+            )
+            for node, observed in self._observe(records).items()
+        }
+
+    def _observe(self, nodes: Iterable[str]) -> dict[str, _Observation]:
+        """Observe all nodes in one call, which reads the status section only once."""
+        hosts = self._routes.hosts()
+        member_being_fenced = any(self._resets.under_way(each.member.name) for each in self._join.members)
+        return {
+            node: _Observation(
+                link=self._routes.session(node).link,
+                joining_through=self._routes.session(node).joining_through,
+                host=hosts.get(node),
+                accepts_orders=self._routes.is_joined(hosts.get(node, node)),
+                being_fenced=self._resets.under_way(node),
+                member_being_fenced=member_being_fenced,
+            )
+            for node in nodes
+        }
+
+    def _history(self, node: str) -> History:
+        recorded = frozenset(entry.resource for entry in self._cib.history(node))
+        return History(recorded, frozenset(name for name in recorded if may_run(self._cib.history(node, name))))
+
+    def _failed_on_others(self, node: str) -> list[str]:
+        """Return the members, other than the owner, whose history of the connection ends with a failure."""
+        owner = self._routes.session(node).owner
+        histories = {member: self._cib.history(member, node) for member in self._cib.node_rows() if member != owner}
+        return [
+            member
+            for member, history in histories.items()
+            if may_run(history) and max(history, key=lambda entry: entry.call_id).rc == OcfExit.GENERIC
+        ]
+
+    def _advice(self, facts: dict[str, Facts]) -> Iterator[str]:
+        for each in self._reachability.absent():
+            yield f"{each.name} is not connected to: {each.absent}."
+        awaited = []
+        for node, state in self.states.items():
+            if state is State.FOREIGN_OWNER:
+                yield f"{node} answers, but {facts[node].session.refusal}."
+            elif state is State.NO_LEASE and not facts[node].in_maintenance:
+                yield (
+                    f"{node} was lost in maintenance and will not stop its resources by itself. "
+                    f"If you are sure that it is powered off, run: stonith_admin --confirm={node}"
+                )
+            elif node in self._watched and Block.STARTS in BLOCKED[state]:
+                awaited.append(node)
+        if awaited:
+            yield (
+                f"Resources that may be active on {', '.join(awaited)} are not started elsewhere "
+                "until the node is connected or known to be down."
+            )
+
+    # pings and deadlines
+
+    def reached(self, member: str, node: str, now: Milliseconds) -> None:
+        """Handle a member's successful ping."""
+        self._reachability.reached(member, node, now)
+
+    def configured(self, now: Milliseconds) -> None:
+        """Ping soon after a configuration change, which may have corrected an address or a certificate."""
+        if self._reachability.next_ping:
+            for node in self._reachability.next_ping:
+                self._reachability.ping_by(node, now + AFTER_CHANGE_MS)
+            self._set_timer(now)
+
+    def expired(self, now: Milliseconds) -> None:
+        """Handle REMOTE_TIMER."""
+        self._timer_at = None
+        for node, session in list(self._routes.sessions.items()):
+            if _is_due(session.retry_deadline, now):
+                self._routes.apply(node, NoAnswer())
+                self._execution.abort(f"no member reaches {node}", now)
+            if _is_due(session.lease_deadline, now):
+                self._lease_expired(node, now)
+        if _is_due(self._takeover_deadline, now):
+            self._takeover_deadline = None
+            self._execution.look_again(now)
+        self._reachability.send_due(now)
+        self._set_timer(now)
+
+    def _lease_expired(self, node: str, now: Milliseconds) -> None:
+        self._routes.set_lease_deadline(node, None)
+        if not self._cib.options().stonith_enabled and _presence(state_of(self._cib, node)) is not Presence.DOWN:
+            text = f"the lease of {node} has expired, so its resources count as stopped"
+            self._outbox.note("warning", "remote.empty", text, node=node)
+            self._outbox.write(Upkeep("an expired lease"), self._routes.mark_down(node, fenced=False))
+            self._execution.abort(text, now)
+
+    def _set_timer(self, now: Milliseconds) -> None:
+        self._reachability.schedule(now)
+        deadlines = [self._takeover_deadline, *self._reachability.next_ping.values()]
+        for session in self._routes.sessions.values():
+            deadlines += [session.lease_deadline, session.retry_deadline]
+        earliest = min((at for at in deadlines if at is not None), default=None)
+        if earliest is not None and earliest != self._timer_at:
+            self._timer_at = earliest
+            self._outbox.timer(REMOTE_TIMER, earliest)
+
+
+def _is_due(deadline: int | None, now: int) -> bool:
+    return deadline is not None and deadline <= now
+
+
+def _kind(record: RemoteStateView, configured: ConfiguredRemote | None) -> Kind:
+    if record.host:
+        return Kind.BUNDLE
+    if configured is None:
+        return Kind.UNCONFIGURED
+    return Kind.GUEST if configured.launcher else Kind.REMOTE
+
+
+def _presence(record: RemoteStateView) -> Presence:
+    if record.in_ccm is None:
+        return Presence.NEVER_SEEN
+    return Presence.UP if record.in_ccm else Presence.DOWN

@@ -1,0 +1,143 @@
+"""The DC's session with one remote or guest node: link states and their transition table (pure).
+
+A session lasts for one DC term. A new DC starts with every node UNCONNECTED.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+
+
+class Link(Enum):
+    """The DC's latest information about the link to a node."""
+
+    UNCONNECTED = auto()
+    """The node has not joined in this term, or its session was closed."""
+    JOINED = auto()
+    """The node has reported its state through its owner, and accepts orders."""
+    LOST = auto()
+    """The node had joined, and then its link or its owner was lost."""
+    RETRYING = auto()
+    """Members that failed to connect earlier are pinging the node once more before it is fenced."""
+    UNREACHABLE = auto()
+    """No member reached the node."""
+    REFUSED = auto()
+    """The node answered but rejected the connection, usually because another partition owns it."""
+
+
+@dataclass(frozen=True)
+class Joined:
+    """The node reported its state through a member."""
+
+    owner: str
+    join_id: tuple[int, int]
+    unprobed: frozenset[str]
+
+
+@dataclass(frozen=True)
+class LinkLost:
+    """The owner lost its link, or the DC lost the owner."""
+
+    in_flight: frozenset[str]
+
+
+@dataclass(frozen=True)
+class RetryStarted:
+    """The DC postponed fencing, to ping the node."""
+
+    deadline: int
+
+
+@dataclass(frozen=True)
+class NoAnswer:
+    """A connection attempt or a retry ended, and no member had reached the node."""
+
+
+@dataclass(frozen=True)
+class Refused:
+    """The node rejected a member's connection."""
+
+    reason: str
+
+
+@dataclass(frozen=True)
+class Closed:
+    """The node was released or fenced, its lease expired, or it does not belong to this cluster."""
+
+
+Event = Joined | LinkLost | RetryStarted | NoAnswer | Refused | Closed
+
+_ALWAYS: dict[type[Event], Link] = {Joined: Link.JOINED, Closed: Link.UNCONNECTED}
+_WITHOUT_OWNER: dict[type[Event], Link] = {**_ALWAYS, NoAnswer: Link.UNREACHABLE, Refused: Link.REFUSED}
+
+TRANSITIONS: dict[Link, dict[type[Event], Link]] = {
+    Link.UNCONNECTED: {**_WITHOUT_OWNER, RetryStarted: Link.RETRYING},
+    Link.JOINED: {**_ALWAYS, LinkLost: Link.LOST},
+    Link.LOST: {**_WITHOUT_OWNER, RetryStarted: Link.RETRYING},
+    Link.RETRYING: _WITHOUT_OWNER,
+    Link.UNREACHABLE: _WITHOUT_OWNER,
+    Link.REFUSED: _WITHOUT_OWNER,
+}
+"""The next link state for each state and event. An event that is not listed is ignored."""
+
+
+@dataclass(frozen=True, slots=True)
+class Session:
+    """A link state and its data. Only `after` changes the link state."""
+
+    link: Link = Link.UNCONNECTED
+    owner: str | None = None
+    """In JOINED, the member that relays orders."""
+    refusal: str | None = None
+    """In REFUSED, the reason that the node gave."""
+    retry_deadline: int | None = None
+    """In RETRYING, when the retry ends."""
+    lease_deadline: int | None = None
+    """Without fencing, when a node that has no owner will have stopped its resources."""
+    join_id: tuple[int, int] | None = None
+    """The generation and the sequence number of the node's newest state report."""
+    joining_through: frozenset[str] = frozenset()
+    """The members that hold the connection but have not relayed a state report yet."""
+    orders_known: bool = False
+    """Whether this DC knows every order that the node has received."""
+    in_flight: frozenset[str] = frozenset()
+    """The resources that had an operation in flight when the link was lost."""
+    unprobed: frozenset[str] = frozenset()
+    """The resources whose state the node's executor did not know when it joined."""
+
+    def after(self, event: Event) -> Session:
+        """Return the session after an event."""
+        link = TRANSITIONS[self.link].get(type(event))
+        if link is None:
+            return self
+        kept = replace(self, link=link, owner=None, refusal=None, retry_deadline=None)
+        fresh = Session(link, join_id=self.join_id, joining_through=self.joining_through)
+        match event:
+            case Joined(owner, join_id, unprobed):
+                return replace(
+                    fresh.not_expecting(owner), owner=owner, join_id=join_id, orders_known=True, unprobed=unprobed
+                )
+            case LinkLost(in_flight):
+                return replace(kept, in_flight=in_flight)
+            case RetryStarted(deadline):
+                return replace(kept, retry_deadline=deadline)
+            case NoAnswer():
+                return kept
+            case Refused(reason):
+                # The other owner may give orders and renew the lease.
+                return replace(kept, refusal=reason, orders_known=False, lease_deadline=None)
+            case Closed():
+                return fresh
+
+    def expecting(self, member: str) -> Session:
+        """Return the session with a join expected through a member, which may also renew the lease."""
+        return replace(self, joining_through=self.joining_through | {member}, lease_deadline=None)
+
+    def not_expecting(self, member: str) -> Session:
+        """Return the session with no join expected through a member."""
+        return replace(self, joining_through=self.joining_through - {member})
+
+    def is_stale(self, join_id: tuple[int, int]) -> bool:
+        """Return whether this state report, or a newer one, has already arrived."""
+        return self.join_id is not None and join_id[0] == self.join_id[0] and join_id[1] <= self.join_id[1]

@@ -1,0 +1,246 @@
+"""The state of a remote, guest or bundle node at a decision, and the actions that each state blocks (pure).
+
+The scheduler plans from the recorded history. The history of a node that has not joined may lack the latest orders, so
+the DC withholds the actions that would be unsafe if it does. `classify` names the state, and `restriction` returns what
+the state blocks. docs/design/remote-nodes.md explains each row.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from enum import Enum, Flag, auto
+from typing import NamedTuple
+
+from crmd.dc.remote.session import TRANSITIONS, Link, RetryStarted, Session
+
+
+class Kind(Enum):
+    """The kinds of nodes that are not members."""
+
+    REMOTE = auto()
+    GUEST = auto()
+    BUNDLE = auto()
+    """A bundle node whose container is up."""
+    UNCONFIGURED = auto()
+    """Only the status section names the node: it was deleted, or is a stopped bundle node."""
+
+
+class Presence(Enum):
+    """What the status section records about a node."""
+
+    NEVER_SEEN = auto()
+    UP = auto()
+    """The node has joined, and has not been released or fenced since."""
+    DOWN = auto()
+
+
+class State(Enum):
+    """The state of a node at a decision."""
+
+    ONLINE = auto()
+    """The node accepts orders."""
+    MOVING = auto()
+    """The node accepts orders, and its connection is being moved or restarted."""
+    OFFLINE = auto()
+    """The node runs nothing, or the cluster does not use it."""
+    FIRST_CONTACT = auto()
+    """A member is connecting to a remote node that was never seen."""
+    JOINING = auto()
+    """A member holds the connection and is waiting for the node's state report."""
+    CONTESTED = auto()
+    """Several members hold the connection, and the node has not answered all of them."""
+    RECONNECTING = auto()
+    """The node has no owner, and a member is connecting to it."""
+    STRANDED = auto()
+    """The node has no owner, and the graph neither connects to it nor fences it."""
+    FOREIGN_OWNER = auto()
+    """The node rejects this partition."""
+    STALE_FAILURE = auto()
+    """The graph fences a joined node because its connection once failed on another member."""
+    LAST_ATTEMPT = auto()
+    """The graph fences the node, but members that failed to connect earlier may reach it now."""
+    AWAITING_MEMBER = auto()
+    """The graph fences the node, but a member that is being fenced could take the connection if it survives."""
+    TO_FENCE = auto()
+    """The graph fences the node. The scheduler has ordered the recovery after the fencing."""
+    FENCING = auto()
+    """A fence device is acting on the node. Its answer may arrive after the node has booted again."""
+    FENCING_JOINED = auto()
+    """A fence device is acting on a node that is still joined."""
+    LEASE_EXPIRING = auto()
+    """Fencing is disabled and the node has no owner. It stops its resources when its lease expires."""
+    NO_LEASE = auto()
+    """Fencing is disabled, and the node was lost in maintenance. It never stops its resources by itself."""
+    HOST_UNAVAILABLE = auto()
+    """The host of a bundle node accepts no orders."""
+
+
+class Block(Flag):
+    """The classes of actions that a state can block."""
+
+    NOTHING = 0
+    OPERATIONS = auto()
+    """Resource operations on the node."""
+    STARTS = auto()
+    """Starts and promotions, on any node, of the resources that may be active on the node."""
+    MIGRATION_CHECKS = auto()
+    """Stops and probes, on other nodes, of a resource that the node may still be live-migrating."""
+    FENCING = auto()
+    """Fencing of the node."""
+    CONNECTION = auto()
+    """Operations of the node's connection resource."""
+    OWNER_SHUTDOWN = auto()
+    """The shutdown of the member on which the graph starts the connection."""
+
+
+class Facts(NamedTuple):
+    """Everything that determines the state of a node."""
+
+    kind: Kind = Kind.REMOTE
+    presence: Presence = Presence.UP
+    session: Session = Session()
+    accepts_orders: bool = False
+    being_fenced: bool = False
+    member_being_fenced: bool = False
+    graph_connects: bool = False
+    """The graph, or an operation in flight, starts the connection."""
+    graph_fences: bool = False
+    failed_on_others: bool = False
+    """The history of a member other than the owner ends with a failure of the connection."""
+    has_excluded_members: bool = False
+    """A failed start keeps the connection off some members."""
+    fencing_enabled: bool = True
+    startup_fencing: bool = True
+    has_lease: bool = True
+    in_maintenance: bool = False
+
+    @property
+    def joined(self) -> bool:
+        """Whether the node has an owner."""
+        return self.session.link is Link.JOINED
+
+    @property
+    def holders(self) -> int:
+        """The number of members that hold the connection."""
+        return len({*self.session.joining_through, self.session.owner} - {None})
+
+    @property
+    def may_retry(self) -> bool:
+        """Whether a last attempt to reach the node is in progress, or can begin."""
+        link = self.session.link
+        return link is Link.RETRYING or (self.has_excluded_members and RetryStarted in TRANSITIONS[link])
+
+    @property
+    def is_new(self) -> bool:
+        """Whether this is a remote node that was never seen, and that cannot be assumed to be empty."""
+        return self.presence is Presence.NEVER_SEEN and self.kind is Kind.REMOTE and self.startup_fencing
+
+
+_Rules = tuple[tuple[State, Callable[[Facts], bool]], ...]
+
+_BUNDLE_RULES: _Rules = (
+    (State.TO_FENCE, lambda node: node.graph_fences),
+    (State.ONLINE, lambda node: node.accepts_orders),
+    (State.HOST_UNAVAILABLE, lambda _: True),
+)
+_RULES: _Rules = (
+    (State.FENCING_JOINED, lambda node: node.being_fenced and node.joined),
+    (State.FENCING, lambda node: node.being_fenced),
+    (State.CONTESTED, lambda node: node.holders > 1),
+    (State.JOINING, lambda node: bool(node.session.joining_through)),
+    (State.FOREIGN_OWNER, lambda node: node.session.link is Link.REFUSED and node.kind is not Kind.UNCONFIGURED),
+    (State.STALE_FAILURE, lambda node: node.graph_fences and node.joined and node.failed_on_others),
+    (State.LAST_ATTEMPT, lambda node: node.graph_fences and node.may_retry),
+    (State.AWAITING_MEMBER, lambda node: node.graph_fences and not node.joined and node.member_being_fenced),
+    (State.TO_FENCE, lambda node: node.graph_fences),
+    (State.MOVING, lambda node: node.joined and node.graph_connects),
+    (State.ONLINE, lambda node: node.joined),
+    (State.FIRST_CONTACT, lambda node: node.is_new and node.graph_connects),
+    (State.OFFLINE, lambda node: node.presence is not Presence.UP),
+    (State.LEASE_EXPIRING, lambda node: not node.fencing_enabled and node.has_lease),
+    (State.NO_LEASE, lambda node: not node.fencing_enabled),
+    (State.RECONNECTING, lambda node: node.graph_connects),
+    (State.STRANDED, lambda _: True),
+)
+
+_RESOURCES = Block.OPERATIONS | Block.STARTS | Block.MIGRATION_CHECKS
+
+BLOCKED: dict[State, Block] = {
+    State.ONLINE: Block.NOTHING,
+    State.MOVING: Block.OWNER_SHUTDOWN,
+    State.OFFLINE: Block.NOTHING,
+    State.FIRST_CONTACT: Block.STARTS | Block.MIGRATION_CHECKS | Block.OWNER_SHUTDOWN,
+    State.JOINING: _RESOURCES | Block.FENCING | Block.OWNER_SHUTDOWN,
+    State.CONTESTED: _RESOURCES | Block.FENCING | Block.CONNECTION,
+    State.RECONNECTING: _RESOURCES | Block.OWNER_SHUTDOWN,
+    State.STRANDED: _RESOURCES,
+    State.FOREIGN_OWNER: _RESOURCES | Block.FENCING,
+    State.STALE_FAILURE: _RESOURCES | Block.FENCING | Block.CONNECTION,
+    State.LAST_ATTEMPT: _RESOURCES | Block.FENCING,
+    State.AWAITING_MEMBER: _RESOURCES | Block.FENCING,
+    State.TO_FENCE: Block.NOTHING,
+    State.FENCING: _RESOURCES | Block.CONNECTION,
+    State.FENCING_JOINED: _RESOURCES,
+    State.LEASE_EXPIRING: _RESOURCES,
+    State.NO_LEASE: _RESOURCES,
+    State.HOST_UNAVAILABLE: _RESOURCES,
+}
+
+
+class History(NamedTuple):
+    """The resources in a node's recorded history."""
+
+    recorded: frozenset[str] = frozenset()
+    active: frozenset[str] = frozenset()
+    """The resources whose last result does not prove that they are stopped."""
+
+
+class AllResources:
+    """The set that contains every resource."""
+
+    def __contains__(self, resource: object) -> bool:
+        return True
+
+
+ALL_RESOURCES = AllResources()
+
+
+class Restriction(NamedTuple):
+    """The actions that are blocked because of one node."""
+
+    blocked: Block
+    resources: frozenset[str] | AllResources = frozenset()
+    """The resources to which `Block.STARTS` applies."""
+
+
+def classify(facts: Facts) -> State:
+    """Return the state of the first rule that matches."""
+    return next(state for state, matches in (_BUNDLE_RULES if facts.kind is Kind.BUNDLE else _RULES) if matches(facts))
+
+
+def restriction(state: State, facts: Facts, history: History) -> Restriction:
+    """Return the actions that must wait while a node is in this state."""
+    blocked = BLOCKED[state]
+    return Restriction(blocked, _possibly_active(state, facts, history) if Block.STARTS in blocked else frozenset())
+
+
+def waits_for_lease(state: State, facts: Facts) -> bool:
+    """Return whether the node counts as empty once it has been without an owner for a whole lease."""
+    return state in (State.LEASE_EXPIRING, State.FIRST_CONTACT) and facts.has_lease and not facts.fencing_enabled
+
+
+def _possibly_active(state: State, facts: Facts, history: History) -> frozenset[str] | AllResources:
+    session = facts.session
+    unrecorded = session.in_flight | (session.unprobed - history.recorded)
+    if state in (State.FOREIGN_OWNER, State.STALE_FAILURE):
+        return ALL_RESOURCES
+    if state is State.STRANDED:
+        # This state can last indefinitely, and the scheduler already protects the resources that the history shows.
+        return unrecorded if facts.kind is Kind.REMOTE else frozenset()
+    if facts.kind is Kind.BUNDLE:
+        return history.recorded
+    if facts.presence is Presence.DOWN:
+        return frozenset()
+    if session.orders_known or facts.in_maintenance:
+        return history.active | unrecorded
+    return ALL_RESOURCES if facts.kind is Kind.REMOTE else history.recorded
