@@ -22,7 +22,7 @@ from crmd.dc.outbox import ActionWritten, DcOutbox, Upkeep
 from crmd.dc.pending_operations import UnderWay, under_way_since
 from crmd.dc.remote import containers
 from crmd.dc.remote.containers import NodesPart
-from crmd.dc.remote.graph_filter import changes_connections, connection_of, starts_a_bundle
+from crmd.dc.remote.graph_filter import activates_in_container, changes_connections, connection_of, starts_a_bundle
 from crmd.dc.remote.routes import Routes
 from crmd.dc.remote.session import LinkLost
 from crmd.dc.repeated_decisions import Repetition
@@ -339,9 +339,7 @@ class Execution:
             self.repetition.over(in_vain=self._transition.in_vain)
             self.unfinished = effect.unfinished
         ended = (each for each in (*self._older, self._transition) if each and each.number == effect.transition)
-        if any(leaves_unwatched(each.graph) or changes_connections(each.graph) for each in ended):
-            # The policy engine, like Pacemaker's, sees only in the next history that monitors are missing, and what
-            # has to be probed on a guest that has come up. And each decision looks for machines that are absent.
+        if any(_needs_follow_up(each.graph) for each in ended):
             self._recompute = Due.NOW
         outcome = f"aborted: {effect.aborted}" if effect.aborted else "complete"
         self._outbox.note(
@@ -591,3 +589,11 @@ class Execution:
         if is_fencing and not self.fencings.is_asked(self.number, action):
             self._outbox.cancel(FENCE_RETRY_TIMER.of(self.number, action.id))
             self.end(action, now, done=False)
+
+
+def _needs_follow_up(graph: Graph) -> bool:
+    """Return whether the scheduler can plan further steps only from the results of this graph.
+
+    Examples are missing monitors, probes on a guest that has come up, and the start of a relocated replica.
+    """
+    return leaves_unwatched(graph) or changes_connections(graph) or activates_in_container(graph)

@@ -41,6 +41,12 @@ def changes_connections(graph: Graph) -> bool:
     return any(connection_of(action) and not interval_ms(action) for action in _actions(graph))
 
 
+def activates_in_container(graph: Graph) -> bool:
+    """Return whether a graph starts or promotes a promotable instance in a container. Relocated replicas await that."""
+    activating = (action for action in _actions(graph) if action.task in ("start", "promote"))
+    return any(meta(action, "physical_host") and meta(action, "promoted_max") for action in activating)
+
+
 def fenced_by(graph: Graph) -> set[str]:
     """Return the nodes that a graph fences. A guest is fenced by stopping its launcher."""
     return {action.node_name or "" for action in _actions(graph) if action.task == "stonith" and action.downed}
