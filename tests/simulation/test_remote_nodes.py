@@ -414,7 +414,7 @@ def test_a_service_leaves_a_failed_guest_only_when_that_has_stopped(stop, is_rea
     stage.network.heal()
     stage.run(100)
     stage.clients.prefer("db", "r2")
-    stage.run(15_000)
+    stage.run(10_000)  # less than the guest's lease
 
     assert (stage.where("db"), stage.violations) == ([GUEST if stop[0] == 1 else "r2"], [])
     assert stage.remotes["r2"].owner
