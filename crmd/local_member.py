@@ -38,11 +38,11 @@ from crmd.member.election import (
 )
 from crmd.member.fencing_checks import FencingChecks
 from crmd.member.follower import OFFER_TIMER, Follower, LetGo
-from crmd.member.knocks import KNOCK_TIMER, Knocks
 from crmd.member.local_executor import LocalExecutor, NodeEffect
 from crmd.member.local_fencer import FencingOver, LocalFencer
 from crmd.member.local_files import LocalFiles
 from crmd.member.membership import KnownMembership, in_words
+from crmd.member.pings import PING_TIMER, Pings
 from crmd.member.shutdown import LEAVE_TIMER, LOCAL_STOP_TIMER
 from crmd.messages import (
     CheckFencing,
@@ -142,7 +142,7 @@ class LocalMember:
         self.node = node = LocalExecutor(outbox, me, settings.resend_ms)
         links = count(1)
         self.connections = Connections(outbox, me, cib, membership, node.recorder, links, self._serves_for_remotes)
-        self.knocks = Knocks(outbox, links)
+        self.pings = Pings(outbox, links)
         self.follower = follower = Follower(
             outbox, me, settings.incarnation, node, self.connections, cib, settings.beat_ms
         )
@@ -313,7 +313,7 @@ class LocalMember:
 
     def over_link(self, event: FromLink | LinkEnded, now: Milliseconds) -> None:
         """A remote machine said something, or a link to one ended."""
-        if not self.knocks.heard(event, now):
+        if not self.pings.heard(event, now):
             self.connections.heard(event, now)
 
     # tools
@@ -378,7 +378,7 @@ class LocalMember:
             case TryToReach(node, _, asker, for_ms) if asker == self._me and for_ms:
                 self.connections.passed_on(node, now)
             case TryToReach():
-                self.knocks.asked(message, now)
+                self.pings.asked(message, now)
             case Reached(node):
                 self.connections.reached(sender, node, now)
             case FilesOrder(term):
@@ -405,7 +405,7 @@ class LocalMember:
             case Whose.REMOTE if timer == LINK_BEAT_TIMER:
                 self.connections.beat(now)
             case Whose.REMOTE:
-                (self.knocks if timer == KNOCK_TIMER else self.connections).go_on(now)
+                (self.pings if timer == PING_TIMER else self.connections).go_on(now)
             case Whose.TOOLS if timer.of() == PRIVATE_TIMER:
                 self.private.expired(*timer.about)
             case Whose.TOOLS:

@@ -66,7 +66,7 @@ class _Search:
     since: Milliseconds
     until: int
     for_ms: int
-    doubt_at: int = 0
+    ask_others_at: int = 0
     """From when on no answer is a reason to ask the others."""
     asked: bool = False
     """Whether the DC was asked to have the other members try too."""
@@ -267,11 +267,11 @@ class Connections:
     def _wait_for_the_rest(self, now: Milliseconds) -> None:
         """Many are made one after the other. While that goes on, the last ones are not silent: it is not their turn.
 
-        The others' knocks would only add to the work, and on a busy member the machines would be fenced.
+        The others' pings would only add to the work, and on a busy member the machines would be fenced.
         """
         for each in self._held.values():
             if (search := each.search) is not None and each.starting and not (each.dialer.trouble or search.asked):
-                search.doubt_at = now + self._beat_ms
+                search.ask_others_at = now + self._beat_ms
                 search.until = max(search.until, now + min(search.for_ms, self._silence_ms))
                 each.dialer.wait_until(now + self._silence_ms)
 
@@ -341,12 +341,12 @@ class Connections:
                 continue
             if connection.dialer.due <= now:
                 self._attempt(connection, now)
-            is_doubtful = connection.dialer.trouble or now >= search.doubt_at
-            if not search.asked and is_doubtful and self._serves() and not is_of_guest(connection.operation):
+            needs_help = connection.dialer.trouble or now >= search.ask_others_at
+            if not search.asked and needs_help and self._serves() and not is_of_guest(connection.operation):
                 search.asked, search.passed_on = True, False
                 question = TryToReach(name, connection.address, self._me, search.until - now)
                 self._outbox.put(TellDc(OfRemote(name, question)))
-            due += [search.until, connection.dialer.due, *(() if is_doubtful else (search.doubt_at,))]
+            due += [search.until, connection.dialer.due, *(() if needs_help else (search.ask_others_at,))]
         if due:
             self._outbox.timer(SEARCH_TIMER, min(due))
 

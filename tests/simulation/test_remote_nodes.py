@@ -7,7 +7,7 @@ import pytest
 from cib.requests import Request
 from cib.values.parameter_digests import FEATURE_SET, WITH_REMOTE_NODES
 from crmd.dc.execution import Execution
-from crmd.member.knocks import Knocks
+from crmd.member.pings import Pings
 from crmd.messages import ApplyCib, CleanupResource, Fence
 from crmd.peer_messages import RemoteState
 from heartbeat.supervision.supervisor import HANG_MS
@@ -252,7 +252,7 @@ def test_the_connections_of_a_lost_member_are_taken_up_at_once(count):
 
 
 def test_the_last_of_many_connections_that_a_busy_member_makes_are_not_given_up(monkeypatch):
-    cluster, free_at, knocks = started(60), {}, []
+    cluster, free_at, pings = started(60), {}, []
     shaken_hands = SimulatedLink._shaken_hands  # noqa: SLF001
 
     def in_turn(link):
@@ -261,11 +261,11 @@ def test_the_last_of_many_connections_that_a_busy_member_makes_are_not_given_up(
         member.later(free_at[member] - now, lambda: shaken_hands(link))
 
     monkeypatch.setattr(SimulatedLink, "_shaken_hands", in_turn)
-    monkeypatch.setattr(Knocks, "asked", lambda _self, question, _now: knocks.append(question))
+    monkeypatch.setattr(Pings, "asked", lambda _self, question, _now: pings.append(question))
     loss = lose_a_member(cluster, dc=False)
 
     assert loss.to_owned_ms > DEADTIME_MS
-    assert (loss.disturbed, knocks) == (0, [])
+    assert (loss.disturbed, pings) == (0, [])
 
 
 def test_a_machine_that_no_member_could_connect_to_is_used_again_when_it_answers():

@@ -1,4 +1,4 @@
-"""Whether this member reaches a remote machine that another one does not, or that is absent."""
+"""Checks whether this member can reach a remote node, without claiming it. The wire name of a ping is `Knock`."""
 
 from __future__ import annotations
 
@@ -14,58 +14,58 @@ from crmd.remote_messages import SILENCE_MIN_MS, Here, Knock
 from crmd.timers import Timer, Whose
 from ipc.units import Milliseconds
 
-KNOCK_TIMER = Timer(Whose.REMOTE, "knock")
+PING_TIMER = Timer(Whose.REMOTE, "ping")
 
 
 @dataclass(slots=True)
-class _Knocking:
+class _Ping:
     dialer: Dialer
     until: int
     askers: dict[str, None]
 
 
-class Knocks:
-    """Tries until the machine answers or the time is over; only an answer is told."""
+class Pings:
+    """The pings in progress. Each is repeated until the node answers or time runs out. Only success is reported."""
 
     def __init__(self, outbox: Outbox[Never], numbers: Iterator[int]) -> None:
         self._outbox = outbox
         self._numbers = numbers
-        self._open: dict[str, _Knocking] = {}
+        self._open: dict[str, _Ping] = {}
 
     def asked(self, question: TryToReach, now: Milliseconds) -> None:
-        """The DC passes a question on, or has one itself."""
-        knocking = self._open.get(question.node)
-        if knocking is None:
+        """Start or extend a ping at the DC's request."""
+        ping = self._open.get(question.node)
+        if ping is None:
             dialer = Dialer(self._outbox, self._numbers, question.node, question.address)
-            knocking = self._open[question.node] = _Knocking(dialer, now, {})
+            ping = self._open[question.node] = _Ping(dialer, now, {})
             dialer.attempt(Knock(), now + SILENCE_MIN_MS)
-        knocking.until = max(knocking.until, now + question.for_ms)
-        knocking.askers[question.asker] = None
+        ping.until = max(ping.until, now + question.for_ms)
+        ping.askers[question.asker] = None
         self.go_on(now)
 
     def heard(self, event: FromLink | LinkEnded, now: Milliseconds) -> bool:
-        """Something came of a link; False if it is none of these."""
+        """Handle an event of a link. Return False if the link does not belong to a ping."""
         node = event.link.node
-        knocking = self._open.get(node)
-        if knocking is None or knocking.dialer.link != event.link:
+        ping = self._open.get(node)
+        if ping is None or ping.dialer.link != event.link:
             return False
         if isinstance(event, FromLink) and isinstance(event.message, Here):
             self._open.pop(node).dialer.close()
-            for asker in knocking.askers:
+            for asker in ping.askers:
                 self._outbox.say(asker, Reached(node))
         else:
-            knocking.dialer.failed("", now)
+            ping.dialer.failed("", now)
         self.go_on(now)
         return True
 
     def go_on(self, now: Milliseconds) -> None:
-        """Do what is due; KNOCK_TIMER says when."""
-        for node, knocking in list(self._open.items()):
-            if knocking.dialer.due > now:
+        """Retry or abandon the pings that are due, and set PING_TIMER."""
+        for node, ping in list(self._open.items()):
+            if ping.dialer.due > now:
                 continue
-            if knocking.until <= now:
+            if ping.until <= now:
                 self._open.pop(node).dialer.close()
             else:
-                knocking.dialer.attempt(Knock(), now + SILENCE_MIN_MS)
+                ping.dialer.attempt(Knock(), now + SILENCE_MIN_MS)
         if self._open:
-            self._outbox.timer(KNOCK_TIMER, min(each.dialer.due for each in self._open.values()))
+            self._outbox.timer(PING_TIMER, min(each.dialer.due for each in self._open.values()))
