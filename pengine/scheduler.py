@@ -3,7 +3,7 @@
 The rules (docs/design/deciding.md):
 
 - A decision follows from the document and the time alone. No run changes the state that was read.
-- Scores and graph are Pacemaker's, but where a live migration could end in two places.
+- Scores and graph are Pacemaker's, except where those endanger data or interrupt a service needlessly.
 - Every change of a score goes through the ledger, so that each decision can be explained.
 - A stage writes its own values of a resource, and reads those of the stages before it.
 """
@@ -47,6 +47,7 @@ from pengine.transition.order_constraints import unpack_order
 from pengine.transition.ordering import apply_orderings
 from pengine.transition.probes import schedule_probes
 from pengine.transition.remote_orderings import order_remote_actions
+from pengine.transition.removed_orderings import block_replacements, order_after_removed
 from pengine.transition.resource_actions import create_actions
 from pengine.vocabulary import (
     BUNDLE,
@@ -148,7 +149,9 @@ def decide(cluster: Cluster, *, complete: bool = False) -> None:
             create_actions(cluster, resource)
     order_remote_actions(cluster)
     schedule_fencing_and_shutdowns(cluster)
+    block_replacements(cluster)
     apply_orderings(cluster)
+    order_after_removed(cluster)
     cluster.ledger.name_nodes([node.name for node in cluster.nodes_by_index])
 
 

@@ -478,7 +478,7 @@ class WorkingCopy:
             raise LanguageError("rename", f"{a_kind(element)} cannot be renamed")
         if self.index.with_id(new) is not None:
             raise LanguageError("rename", f"the id '{new}' is in use")
-        if element.tag == "primitive" and not force and self.is_running(old):
+        if element.tag in ("primitive", "bundle") and not force and self.is_running(old):
             raise LanguageError("rename", f"resource '{old}' is running: stop it first, or use --force")
         with self.whole():
             self.document.set_attribute(element, "id", new)

@@ -9,7 +9,8 @@ import ipaddress
 
 from cib.values.scalars import MINUS_INFINITY
 from ipc.bundle_mounts import FIRST_PROCESS, mount_options
-from pengine.bounds import check_instances
+from ipc.digits import is_number
+from pengine.bounds import INSTANCES_MAX, check_instances
 from pengine.document.state import (
     EMPTY_BLOCK,
     BundleDefinition,
@@ -20,11 +21,11 @@ from pengine.document.state import (
     ResourceDefinition,
     StorageMapping,
 )
-from pengine.run.ledger import set_score
+from pengine.run.ledger import ban_everywhere, set_score
 from pengine.run.nodes import add_node
-from pengine.run.resources import build_resource, connection_operation
+from pengine.run.resources import add_instance, build_resource, connection_operation
 from pengine.run.working import BundleReplica, Cluster, Node, Resource
-from pengine.vocabulary import ABSENT, PROBE_EXCLUSIVE, PROBE_NEVER
+from pengine.vocabulary import ABSENT, PROBE_EXCLUSIVE, PROBE_NEVER, STOPPED
 
 _REMOTE_PORT = "3121"
 _AUTHKEY = "/etc/pacemaker/authkey"
@@ -46,7 +47,7 @@ def build_bundle(cluster: Cluster, bundle: Resource) -> bool:
         cluster.note(f"bundle {bundle.id} is ignored: what runs inside needs ip-range-start or control-port", bundle.id)
         return False
     check_instances(f"bundle '{bundle.id}'", "replicas", definition.replicas)
-    addresses = _addresses(definition)
+    addresses = _addresses(definition, definition.replicas)
     taken = _taken_name(cluster, bundle, definition, inside, addresses)
     if taken is not None:
         cluster.note(f"bundle {bundle.id} is ignored: the name of its part {taken} is taken", bundle.id)
@@ -66,10 +67,51 @@ def build_bundle(cluster: Cluster, bundle: Resource) -> bool:
         _build_replica(cluster, bundle, definition, replica, addresses)
         bundle.replicas.append(replica)
     if clone is not None:
+        for offset in _surplus_offsets(cluster, bundle, definition):
+            _build_surplus_replica(cluster, bundle, definition, clone, offset)
         bundle.children.append(clone)
         bundle.bundled = clone
         _move_utilization(bundle, inside)
     return True
+
+
+def _surplus_offsets(cluster: Cluster, bundle: Resource, definition: BundleDefinition) -> list[int]:
+    """Return the numbers of the replicas that may still be active after `replicas` was lowered."""
+    offsets = set()
+    for status in cluster.state.node_status if cluster.state.as_run else ():
+        prefix, _, number = (status.name or "").rpartition("-")
+        if prefix != bundle.id or not is_number(number) or not definition.replicas <= int(number) < INSTANCES_MAX:
+            continue
+        container = f"{bundle.id}-{definition.runtime}-{number}"
+        is_up = status.attributes.get("host") and status.attributes.get("container") == container
+        histories = (history for host in cluster.state.node_status for history in host.resources)
+        if is_up or (status.resources and any(history.id == container for history in histories)):
+            offsets.add(int(number))
+    return sorted(offsets)
+
+
+def _build_surplus_replica(
+    cluster: Cluster, bundle: Resource, definition: BundleDefinition, clone: Resource, offset: int
+) -> None:
+    """Add a replica that must stop. As part of the bundle it keeps its orderings, notifications and timeouts."""
+    addresses = _addresses(definition, offset + 1)
+    address = addresses[offset] if addresses else None
+    if f"{bundle.id}-{definition.runtime}-{offset}" in cluster.by_id:
+        return
+    if address is not None and _address_id(bundle, address) in cluster.by_id:
+        address = None
+    child = add_instance(cluster, clone, offset)
+    if child is None:
+        return
+    child.removed = False  # a removed instance would not be probed after a refresh
+    child.placement.exclusive_discovery = True
+    replica = BundleReplica(offset, address, child)
+    _build_replica(cluster, bundle, definition, replica, addresses)
+    bundle.replicas.append(replica)
+    for part in (replica.ip, replica.container, replica.connection, child):
+        if part is not None:
+            part.settings.target_role = STOPPED
+            ban_everywhere(cluster, part, "clone-max", bundle.id)
 
 
 def _move_utilization(bundle: Resource, inside: ResourceDefinition | None) -> None:
@@ -108,16 +150,16 @@ def _block(identifier: str, pairs: list[tuple[str, str]]) -> NameValueBlock:
     return NameValueBlock((NameValueSet(identifier, None, tuple(pairs)),))
 
 
-def _addresses(definition: BundleDefinition) -> list[str]:
+def _addresses(definition: BundleDefinition, count: int) -> list[str]:
     """Return an address for each replica, counting up; the last octet ends at 254."""
     if definition.first_address is None:
         return []
     addresses = [definition.first_address]
-    while len(addresses) < definition.replicas:
+    while len(addresses) < count:
         try:
             current = ipaddress.ip_address(addresses[-1])
         except ValueError:
-            return addresses * definition.replicas
+            return addresses * count
         if current.version == 4 and int(current) & 0xFF > 253:
             addresses.append(str(ipaddress.ip_address((int(current) & ~0xFF) + 0x101)))
         else:

@@ -30,6 +30,9 @@ def find_history_owner(cluster: Cluster, node: Node, history: ResourceHistory) -
             departing.history_id = history.id
             return departing
     resource = cluster.by_id.get(history.id)
+    if resource is not None and resource.removed and cluster.state.as_run:
+        # A leftover outside the bundle must not take the histories of the replicas that are read after it.
+        resource = _bundled_instance(node, history.id) or resource
     if resource is None:
         resource = cluster.by_id.get(f"{base_name(history.id)}:0")
         if resource is None or resource.settings.unique:
@@ -50,6 +53,13 @@ def find_history_owner(cluster: Cluster, node: Node, history: ResourceHistory) -
     if history.id not in (resource.id, resource.history_id):
         resource.history_id = history.id
     return resource
+
+
+def _bundled_instance(node: Node, name: str) -> Resource | None:
+    """Return the anonymous instance with this name that belongs on a bundle's node."""
+    container = node.connection.launcher if node.connection is not None else None
+    instance = container.role_object() if container is not None else None
+    return instance if instance is not None and instance.anonymous() and instance.base_id == name else None
 
 
 def is_same_agent(resource: Resource, history: ResourceHistory) -> bool:

@@ -112,7 +112,11 @@ def _check_history(
 ) -> None:
     for resource in resources:
         if resource.removed:
-            if resource.top().settings.unique:
+            # A bundle's instance can share its name with a leftover elsewhere, and keeps its own history.
+            is_in_use = cluster.state.as_run and any(
+                not other.removed and node.index in other.found.known_on for other in resources
+            )
+            if resource.top().settings.unique and not is_in_use:
                 schedule_cleanup(cluster, resource, node, False)
             continue
         if node not in resource.found.running_on:
