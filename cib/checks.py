@@ -13,6 +13,7 @@ from cib.catalogue.former_names import CLUSTER_NAMES_OF_3
 from cib.catalogue.problems import problem
 from cib.catalogue.resource_meta import META_BY_NAME
 from cib.catalogue.runners import sentence, why_not_run
+from cib.checking.bundle_storage import check_bundle_storage
 from cib.checking.placement import check_placement
 from cib.checking.start_loops import described, start_loops
 from cib.configuration import ClusterOptions, cluster_options, resources, voteless_nodes, voters
@@ -55,6 +56,7 @@ def check(document: Document) -> tuple[Report, ...]:
         *_check_resources(document),
         *_check_constraints(document),
         *check_placement(document, options),
+        *check_bundle_storage(document, options),
         *_check_tags(document),
         *_check_levels(document),
         *changes,
