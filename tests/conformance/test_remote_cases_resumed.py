@@ -55,7 +55,7 @@ def test_a_case_of_each_kind(name: str) -> None:
     resume(CASES / f"{name}.xml")
 
 
-@pytest.mark.long(seconds=20, watches=("crmd/dc/remote_", "crmd/dc/routes.py", "crmd/dc/containers.py"))
+@pytest.mark.long(seconds=20, watches=("crmd/dc/remote/",))
 @pytest.mark.parametrize("share", range(SHARES))
 def test_all_other_cases(share: int) -> None:
     wrong = {}
