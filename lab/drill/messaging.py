@@ -5,16 +5,17 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from cib.values.scalars import leading_integer
 from heartbeat.config import corosync_conf
 from heartbeat.config.ha_cf import HaConfig, parse_ha_cf
+from heartbeat.corosync.quorum_settings import read_quorum
+from heartbeat.corosync.timeouts import read_timeouts
+from heartbeat.timing import watchdog_timeout_ms
 from host.joining import new_cluster
 from host.joining.messages import Interface
-from lab.simulator.scenario import WATCHDOGS, CorosyncConf, Scenario
+from lab.simulator.corosync.conf import CorosyncConf
+from lab.simulator.scenario import WATCHDOGS, Scenario
 from manage.drill.random_messages import Request
 
-TOKEN_MS, TOKEN_COEFFICIENT_MS = 3000, 650
-"""Source: corosync.conf(5)."""
 _PATH = Path("ha.cf")
 
 
@@ -25,13 +26,10 @@ class NothingToPlay(Exception):
 def scenario_of(request: Request, members: list[str], *, counts_on_watchdogs: bool) -> tuple[Scenario, str]:
     """Without seed and faults; and where it is from, in words. The files count where they name one of the members."""
     config = _own(request, members)
-    try:
-        ring = corosync_conf.parse(request.corosync_conf) if config and config.engine == "corosync" else None
-    except corosync_conf.BadConf as error:
-        raise NothingToPlay(error.at(Path("corosync.conf"))) from None
     listed = config.nodes if config is not None else ()
+    ring = _parsed(request.corosync_conf) if config and config.engine == "corosync" else None
     if ring is not None:
-        listed = tuple(each.get("name") or each.get("ring0_addr") for each in ring.below("nodelist.node"))
+        listed = tuple(node.name for node in read_quorum(ring).nodes)
     source = "ha.cf" if ring is None else "corosync.conf"
     if config is None or not listed or (members and set(listed).isdisjoint(members)):
         if not members:
@@ -47,10 +45,34 @@ def scenario_of(request: Request, members: list[str], *, counts_on_watchdogs: bo
     )  # fmt: skip
     if ring is not None:
         conf = _ring(ring, nodes)
-        scenario = replace(scenario, corosync=conf, deadtime_ms=conf.token_ms + conf.consensus_ms)
+        scenario = replace(scenario, corosync=conf, deadtime_ms=conf.timeouts.deadtime_ms)
     if config.watchdog is not None:
-        scenario = replace(scenario, devices=WATCHDOGS, watchdog_ms=-(-scenario.deadtime_ms // 1000) * 1000)
+        silence_ms = scenario.corosync.timeouts.silence_ms if scenario.corosync else scenario.deadtime_ms
+        scenario = replace(scenario, devices=WATCHDOGS, watchdog_ms=watchdog_timeout_ms(silence_ms))
     return scenario, f"{source}: {', '.join(_said(scenario))}"
+
+
+def unplayed_settings(request: Request, scenario: Scenario) -> list[str]:
+    """Return the quorum settings of corosync.conf that the simulated Corosync ignores."""
+    if scenario.corosync is None:
+        return []
+    root = _parsed(request.corosync_conf)
+    quorum = read_quorum(root)
+    settings = {
+        "quorum_votes: every node has one vote": any(node.votes != 1 for node in quorum.nodes),
+        "expected_votes: only the listed nodes are expected": quorum.expected_votes != quorum.total_votes,
+        "the quorum device's tie breaker and heuristics: it votes for the largest partition": bool(quorum.device),
+    }
+    return [text for text, is_set in settings.items() if is_set]
+
+
+def _parsed(text: str) -> corosync_conf.Section:
+    try:
+        root = corosync_conf.parse(text)
+        read_timeouts(root)  # rejects values that are not numbers
+    except corosync_conf.BadConf as error:
+        raise NothingToPlay(error.at(Path("corosync.conf"))) from None
+    return root
 
 
 def _own(request: Request, members: list[str]) -> HaConfig | None:
@@ -80,24 +102,20 @@ def _usual(members: list[str], *, has_watchdog: bool) -> HaConfig:
 
 
 def _ring(root: corosync_conf.Section, nodes: tuple[str, ...]) -> CorosyncConf:
-    def number(path: str, default: int = 0) -> int:
-        found = leading_integer(root.get(path))
-        return default if found is None else found
-
-    ids = {each.get("name"): leading_integer(each.get("nodeid")) for each in root.below("nodelist.node")}
-    spare = max((each or 0 for each in ids.values()), default=0) + 1
-    more_ms = max(0, len(nodes) - 2) * number("totem.token_coefficient", TOKEN_COEFFICIENT_MS)
-    votes = len(nodes) - 1 if root.get("quorum.device.net.algorithm") == "lms" else 1
-    device_votes = number("quorum.device.votes", votes) if root.get("quorum.device.model") else 0
-    two_node = bool(number("quorum.two_node")) and len(nodes) == 2 and not device_votes
+    quorum, timeouts = read_quorum(root), read_timeouts(root)
+    ids = {node.name: node.id for node in quorum.nodes}
+    spare = max(ids.values(), default=0) + 1
     return CorosyncConf(
         node_ids=tuple(ids.get(name) or spare + place for place, name in enumerate(nodes)),
-        token_ms=(number("totem.token") or TOKEN_MS) + more_ms,
-        two_node=two_node,
-        wait_for_all=bool(number("quorum.wait_for_all", two_node)),
-        auto_tie_breaker=bool(number("quorum.auto_tie_breaker")),
-        last_man_standing=bool(number("quorum.last_man_standing")),
-        device_votes=device_votes,
+        token_ms=timeouts.token_ms,
+        two_node=quorum.two_node,
+        wait_for_all=quorum.wait_for_all,
+        auto_tie_breaker=bool(quorum.tie_breaker),
+        last_man_standing=quorum.last_man_standing,
+        device_votes=quorum.device_votes,
+        tie_breaker=quorum.tie_breaker,
+        configured=timeouts,
+        device_arbitrates=timeouts.device_arbitrates(quorum),
     )
 
 

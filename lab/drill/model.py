@@ -15,7 +15,7 @@ from cib.values.attribute_names import base_name, promotion_score_name
 from cib.values.scalars import boolean_or, leading_integer, score_or
 from crmd.incidents.starts import newest
 from crmd.recorded.fencing_link import devices_of
-from lab.drill.messaging import NothingToPlay, scenario_of
+from lab.drill.messaging import NothingToPlay, scenario_of, unplayed_settings
 from lab.drill.needs import Need, needs_of
 from lrmd.messages import inner_name
 from manage.drill.evidence import in_status
@@ -92,7 +92,7 @@ class ClusterModel:
             self._on_fail.setdefault("".join(_concerned(pair)), set()).add(pair.get("value", ""))
         self.content = _without_past(root)
         self.played = [f"{len(scenario.nodes)} nodes; {source}", self._about_times()]
-        self.left_out += self._not_as_it_is(root)
+        self.left_out += [*self._not_as_it_is(root), *unplayed_settings(request, scenario)]
 
     def read(self, document: Document) -> Cluster:
         """As the policy engine does."""

@@ -16,8 +16,8 @@ from lab.simulator.corosync.group import Group, Sent
 from lab.simulator.corosync.votequorum import QuorumDevice, Votequorum, count
 
 if TYPE_CHECKING:
+    from lab.simulator.corosync.conf import CorosyncConf
     from lab.simulator.network import Network
-    from lab.simulator.scenario import CorosyncConf
     from lab.simulator.world import World
 
 LOOK_MS = 50

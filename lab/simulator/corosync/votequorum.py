@@ -6,14 +6,15 @@ from typing import TYPE_CHECKING
 
 from heartbeat.corosync.events import QuorumSaid
 from heartbeat.corosync.messages import RingId
+from heartbeat.corosync.quorum_settings import tie_breakers
 from lab.simulator.third_party import ARBITER
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from lab.simulator.corosync.conf import CorosyncConf
     from lab.simulator.corosync.totem import Corosync, Ring
     from lab.simulator.network import Network
-    from lab.simulator.scenario import CorosyncConf
     from lab.simulator.world import World
 
 LAG_MS = (0, 30)
@@ -28,8 +29,8 @@ class Votequorum:
 
     def __init__(self, world: World, expected: int) -> None:
         self.expected = expected
-        self.lowest = 0
-        """The lowest id of the last ring with a majority, which breaks a tie."""
+        self.tie_breaker = 0
+        """The ID of the node that breaks a tie, among the members of the last ring with a majority."""
         self.word = QuorumSaid(RingId(0, 0), quorate=False)
         self._world = world
         self._give: Callable[[QuorumSaid], None] | None = None
@@ -62,14 +63,16 @@ def count(conf: CorosyncConf, ring: Ring, told: list[Corosync], device_votes: in
     quorate_before = [each for each in states if each.word.quorate]
     nodes = [each.node for each in ring.members]
     expected = max(len(nodes), *(each.expected for each in quorate_before or states))
-    lowest = max(quorate_before or states, key=lambda each: each.word.ring).lowest
+    tie_breaker = max(quorate_before or states, key=lambda each: each.word.ring).tie_breaker
     is_majority = 2 * (len(nodes) + device_votes) > expected + conf.device_votes
-    wins_tie = conf.auto_tie_breaker and 2 * len(nodes) == expected and lowest in nodes
+    wins_tie = conf.auto_tie_breaker and 2 * len(nodes) == expected and tie_breaker in nodes
     waits = conf.wait_for_all and not quorate_before and len(nodes) < expected
     quorate = not waits and (is_majority or wins_tie or conf.two_node)
+    if is_majority:
+        tie_breaker = next(iter(tie_breakers(conf.tie_breaker, nodes)), 0)
     for each in told:
         state = each.votequorum
-        state.expected, state.lowest = expected, min(nodes) if is_majority else lowest
+        state.expected, state.tie_breaker = expected, tie_breaker
         state.say(QuorumSaid(ring.id, quorate, conf.two_node))
 
 
