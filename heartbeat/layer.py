@@ -21,9 +21,10 @@ from heartbeat.messages import (
     View,
     ViewInstalled,
     ViewLost,
+    WatchdogNow,
     Welcome,
 )
-from heartbeat.quorum.self_reset import PeerPromises, Promise
+from heartbeat.quorum.self_reset import VOTERS_MIN, PeerPromises, Promise
 from heartbeat.supervision.events import (
     Begin,
     ChildAttached,
@@ -144,6 +145,37 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
     def may_feed_watchdog(self, now: Milliseconds) -> bool:
         """Whether the shell may put the reset off: not where the others may count on it by now."""
         return self._promise.may_feed(self._voters, self._departed.outside(self.view), now)
+
+    @property
+    def takeover_ms(self) -> int:
+        """How long after this node falls silent the others take over if fencing is off."""
+        return self._settings.deadtime_ms + self._settings.stop_grace_ms
+
+    @property
+    def silence_ms(self) -> int:
+        """How long the loss of one node can keep the surviving nodes from hearing each other."""
+        return self._settings.deadtime_ms
+
+    def watchdog_timeout_due(self) -> int:
+        """Return the timeout that the shell must set the watchdog to now, or 0. It answers with `watchdog_set`."""
+        return self._promise.timeout_due(self._relying())
+
+    def watchdog_set(self, timeout_ms: int, *, offered_ms: int = 0) -> None:
+        """Record the watchdog's timeout. `offered_ms`: the device only supports this timeout instead of the due one."""
+        self._promise.armed(timeout_ms)
+        self._promise.switch_to(offered_ms)
+
+    def watchdog_now(self, timeout_ms: int, longest_ms: int) -> WatchdogNow:
+        """Return the state of watchdog fencing, given the device's current and maximum timeouts."""
+        promise = self._promise
+        if self._relying().difference(self.view.names if self.view else ()):
+            longest_ms = timeout_ms  # a lost peer cannot learn of a longer timeout
+        is_wanted = promise.wanted and len(self._voters) >= VOTERS_MIN
+        return WatchdogNow(timeout_ms, promise.needed_ms, longest_ms, is_wanted, promise.said_ms > 0)
+
+    def _relying(self) -> set[str]:
+        nodes = (*self._voters, *(name for name, _ in self._settings.node_ids))
+        return self._promise.relying(nodes, self._departed.outside(self.view))
 
     def status(self, pid: int, links: tuple[LinkStatus, ...], now: Milliseconds) -> Status:
         """The answer to StatusQuery."""

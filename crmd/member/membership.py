@@ -39,7 +39,7 @@ class KnownMembership:
         self.own_resets: tuple[SelfReset, ...] = ()
         """The lives that reset themselves when they are cut off, as heartbeat says it."""
         self._together_since: Milliseconds | None = None
-        """Since when this view and those before it have had a majority of three votes or more, and no newcomer."""
+        """Since when this view and those before it could count on watchdog resets, and had no newcomer."""
         self._without: dict[str, Milliseconds] = {}
         """Since when each node that was in a view has not been in one."""
 
@@ -123,8 +123,9 @@ class KnownMembership:
 
 
 def _decides(quorum: Quorum) -> bool:
-    """Whether no other part of the cluster can have quorum: with two votes both halves keep it."""
-    return quorum.quorate and quorum.basis == "majority" and quorum.expected > 2
+    """Return whether every node outside this partition stops feeding its watchdog."""
+    is_chosen_half = quorum.by_device and 2 * quorum.votes == quorum.expected
+    return quorum.quorate and (quorum.basis == "majority" or is_chosen_half) and quorum.expected > 2
 
 
 def in_words(message: ViewInstalled) -> str:

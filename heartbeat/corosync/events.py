@@ -10,10 +10,9 @@ from typing import Literal
 import msgspec
 
 from heartbeat.corosync.messages import GroupMessage, Process, RingId
+from heartbeat.corosync.timeouts import Timeouts
 from heartbeat.events import LayerEffect, LayerEvent
 from heartbeat.packets import LastWord
-
-KEEPALIVES_IN_TOKEN = 4
 
 
 class RingNode(msgspec.Struct, frozen=True):
@@ -33,16 +32,13 @@ class RingSettings(msgspec.Struct, frozen=True):
     consensus_ms: int
     device_ms: int = 0
     """`quorum.device.sync_timeout` where there is a device: so long a new ring may wait for it, and deliver nothing."""
+    device_arbitrates: bool = False
+    """See `Timeouts.device_arbitrates`."""
 
     @property
-    def deadtime_ms(self) -> int:
-        """After so long a silent node is out of the ring, and for so long the ring may deliver nothing."""
-        return self.token_ms + self.consensus_ms
-
-    @property
-    def keepalive_ms(self) -> int:
-        """The time between two standings that say nothing new."""
-        return max(10, self.token_ms // KEEPALIVES_IN_TOKEN)
+    def timeouts(self) -> Timeouts:
+        """The timeouts that follow from these settings."""
+        return Timeouts(self.token_ms, self.consensus_ms, self.device_ms)
 
 
 class Departure(msgspec.Struct, frozen=True):

@@ -33,6 +33,7 @@ from heartbeat.corosync.messages import (
     Standing,
     Unheard,
 )
+from heartbeat.corosync.minority_lease import MinorityLease
 from heartbeat.corosync.quorum import RingQuorum
 from heartbeat.corosync.views import SILENT_TURNS, Agreed, GroupViews
 from heartbeat.events import Booted, ControllerSaid, DurableState, Paused, Persisted, PersistFailed
@@ -81,9 +82,6 @@ TURN_TIMER = "group.turn"
 AWAITED_TIMER = "group.awaited"
 GOODBYE_TIMER = "group.goodbye"
 
-_STOPS_MS = 5000
-"""What services have to stop, at least, on a node that a quorum device leaves without its vote."""
-
 
 class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     """The aggregate core. The shell (or the simulator) performs what `handle` returns, in order."""
@@ -103,7 +101,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         `settings`: what the controller is told, but for what `ring` says.
         `message_max`, `payload_max`: the longest message between controllers, and the longest that the group carries.
         """
-        super().__init__(name, _told(settings, ring), saved, Promise(name, ring.keepalive_ms, ring.deadtime_ms))
+        self._timeouts = ring.timeouts
+        promise = Promise(name, self._timeouts.keepalive_ms, self._timeouts.silence_ms)
+        super().__init__(name, _told(settings, ring), saved, promise)
         self._ring, self._listed = ring, _listed(ring)
         self._initdead_ms = initdead_ms
         self._message_max = message_max
@@ -119,7 +119,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     def _forget_life(self) -> None:
         self._views = GroupViews(self._me, self._ring.node, self._voted_before)
-        self._delivery = GroupDelivery(self._me, self._message_max, self._payload_max, self._ring.deadtime_ms)
+        self._delivery = GroupDelivery(self._me, self._message_max, self._payload_max, self._timeouts.deadtime_ms)
         self._has_joined = False
         self._process: Process | None = None
         """This process as the group names it, once its first standing has come back."""
@@ -135,6 +135,13 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         """When the ring's nodes came into it, of those that have not been in a view with this life since."""
         self._has_new_ring = False
         """One was formed since something of our own came back."""
+        self._covers_ring = False
+        """Every node of the view's ring is a member of the view."""
+        self._lease = MinorityLease()
+        self._returned = 0
+        """The sequence of the last standing of our own that came back."""
+        self._owes_answer = False
+        """A peer waits for this node's answer before it lengthens its watchdog timeout."""
 
     # what the shell may look at
 
@@ -152,6 +159,15 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def hears(self) -> tuple[Member, ...]:
         """The peers' lives that speak in the group."""
         return tuple(sorted(standing.sender for standing in self._views.peers.values()))
+
+    @property
+    def silence_ms(self) -> int:
+        """Includes the wait for a quorum device."""
+        return self._timeouts.silence_ms
+
+    def may_feed_watchdog(self, now: Milliseconds) -> bool:
+        """Also allow it in a quorate partition that is not a majority."""
+        return super().may_feed_watchdog(now) or self._lease.holds(self._timeouts, now)
 
     @property
     def _voters(self) -> tuple[str, ...]:
@@ -183,6 +199,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         effects = self._dispatch(event, now)
         if self._life is Life.LIVING and self._has_joined:
             effects += [*self._judge(now), *self._agree(now)]
+            self._renew_lease(now)
         return [*effects, *self._tell_news(now), *self._announce(now)]
 
     def _dispatch(self, event: CorosyncEvent, now: Milliseconds) -> list[CorosyncEffect]:
@@ -211,7 +228,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             case CorosyncEnded(reason):
                 return self._end(0 if self._life is Life.LEAVING else 1, f"Corosync has ended: {reason}")
             case RingSettings():
-                return self._reconfigured(event)
+                return self._reconfigured(event, now)
             case Paused(duration_ms):
                 return self._paused(duration_ms, now)
             case CorosyncPaused(silence_ms):
@@ -236,12 +253,26 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             return self._turn(now)
         return []  # `handle` looks after every event whether somebody is still waited for
 
-    def _reconfigured(self, ring: RingSettings) -> list[CorosyncEffect]:
+    def _reconfigured(self, ring: RingSettings, now: Milliseconds) -> list[CorosyncEffect]:
         self._ring, self._listed = ring, _listed(ring)
-        self._delivery.patience_ms = ring.deadtime_ms
-        self._promise.retime(ring.keepalive_ms, ring.deadtime_ms)
+        effects: list[CorosyncEffect] = []
+        if (timeouts := ring.timeouts) != self._timeouts:
+            self._timeouts, self._delivery.patience_ms = timeouts, timeouts.deadtime_ms
+            self._promise.retime(timeouts.keepalive_ms, timeouts.silence_ms)
+            self._promise.switch_to(timeouts.watchdog_ms)
+            # The old interval between two turns may count as a stall under the new timeouts.
+            self._answered_at = now
+            effects.append(SetTimer(TURN_TIMER, now))
         before, self._settings = self._settings, _told(self._settings, ring)
-        return [] if self._settings == before else [ToController(SettingsChanged(self._settings))]
+        return effects if self._settings == before else [*effects, ToController(SettingsChanged(self._settings))]
+
+    def _renew_lease(self, now: Milliseconds) -> None:
+        if self.view is None or not self.quorum.quorate:
+            self._lease.revoke()
+        elif self._promise.given and self._views.is_settled and self._views.number_due() is None:
+            answered = self._promise.answered_by(self.view, self._returned)
+            if answered is not None:
+                self._lease.renew(self.quorum, answered, self._timeouts, now)
 
     # the node's life
 
@@ -255,7 +286,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         self._has_joined, self._answered_at = True, now
         if self._start_ends_at is None:
             self._start_ends_at = Milliseconds(now + self._initdead_ms)
-        return [JoinGroup(), SetTimer(TURN_TIMER, Milliseconds(now + self._ring.keepalive_ms))]
+        return [JoinGroup(), SetTimer(TURN_TIMER, Milliseconds(now + self._timeouts.keepalive_ms))]
 
     def _paused(self, duration_ms: Milliseconds, now: Milliseconds) -> list[CorosyncEffect]:
         reason = f"this node did not run for {duration_ms} ms"
@@ -319,7 +350,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             life = self._views.life_of(each.process)
             if each.reason == "procdown" and life is not None and not self._supervisor.fencing:
                 # Its node runs everything still, and its last words come after this one.
-                effects += self._emptying.heard(LastWord(life, "emptying", self._ring.deadtime_ms), now)
+                effects += self._emptying.heard(LastWord(life, "emptying", self._timeouts.deadtime_ms), now)
         if self._views.group_changed(change.members, change.left, now) and (ignored := self._views.ignored):
             effects.append(Multicast(Silent(ignored)))  # who has come does not know of them
         return effects
@@ -353,8 +384,11 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         if standing.sender != self._me:
             self._peers_changed = True
             self._promise.heard(standing, self._me)
+            promised = self._peer_promises.given
             self._peer_promises.heard(standing, self.view)
+            self._owes_answer |= self._peer_promises.given != promised
             return []
+        self._returned = standing.sequence
         if not 0 < self._turn_ends_with <= standing.sequence:
             return []
         self._turn_ends_with = 0
@@ -375,16 +409,14 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
 
     @property
     def _stall_ms(self) -> int:
-        """A ring that is formed anew delivers nothing for deadtime, and another loss meanwhile prolongs that. Then it
-        waits for its quorum device."""
-        return 2 * self._ring.deadtime_ms + (self._ring.device_ms if self._has_new_ring else 0)
+        return self._timeouts.stall_ms(is_new_ring=self._has_new_ring)
 
     def _turn(self, now: Milliseconds) -> list[CorosyncEffect]:
         """One standing at a time goes round for the turns, so that they stand still with the ring."""
-        if now + self._ring.keepalive_ms - self._answered_at > self._stall_ms:
+        if now + self._timeouts.keepalive_ms - self._answered_at > self._stall_ms:
             reason = f"Corosync has delivered nothing of this node for {now - self._answered_at} ms"
             return self._live_anew("node.stalled", reason, now)
-        effects: list[CorosyncEffect] = [SetTimer(TURN_TIMER, Milliseconds(now + self._ring.keepalive_ms))]
+        effects: list[CorosyncEffect] = [SetTimer(TURN_TIMER, Milliseconds(now + self._timeouts.keepalive_ms))]
         if not self._turn_ends_with and self._views.ring is not None:
             said = self._say(now)
             self._turn_ends_with = said.sequence
@@ -396,7 +428,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             return []
         last = self._standing
         news = (self._views.proposal, self._supervisor.controller, self._promise.said_ms)
-        if last is not None and (last.proposal, last.controller, last.resets_after_ms) == news:
+        if last and not self._owes_answer and (last.proposal, last.controller, last.resets_after_ms) == news:
             return []
         return [Multicast(self._say(now))]
 
@@ -414,6 +446,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
             hears=tuple(peer.sender for peer in asked),
             answers=tuple(peer.sequence if peer.sender in vouched else 0 for peer in asked),
         )
+        self._owes_answer = False
         self._promise.sent(self._standing.sequence, now)
         return self._standing
 
@@ -441,6 +474,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         effects: list[CorosyncEffect] = [*self._promises.reserve(number)]
         if self._promises.covers(number):
             self._views.propose(number, writes=self.quorum.config_writes)
+            self._promise.may_be_heard_by(self._names(self._views.nodes))
         return effects
 
     def _holds_back(self, now: Milliseconds) -> bool:
@@ -460,7 +494,8 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         self._came_at = {node: at for node, at in self._came_at.items() if node not in agreed.nodes}
         self._unmet -= set(agreed.nodes)
         self._quorum.installed(agreed)
-        quorum = self._quorum.judge(self._voters, self._awaited(now))
+        self._covers_ring = agreed.nodes == self._views.ring_nodes
+        quorum = self._count_votes(self._awaited(now))
         effects: list[CorosyncEffect] = [
             note_installed(Installed(view, change.left, change.lost, change.detected_at, ())),
             *self._remember_view(view, change.left, change.lost, change.detected_at),
@@ -474,8 +509,12 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         before = self.quorum
         if before.quorate:
             self._unmet.clear()
-        quorum = self._quorum.judge(self._voters, () if before.quorate else self._awaited(now))
+        quorum = self._count_votes(() if before.quorate else self._awaited(now))
         return [] if quorum == before else [ToController(QuorumChanged(quorum))]
+
+    def _count_votes(self, awaited: tuple[str, ...]) -> Quorum:
+        device_decides = self._ring.device_arbitrates and self._covers_ring
+        return self._quorum.judge(self._voters, awaited, device_decides=device_decides)
 
     # the controller
 
@@ -520,6 +559,6 @@ def _listed(ring: RingSettings) -> tuple[str, ...]:
 
 def _told(settings: ClusterSettings, ring: RingSettings) -> ClusterSettings:
     ids = tuple(sorted((node.name, node.id) for node in ring.nodes))
-    # The loser of a cut may hear of it so much later than the winner, and has to stop its services then.
-    grace_ms = max(settings.stop_grace_ms, ring.device_ms and ring.device_ms + _STOPS_MS)
-    return replace(settings, deadtime_ms=ring.deadtime_ms, stop_grace_ms=grace_ms, engine="corosync", node_ids=ids)
+    timeouts = ring.timeouts
+    grace_ms = max(settings.stop_grace_ms, timeouts.stop_grace_ms)
+    return replace(settings, deadtime_ms=timeouts.deadtime_ms, stop_grace_ms=grace_ms, engine="corosync", node_ids=ids)

@@ -43,12 +43,14 @@ class RingQuorum:
         """This node is in no view."""
         self._agreed, self._granted, self.result = None, False, NO_QUORUM
 
-    def judge(self, voters: tuple[str, ...], awaited: tuple[str, ...]) -> Quorum:
+    def judge(self, voters: tuple[str, ...], awaited: tuple[str, ...], *, device_decides: bool) -> Quorum:
         """`awaited`: nodes that may be starting. Quorum that is gained meanwhile waits, or they would be fenced for
         being a moment late.
 
         A write needs a majority of the nodes, or a half that took over from a view that could write: each later
         majority has a node of either. A quorum device or `last_man_standing` give quorum to fewer.
+
+        `device_decides`: a quorum device arbitrates between rings, and this view covers its whole ring.
         """
         if self._agreed is None:
             return self.result
@@ -64,5 +66,5 @@ class RingQuorum:
         if not is_majority and expected == 2:
             basis = "two_node" if writes else "alone"
         undisputed = not is_majority and self._word is not None and not self._word.two_node
-        self.result = Quorum(True, basis, votes, expected, writes, undisputed)
+        self.result = Quorum(True, basis, votes, expected, writes, undisputed, by_device=undisputed and device_decides)
         return self.result

@@ -6,17 +6,16 @@ from dataclasses import dataclass
 
 from heartbeat.addresses import parsed, plain
 from heartbeat.config import ha_cf_values
-from heartbeat.config.corosync_conf import Section
+from heartbeat.config.corosync_conf import BadConf, Entry, Section
 from heartbeat.corosync.events import RingNode, RingSettings
 from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, LinkState, NotRunning, Value, within
+from heartbeat.corosync.quorum_settings import PROVIDER, read_quorum
+from heartbeat.corosync.timeouts import Timeouts
 
 CONFIGURATION = "/etc/corosync/corosync.conf"
-PROVIDER = "corosync_votequorum"
 
 _NODE_KEY = re.compile(r"nodelist\.node\.(\d+)\.(\w+)")
 _LINK_KEY = re.compile(r"ring(\d)_addr")
-DEVICE_SYNC_MS = 30_000
-"""The default of corosync-qdevice(8)."""
 
 
 class RingUnusable(ValueError):
@@ -90,8 +89,26 @@ def settings_of(keys: Mapping[str, Value], local: int, name: str) -> RingSetting
         listed = f"the running Corosync is {own}" if own else "the running Corosync is not in its own nodelist"
         raise RingUnusable(listed, f"'name: {name}', as `uname -n` prints it, for nodeid {local}")
     token, consensus = (int(keys[f"runtime.config.totem.{time}"]) for time in ("token", "consensus"))
-    device_ms = int(keys.get("quorum.device.sync_timeout", DEVICE_SYNC_MS)) if keys.get("quorum.device.model") else 0
-    return RingSettings(local, nodes, token, consensus, device_ms)
+    try:
+        quorum = read_quorum(_quorum_section(keys))
+    except BadConf as error:
+        raise RingUnusable(error.text, "the values that votequorum(5) describes") from None
+    timeouts = Timeouts(token, consensus, quorum.device.sync_timeout_ms if quorum.device else 0)
+    return RingSettings(local, nodes, token, consensus, timeouts.device_ms, timeouts.device_arbitrates(quorum))
+
+
+def _quorum_section(keys: Mapping[str, Value]) -> Section:
+    """Return the keys below `quorum` in the form of a parsed corosync.conf."""
+    root = Section("", 0)
+    for path, value in keys.items():
+        if path.startswith("quorum."):
+            *names, key = path.split(".")
+            section = root
+            for name in names:
+                section.sections.append(Section(name, 0))
+                section = section.sections[-1]
+            section.entries.append(Entry(key, str(value), 0))
+    return root
 
 
 def check_file(root: Section, name: str) -> None:

@@ -8,8 +8,9 @@ from collections.abc import Collection
 
 import msgspec
 
-from heartbeat.corosync.events import KEEPALIVES_IN_TOKEN, Departure
+from heartbeat.corosync.events import Departure
 from heartbeat.corosync.messages import Companion, Process, Proposal, RingId, Standing
+from heartbeat.corosync.timeouts import KEEPALIVES_IN_TOKEN
 from heartbeat.messages import Member, View
 from ipc.units import Milliseconds
 

@@ -203,7 +203,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
             return
         self._notice_pause()  # by the times that held until now
         self._answered_at = None  # it was asked as seldom as they allowed
-        before, self._ring = self._config.deadtime, ring
+        self._ring = ring
         self._config = _in_force(self._file, ring)
         self._retime()
         self._take_addresses()
@@ -211,9 +211,6 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
         self.give(ring.settings)
         text = f"Corosync goes on with {', '.join(self._config.nodes)}, lost after {self._config.deadtime} ms"
         self.note(Note("notice", "config.taken", text))
-        if self._watchdog.is_armed and self._config.deadtime != before:
-            text = "The watchdog keeps the time that it was armed with: restart this node, so that it fits the token"
-            self.note(Note("warning", "watchdog.outdated", text))
 
     def _take_addresses(self) -> None:
         self._links.take({node.name: self._ring.addresses[node.id] for node in self._ring.settings.nodes})
@@ -295,6 +292,6 @@ def _in_force(file: HaConfig, ring: Ring) -> HaConfig:
     return replace(
         file,
         nodes=tuple(node.name for node in ring.settings.nodes),
-        keepalive=Milliseconds(ring.settings.keepalive_ms),
-        deadtime=Milliseconds(ring.settings.deadtime_ms),
+        keepalive=Milliseconds(ring.settings.timeouts.keepalive_ms),
+        deadtime=Milliseconds(ring.settings.timeouts.deadtime_ms),
     )

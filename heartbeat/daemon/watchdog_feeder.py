@@ -13,6 +13,7 @@ from typing import Any
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.daemon.watchdog import FEED_S, Watchdog, arm
 from heartbeat.layer import MessagingLayer
+from heartbeat.messages import WatchdogNow
 from heartbeat.realtime import boot_clock
 from ipc.note import Note
 from ipc.reboot import WATCHDOG_VARIABLE
@@ -41,6 +42,10 @@ class WatchdogFeeder:
         """Whether a device is open."""
         return self._watchdog is not None
 
+    def now(self) -> WatchdogNow:
+        """Return the state of watchdog fencing on this node."""
+        return self._node.watchdog_now(self.resets_after_ms, self._watchdog.longest_ms if self._watchdog else 0)
+
     async def await_promised_reset(self) -> None:
         """An earlier heartbeat died here: the others wait until the watchdog has reset this machine, and so does this
         one. To feed it again would leave running what they start."""
@@ -62,7 +67,7 @@ class WatchdogFeeder:
         if not is_machine:
             self._note(Note("warning", "watchdog.shared", f"{device} is not armed: several nodes share this machine"))
             return
-        self._watchdog, notes = arm(device, config.deadtime, config.stop_grace)
+        self._watchdog, notes = arm(device, self._node.silence_ms, self._node.takeover_ms)
         for note in notes:
             self._note(note)
         if self._watchdog is None:
@@ -113,12 +118,37 @@ class WatchdogFeeder:
         try:
             if may_feed:
                 watchdog.feed()
+                self._retime(watchdog)
         except OSError as error:
             self._note(Note("error", "watchdog.failed", f"{watchdog.device} can't be fed: {error.strerror}"))
         after = boot_clock()
         if may_feed and after - before > FEED_S * 1000 and not self._node.may_feed_watchdog(after):
             self._reboot("this process stood still while it fed the watchdog, and the others may have gone on")
         self._timer = asyncio.get_running_loop().call_later(FEED_S, self._feed, watchdog)
+
+    def _retime(self, watchdog: Watchdog) -> None:
+        """Set the timeout that the core asks for. This also feeds the device. Raises OSError."""
+        if not (due_ms := self._node.watchdog_timeout_due()):
+            return
+        before_ms = self.resets_after_ms
+        announced_ms = max(before_ms, due_ms)
+        if self._node.resets_itself:
+            keep(self._run, announced_ms)
+        timeout_ms = (watchdog.set_timeout(due_ms // 1000) or 0) * 1000
+        if self._node.resets_itself and timeout_ms > announced_ms:
+            # The driver has rounded up, and the peers must learn of that timeout first.
+            watchdog.set_timeout(before_ms // 1000)
+            self.resets_after_ms = watchdog.resets_after_ms
+            self._node.watchdog_set(self.resets_after_ms, offered_ms=timeout_ms)
+            return
+        self.resets_after_ms = timeout_ms if before_ms else 0
+        self._node.watchdog_set(self.resets_after_ms)
+        text = f"The timeout of the watchdog {watchdog.device} is {timeout_ms // 1000} s"
+        if timeout_ms >= due_ms:
+            self._note(Note("notice", "watchdog.retimed", text))
+        else:
+            text += f" and cannot be set to {due_ms // 1000} s. Watchdog fencing does not work for this node"
+            self._note(Note("warning", "watchdog.outdated", text))
 
 
 def keep(run: Path, watchdog_ms: int) -> None:

@@ -51,6 +51,14 @@ class Promise:
         self._keepalive_ms = keepalive_ms
         self._deadtime_ms = deadtime_ms
         self._watchdog_ms = 0
+        self._next_ms = 0
+        """The timeout that the watchdog is to be switched to, or 0."""
+        self._audience: set[str] = set()
+        """The peers that may have heard a promise of this process."""
+        self._announced: tuple[int, int] | None = None
+        """The timeout in the latest heartbeat, and the sequence of the first heartbeat that carried it."""
+        self._informed: set[str] = set()
+        """The peers that have answered a heartbeat with that timeout."""
         self.wanted = False
         """Whether the cluster counts on such resets, as far as this node's controller knows."""
         self.given = False
@@ -64,7 +72,36 @@ class Promise:
 
     def armed(self, watchdog_ms: int) -> None:
         """The watchdog resets this machine when it was not fed for so long; 0: none does, for certain."""
-        self._watchdog_ms = watchdog_ms
+        self._watchdog_ms, self._next_ms = watchdog_ms, 0
+
+    def switch_to(self, watchdog_ms: int) -> None:
+        """Request another watchdog timeout. A longer one is announced first: see `timeout_due`."""
+        self._next_ms = 0 if watchdog_ms == self._watchdog_ms else watchdog_ms
+
+    def may_be_heard_by(self, names: Collection[str]) -> None:
+        """Record nodes that may install a view with this node."""
+        self._audience.update(name for name in names if name != self._name)
+
+    def relying(self, nodes: Collection[str], down: Collection[str]) -> set[str]:
+        """Return those of the cluster's `nodes` that may be counting on this node's promise."""
+        return self._audience.intersection(nodes).difference(down) if self.given else set()
+
+    def timeout_due(self, relying: set[str]) -> int:
+        """Return the timeout that the watchdog is to be set to now, or 0.
+
+        A longer timeout must wait until all `relying` peers know it. They would take over before the reset otherwise.
+        """
+        informed = self._informed if self._announced and self._announced[0] == self.said_ms else set()
+        return self._next_ms if self._next_ms < self._watchdog_ms or relying <= informed else 0
+
+    @property
+    def _longest_ms(self) -> int:
+        return max(self._watchdog_ms, self._next_ms) if self._watchdog_ms else 0
+
+    @property
+    def needed_ms(self) -> int:
+        """The shortest watchdog timeout that allows a promise."""
+        return max(self._deadtime_ms, 2 * BEATS_IN_LEASE * self._keepalive_ms)
 
     def retime(self, keepalive_ms: int, deadtime_ms: int) -> None:
         """With times that the watchdog does not fit any more the promise is withdrawn, as when it is not wanted."""
@@ -78,33 +115,44 @@ class Promise:
     @property
     def possible(self) -> bool:
         """Whether this node can give a promise at all: not with a watchdog that is faster than the others notice."""
-        return self._watchdog_ms >= self._deadtime_ms and self.lease_ms >= BEATS_IN_LEASE * self._keepalive_ms
+        return self._longest_ms >= self.needed_ms
 
     @property
     def said_ms(self) -> int:
         """What heartbeats say: the watchdog's time, or 0 for no promise."""
-        return self._watchdog_ms if self.given and self._withdrawn_at is None else 0
+        return self._longest_ms if self.given and self._withdrawn_at is None else 0
 
     def new_life(self) -> None:
         """What was answered to the life before says nothing of this one."""
         self._sent.clear()
         self._vouched.clear()
+        self._announced = None
 
     def sent(self, sequence: int, now: Milliseconds) -> None:
         """A heartbeat goes out."""
         while self._sent and self._sent[0][1] < now - self.lease_ms:
             self._sent.popleft()
         self._sent.append((sequence, now))
+        if self._announced is None or self._announced[0] != self.said_ms:
+            self._announced, self._informed = (self.said_ms, sequence), set()
 
     def heard(self, heartbeat: Beat, me: Member) -> None:
         """A peer's heartbeat may answer one of ours."""
         if len(heartbeat.answers) != len(heartbeat.hears) or me not in heartbeat.hears:
             return
         answered = heartbeat.answers[heartbeat.hears.index(me)]
+        if self._announced is not None and answered >= self._announced[1]:
+            self._informed.add(heartbeat.sender.name)
         at = next((at for sequence, at in self._sent if sequence == answered), None)
         if at is not None:
             name = heartbeat.sender.name
             self._vouched[name] = max(at, self._vouched.get(name, at))
+
+    def answered_by(self, view: View, sequence: int) -> Milliseconds | None:
+        """Return when the newest heartbeat up to `sequence` was sent that all members of a view have answered."""
+        times = [at for sent, at in self._sent if sent == sequence]
+        times += [self._vouched[name] for name in view.names if name in self._vouched]
+        return min(times) if len(times) == len(view.members) else None
 
     def holds(self, voters: Collection[str], down: Collection[str], now: Milliseconds) -> bool:
         """Whether no others can have gone on with quorum by now, and counted on this node's reset.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from heartbeat.corosync.events import CorosyncPaused
@@ -26,9 +27,11 @@ class CorosyncCluster(SimulatedCluster):
     shell = GroupProcess
 
     def __init__(self, world: World, scenario: Scenario, content: bytes = b"") -> None:
-        super().__init__(world, scenario, content)
         assert scenario.corosync is not None
         self.conf = scenario.corosync
+        # The daemon never arms its watchdog with a shorter timeout.
+        scenario = replace(scenario, watchdog_ms=max(scenario.watchdog_ms, self.conf.timeouts.watchdog_ms))
+        super().__init__(world, scenario, content)
         self.totem = Totem(world, self.network, scenario.nodes, self.conf)
         self.group_watch = GroupWatch(world, scenario, self.invariants.membership)
         self.injector = CorosyncInjector(self)

@@ -54,7 +54,8 @@ class GroupProcess(LayerProcess[CorosyncNode]):
     def __init__(self, machine: SimulatedMachine, cluster: CorosyncCluster, corosync: CorosyncProcess) -> None:
         scenario, conf, ids = cluster.scenario, cluster.conf, cluster.totem.ids
         nodes = tuple(RingNode(node, name) for name, node in ids.items())
-        ring = RingSettings(ids[machine.name], nodes, conf.token_ms, conf.consensus_ms, conf.device_ms)
+        arbitrates = conf.device_votes > 0 and conf.device_arbitrates
+        ring = RingSettings(ids[machine.name], nodes, conf.token_ms, conf.consensus_ms, conf.device_ms, arbitrates)
         settings = ClusterSettings(scenario.deadtime_ms, stop_grace_ms=scenario.stop_grace_ms)
         saved = machine.disk.heartbeat
         core = CorosyncNode(machine.name, ring, scenario.initdead_ms, settings, saved, payload_max=conf.payload_bytes)

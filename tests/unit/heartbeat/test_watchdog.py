@@ -59,7 +59,7 @@ class Machine:
 
     def arm(self, driver: Driver, deadtime: int = 10_000, stop_grace: int = 0) -> tuple[Watchdog, dict[str, str]]:
         self._monkeypatch.setattr(fcntl, "ioctl", driver.ioctl)
-        armed, notes = arm(str(self.device), Milliseconds(deadtime), Milliseconds(stop_grace))
+        armed, notes = arm(str(self.device), deadtime, deadtime + stop_grace)
         assert armed is not None
         return armed, {note.event: note.text for note in notes}
 
