@@ -6,6 +6,7 @@ from enum import Enum
 from typing import Generic, TypeVar
 
 from heartbeat.events import Booted, DurableState, LayerEffect, PromiseReset, RebootNode
+from heartbeat.file_changes import WatchdogNow
 from heartbeat.messages import (
     ClusterSettings,
     LinkStatus,
@@ -21,7 +22,6 @@ from heartbeat.messages import (
     View,
     ViewInstalled,
     ViewLost,
-    WatchdogNow,
     Welcome,
 )
 from heartbeat.quorum.self_reset import VOTERS_MIN, PeerPromises, Promise

@@ -247,20 +247,6 @@ class StopReady(msgspec.Struct, frozen=True, tag=True):
     """Guests that may still migrate here, which a hypervisor does without any cluster software."""
 
 
-class WatchdogNow(msgspec.Struct, frozen=True):
-    """The state of a node's watchdog, for health checks and for commands that change timeouts."""
-
-    timeout_ms: int
-    """0 if no watchdog is armed that is certain to reset the node."""
-    needed_ms: int
-    """The shortest timeout with which the node can promise its reset."""
-    longest_ms: int
-    """The longest timeout that the node can switch to now. 0 if no limit is known."""
-    is_wanted: bool
-    """`fencing-watchdog-timeout` is set, and the cluster has enough nodes for it."""
-    is_promised: bool
-
-
 class StopWaits(msgspec.Struct, frozen=True, tag=True):
     """What a node that is to stop waits for, and what follows when it takes too long: for who asked it to stop."""
 

@@ -20,6 +20,7 @@ from host.joining.machine import addresses_of, interfaces, other_software
 from host.joining.messages import Finding
 from host.joining.whole_packets import AddressPair, about_packets
 from ipc.directories import NodeDirectories
+from manage.actions.watchdog_fencing import watchdog_problems
 from manage.backend import BackendError
 from manage.ground.remedy import Remedy
 from manage.status.finding import RISK, WELL, WRONG
@@ -51,6 +52,8 @@ def check(session: ShellSession, arguments: list[str]) -> None:
         Aspect("the nodes' names lead to them from here", tuple(_names(here, others))),
         Aspect("no other cluster software is on this machine", tuple(other_software(but_corosync=on_corosync))),
     ]
+    if problems := tuple(map(Finding, watchdog_problems(session.backend.parsed(), told.members))):
+        subjects.append(Aspect("watchdog fencing works", problems))
     if is_in_use(session.backend.parsed()):
         lacking = tuple(shared_authority.compare(config, [member.node for member in told.members]))
         subjects.append(Aspect("all members have the certificate for remote nodes", lacking))

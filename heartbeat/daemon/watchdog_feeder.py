@@ -12,8 +12,8 @@ from typing import Any
 
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.daemon.watchdog import FEED_S, Watchdog, arm
+from heartbeat.file_changes import WatchdogNow
 from heartbeat.layer import MessagingLayer
-from heartbeat.messages import WatchdogNow
 from heartbeat.realtime import boot_clock
 from ipc.note import Note
 from ipc.reboot import WATCHDOG_VARIABLE

@@ -13,12 +13,13 @@ from host.joining.machine import addresses_of
 from manage.actions.asking_devices import last_test
 from manage.actions.editing import read_copy
 from manage.actions.move_constraints import leftovers
+from manage.actions.watchdog_fencing import watchdog_problems
 from manage.backend import Backend
 from manage.configuration.plan import standstills_of
 from manage.configuration.verify import verify_cib
 from manage.ground.remedy import Remedy, remedy
 from manage.status.finding import REMEMBERED_S, RISK, UNSEEN, WELL, WRONG, Finding
-from manage.status.health import findings
+from manage.status.health import FENCED, findings
 from manage.status.live_parts import live_parts
 from manage.status.model import ClusterStatus
 from manage.status.not_running import names_to_explain
@@ -33,14 +34,17 @@ def examine(backend: Backend) -> tuple[ClusterStatus, list[Finding]]:
     if live is not None:
         live.complete(status)
     tested = last_test(backend) if live is not None and status.summary.fencing_enabled else None
+    machines, watchdogs = about_machines(backend) if live is not None else ([], [])
     found = findings(
         status,
         verify_cib(data),
         leftovers(read_copy(backend)),
         [*tested.consequences, *tested.bad_answers] if tested else [],
         standstills_of(data, names_to_explain(status)) if status.is_known else {},
-        about_machines(backend) if live is not None else (),
+        machines,
     )
+    if watchdogs:
+        found = [*(each for each in found if each != Finding(WELL, FENCED)), *watchdogs]
     if status.is_known:
         found += about_replication(status, data, is_live=live is not None)
     if live is not None and status.is_known and not names_server() and (more := about_surroundings(backend, found)):
@@ -54,16 +58,16 @@ def examine(backend: Backend) -> tuple[ClusterStatus, list[Finding]]:
 MACHINES_WELL = "links, disks, clocks and files of the nodes are as they should be"
 
 
-def about_machines(backend: Backend) -> list[Finding]:
-    """What a running cluster's nodes say of themselves, and what this node has set aside."""
+def about_machines(backend: Backend) -> tuple[list[Finding], list[Finding]]:
+    """Query the nodes. Return the findings about machines and divergences, and the findings about watchdog fencing."""
     client = backend.client()
     begun = time.monotonic()
     try:
         if not client.state().dc:
-            return [_unseen("there is no DC"), *_set_aside(backend)]
+            return [_unseen("there is no DC"), *_set_aside(backend)], []
         told = client.change_files(None, trial=True)
     except ClientError as error:
-        return [_unseen(error.text), *_set_aside(backend)]
+        return [_unseen(error.text), *_set_aside(backend)], []
     took_ms = round((time.monotonic() - begun) * 1000)
     refused = refused_nodes(told.members, told.off, addresses_of)
     found = [
@@ -81,7 +85,8 @@ def about_machines(backend: Backend) -> list[Finding]:
     ]
     if not found and not told.off:  # of a node that is missing nobody has seen that
         found = [Finding(WELL, MACHINES_WELL)]
-    return [*found, *_set_aside(backend)]
+    watchdogs = [Finding(RISK, text) for text in watchdog_problems(backend.parsed(), told.members)]
+    return [*found, *_set_aside(backend)], watchdogs
 
 
 def _unseen(why: str) -> Finding:

@@ -1,0 +1,55 @@
+"""Checks that the nodes really provide the watchdog fencing that the configuration relies on. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+
+from cib.configuration import cluster_options, voters
+from cib.document import Document
+from crmd.messages import NodeFiles
+from crmd.recorded.fencing_link import devices_of
+from heartbeat.file_changes import WatchdogNow
+from ipc import exit_codes
+from manage.configuration.fencing_check import unreached_nodes
+from manage.ground.failure import Failure
+from stonith.device import is_same_node
+
+
+def relied_on(document: Document, members: Sequence[NodeFiles]) -> dict[str, WatchdogNow | None]:
+    """Return the watchdogs that the configuration uses for fencing, by node. None if a node does not report it."""
+    options = cluster_options(document)
+    if not (options.stonith_enabled and options.watchdog_timeout_ms):
+        return {}
+    hosts = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms).watchdog_hosts
+    return {
+        member.node: member.taken.now.watchdog if member.taken.now else None
+        for member in members
+        if hosts is None or any(is_same_node(host, member.node) for host in hosts)
+    }
+
+
+def watchdog_problems(document: Document, members: Sequence[NodeFiles]) -> Iterator[str]:
+    """Yield one sentence for each member whose watchdog cannot fence it."""
+    for node, watchdog in relied_on(document, members).items():
+        if watchdog is None or not watchdog.is_wanted or watchdog.is_promised:
+            continue
+        if not watchdog.timeout_ms:
+            reason = "it has no working watchdog. Check 'watchdog' in its ha.cf"
+        elif watchdog.timeout_ms < watchdog.needed_ms:
+            reason = f"its watchdog timeout is {watchdog.timeout_ms}ms, but {watchdog.needed_ms}ms is required"
+        else:
+            reason = "it is waiting for answers from a majority of the nodes"
+        yield f"watchdog fencing does not work for {node}: {reason}"
+
+
+def refuse_loss_of_fencing(document: Document, leaving: Collection[str]) -> None:
+    """Raise Failure if removing these nodes would leave too few for watchdog fencing, and no device replaces it."""
+    options = cluster_options(document)
+    fencing = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
+    members = list(voters(document))
+    staying = [name for name in members if name not in leaving]
+    lost = set(unreached_nodes(fencing, staying, staying)) - set(unreached_nodes(fencing, members, staying))
+    if options.stonith_enabled and lost and len(staying) > 1:
+        text = f"{', '.join(sorted(lost))} could no longer be fenced: watchdog fencing needs at least three nodes"
+        advice = "  Nothing was changed. Configure a fencing device first, or use -F to remove the node anyway."
+        raise Failure(exit_codes.UNSAFE, text, (advice,))
