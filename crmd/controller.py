@@ -14,6 +14,8 @@ from __future__ import annotations
 from collections import deque
 from typing import assert_never
 
+from msgspec.structs import replace
+
 from cib.document import Document
 from cib.replica import Replica
 from cib.replication.apart import DocumentRead, Examined, TriedOut
@@ -218,13 +220,17 @@ class Controller:
             members=membership.names,
             quorate=membership.quorum.quorate,
             quorum_basis=membership.quorum.basis,
-            config_writes=membership.quorum.config_writes,
+            config_writes=self._allows_writes,
             cib_version=(version.admin_epoch, version.epoch, version.num_updates),
             advice=self._advice() if dc is not None or status is None else status.advice,
             idle=dc.coordinator.idle(self.state) if dc is not None else status is not None and status.idle,
             all_know=tuple(filter(self._all_know, ABILITIES)),
             node_ids=membership.settings.node_ids,
         )
+
+    @property
+    def _allows_writes(self) -> bool:
+        return self._member.membership.quorum.allows_writes(self._member.local_replica.point.stamp.view)
 
     def _advice(self) -> tuple[str, ...]:
         """What people should know, as this node sees it."""
@@ -233,7 +239,7 @@ class Controller:
         return waiting_for + advice.sentences(
             options,
             membership.settings,
-            membership.quorum,
+            replace(membership.quorum, config_writes=self._allows_writes),
             self._member.cib.voters,
             membership.names,
             dc.coordinator.join.waiting() if dc is not None else self._member.election.waits_for,
@@ -465,7 +471,7 @@ class Controller:
                     dc.others_changed(effect, now)
             case ConfigurationHere():
                 member.cib.numbers.look(self.document)
-                if dc is not None and member.membership.quorum.config_writes:
+                if dc is not None and self._allows_writes:
                     dc.coordinator.register.keep_numbers()
                 if dc is not None:
                     dc.coordinator.remotes.configured(now)

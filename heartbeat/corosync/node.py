@@ -493,7 +493,7 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
         self._unanswered_turns = 0
         self._came_at = {node: at for node, at in self._came_at.items() if node not in agreed.nodes}
         self._unmet -= set(agreed.nodes)
-        self._quorum.installed(agreed)
+        self._quorum.installed(agreed, (*change.left, *change.lost))
         self._covers_ring = agreed.nodes == self._views.ring_nodes
         quorum = self._count_votes(self._awaited(now))
         effects: list[CorosyncEffect] = [

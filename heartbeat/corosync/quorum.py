@@ -19,6 +19,8 @@ class RingQuorum:
         """Votequorum's word for the view's ring."""
         self._unbroken = False
         """The view comes of one that could write, and there was quorum ever since."""
+        self._history_since = 0
+        """The view since which no change can have been acknowledged without this node's partition."""
 
     def said(self, word: QuorumSaid) -> None:
         """Its yes counts with the same ring alone. Its no for a later ring is true of the present view already."""
@@ -33,8 +35,13 @@ class RingQuorum:
         """Whether votequorum has spoken for this ring."""
         return self._word is not None and self._word.ring == ring
 
-    def installed(self, agreed: Agreed) -> None:
-        """Another view. Where votequorum has not spoken for its ring it has no quorum."""
+    def installed(self, agreed: Agreed, departed: tuple[str, ...]) -> None:
+        """Another view. Where votequorum has not spoken for its ring it has no quorum.
+
+        `departed`: the nodes that left or were lost since the last view, including those that have already returned.
+        """
+        if not self.result.config_writes or any(name in agreed.view.names for name in departed):
+            self._history_since = agreed.view.number
         self._agreed = agreed
         self._granted = self._word is not None and self._word.ring == agreed.ring and self._word.quorate
         self._unbroken = agreed.writes and self._refused != agreed.ring
@@ -56,7 +63,7 @@ class RingQuorum:
             return self.result
         votes, expected = len(set(voters) & set(self._agreed.view.names)), len(voters)
         if not self._granted or (awaited and not self.result.quorate):
-            self._unbroken = False
+            self._unbroken, self._history_since = False, self._agreed.view.number
             why = f"waiting for {', '.join(awaited)}, which may be starting" if self._granted else ""
             self.result = Quorum(False, "none", votes, expected, config_writes=False, why=why)
             return self.result
@@ -66,5 +73,6 @@ class RingQuorum:
         if not is_majority and expected == 2:
             basis = "two_node" if writes else "alone"
         undisputed = not is_majority and self._word is not None and not self._word.two_node
-        self.result = Quorum(True, basis, votes, expected, writes, undisputed, by_device=undisputed and device_decides)
+        by_device, since = undisputed and device_decides, 0 if is_majority else self._history_since
+        self.result = Quorum(True, basis, votes, expected, writes, undisputed, by_device=by_device, history_since=since)
         return self.result

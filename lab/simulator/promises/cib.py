@@ -24,8 +24,6 @@ class Acknowledged(NamedTuple):
 
     at_ms: int
     kept_on: int
-    majorities: int
-    """So many views with a majority had been installed."""
 
 
 class CibWatch(Watch):
@@ -85,7 +83,7 @@ class CibWatch(Watch):
             self.fail(4, f"{mark} is acknowledged as kept on {kept_on} of {nodes} nodes")
         if disks < kept_on or not kept_on:
             self.fail(4, f"{mark} is acknowledged as kept on {kept_on} nodes, but is on {disks} disks")
-        self._acknowledged[mark] = Acknowledged(self.world.now, kept_on, len(self._membership.majorities))
+        self._acknowledged[mark] = Acknowledged(self.world.now, kept_on)
         self.world.reached["acknowledged changes"] += 1
 
     def forced(self, name: str, lacking: list[str]) -> None:
@@ -130,10 +128,8 @@ class CibWatch(Watch):
 
     def _may_be_aside(self, mark: str, acknowledged: Acknowledged) -> bool:
         conf = self.scenario.corosync
-        if 2 * acknowledged.kept_on > len(self.scenario.nodes):
+        if 2 * acknowledged.kept_on > len(self.scenario.nodes) or (conf is not None and not conf.two_node):
             return False
-        if conf is not None and not conf.two_node and len(self._membership.majorities) < acknowledged.majorities + 2:
-            return False  # the other half writes only after a view with this one, which was too short for a join
         return self.is_kept_aside(mark)
 
     def is_kept_aside(self, mark: str) -> bool:
