@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Protocol
 
-from heartbeat.corosync.events import Multicast, QuorumSaid, RingChanged
+from heartbeat.corosync.events import GroupDelivered, Multicast, QuorumSaid, RingChanged
 from heartbeat.corosync.messages import Goodbye, Proposal, Standing
 from heartbeat.events import ControllerSaid
 from heartbeat.messages import (
@@ -60,6 +60,7 @@ class GroupWatch(Watch):
         """By sender, receiver and view: when it was sent, and what."""
         self.changed_at = 0
         assert scenario.corosync is not None
+        self.node_ids = dict(zip(scenario.nodes, scenario.corosync.node_ids, strict=True))
         self.dropped_ms = 2 * scenario.deadtime_ms + scenario.corosync.device_ms
         """V6: so long a node may hold a view that the others have left without it."""
         world.after(STAYS_MS, self._look)
@@ -109,7 +110,10 @@ class NodeWatch:
         self._told_executor = 0
         self._resumed_at = 0
         self._ringed_at = 0
-        """When it heard of a ring last, which ends a view only by an agreement."""
+        self._agreeing_since = 0
+        """The start of the last ring in which the node made progress towards a new view."""
+        self._awaits_echo = False
+        """Corosync has delivered no message of this node since the last ring was formed."""
         self._over = 0
         """The lives up to this one are."""
         self._granted: set[RingId] = set()
@@ -143,6 +147,10 @@ class NodeWatch:
             (self._granted.add if event.quorate else self._granted.discard)(event.ring)
         elif isinstance(event, RingChanged):
             self._ringed_at = self._world.now
+            if not self._awaits_echo:
+                self._agreeing_since, self._awaits_echo = self._ringed_at, True
+        elif isinstance(event, GroupDelivered) and event.sender.node == self._all.node_ids[self._name]:
+            self._agreeing_since, self._awaits_echo = self._ringed_at, False
         elif isinstance(event, ControllerSaid) and isinstance(sent := event.message, Transmit):
             for member in self.view.members if self.view is not None and self.view.number == sent.view else ():
                 if member != self._me and (not sent.to or member.name in sent.to):
@@ -217,10 +225,14 @@ class NodeWatch:
                 other.is_dropped(other.view.number, self._name, self._world.now)
 
     def is_dropped(self, number: int, by: str, at: int) -> None:
-        """Another member of its view has gone on without it."""
+        """Another member of its view has gone on without it.
+
+        A new ring interrupts the agreement that would end the view, so the agreement may take its time again. A series
+        of rings that deliver nothing is a stall, which the node must end by itself within the bound.
+        """
         if not self.holds(number) or self._me in self._all.goodbyes:
             return
-        left_ms = max(at, self.runs_since, self._ringed_at) + self._all.dropped_ms - self._world.now
+        left_ms = max(at, self.runs_since, self._agreeing_since) + self._all.dropped_ms - self._world.now
         if left_ms < 0:
             self._fail("V6", f"is still in view {number}, which {by} left without it at {at} ms")
         self._world.after(left_ms + 1, lambda: self.is_dropped(number, by, at))
