@@ -42,6 +42,8 @@ class QuorumSettings(Struct, frozen=True):
     device: DeviceSettings | None
     startup_errors: tuple[str, ...]
     """Why Corosync would not start. `corosync -t` does not detect these errors, and a reload only logs them."""
+    requested: frozenset[str]
+    """The options of EXCLUDE_DEVICE that the file enables, whether or not they are in effect."""
 
     @property
     def device_votes(self) -> int:
@@ -98,7 +100,7 @@ def read_quorum(root: Section) -> QuorumSettings:
     """Return the quorum settings of a corosync.conf. Raises BadConf if a value is not a number."""
     nodes = tuple(listed(root))
     node_votes = sum(node.votes for node in nodes)
-    options = {name for name in EXCLUDE_DEVICE if number(root, f"quorum.{name}", 0)}
+    options = frozenset(name for name in EXCLUDE_DEVICE if number(root, f"quorum.{name}", 0))
     device = _device(root, node_votes)
     wait_for_all = bool(number(root, "quorum.wait_for_all", "two_node" in options and not device))
     tie_breaker = _tie_breaker(root) if "auto_tie_breaker" in options else ""
@@ -108,14 +110,12 @@ def read_quorum(root: Section) -> QuorumSettings:
         tie_breaker = ""
         if "last_man_standing" in options:
             errors.append("auto_tie_breaker with last_man_standing needs wait_for_all if the number of votes is odd")
-    if not tie_breaker:
-        options.discard("auto_tie_breaker")
     if device:
-        errors += _device_errors(root, nodes, options, device)
+        errors += _device_errors(root, nodes, options if tie_breaker else options - {"auto_tie_breaker"}, device)
     # Corosync raises a lower expected_votes as soon as it sees more votes.
     expected = max(number(root, "quorum.expected_votes", 0), node_votes + (device.votes if device else 0))
     shrinks = "last_man_standing" in options and all(node.votes <= 1 for node in nodes)
-    return QuorumSettings(nodes, expected, two_node, wait_for_all, shrinks, tie_breaker, device, tuple(errors))
+    return QuorumSettings(nodes, expected, two_node, wait_for_all, shrinks, tie_breaker, device, tuple(errors), options)
 
 
 def _tie_breaker(root: Section) -> str:
@@ -138,7 +138,7 @@ def _device(root: Section, node_votes: int) -> DeviceSettings | None:
 
 
 def _device_errors(
-    root: Section, nodes: Sequence[ListedNode], options: set[str], device: DeviceSettings
+    root: Section, nodes: Sequence[ListedNode], options: frozenset[str], device: DeviceSettings
 ) -> Iterator[str]:
     yield from (f"a quorum device cannot be combined with quorum.{name}" for name in sorted(options))
     expected = number(root, "quorum.expected_votes", 0)

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 
 from msgspec import Struct
 
-from heartbeat.config.corosync_conf import BadConf, Section, parse
+from heartbeat.config.corosync_conf import BadConf, parse
+from heartbeat.config.corosync_nodes import LINKS_MAX
+from heartbeat.corosync.quorum_settings import QuorumSettings, read_quorum
+from heartbeat.corosync.timeouts import read_timeouts
 from host.joining.machine import addresses_of
 from ipc import exit_codes
-from ipc.digits import is_number
 from manage.ground.failure import Failure
 
-TOKEN_MS_DEFAULT = 3000
-LINKS_MAX = 8
 KEY_FILE_DEFAULT = "/etc/corosync/authkey"
 _MEMBER = re.compile(r"^runtime\.(?:totem\.pg\.mrp\.srp\.)?members\.(\d+)\.ip \(str\) = (.*)", re.MULTILINE)
 """The longer key is Corosync 2's."""
@@ -62,6 +62,7 @@ def read_corosync_conf(
     """
     try:
         root = parse(text)
+        quorum, timeouts = read_quorum(root), read_timeouts(root)
     except BadConf as error:
         raise Failure(exit_codes.CONFIG, error.at(source)) from None
     nodes = []
@@ -77,16 +78,13 @@ def read_corosync_conf(
         nodes = [_with_id(node, met, resolve) for node in nodes] or met
     if not nodes:
         raise Failure(exit_codes.CONFIG, f"{source}: there is no nodelist, so the nodes of the cluster are not known")
-    token = root.get("totem.token", str(TOKEN_MS_DEFAULT))
-    if not is_number(token):
-        raise Failure(exit_codes.CONFIG, f"{source}: totem token '{token}': expected milliseconds")
     return Corosync(
         cluster_name=root.get("totem.cluster_name", "cluster"),
-        token_ms=int(token),
+        token_ms=timeouts.token_ms,
         nodes=tuple(nodes),
-        quorum_device=next((device.get("model", "?") for device in root.below("quorum.device")), ""),
+        quorum_device=quorum.device.model if quorum.device else "",
         key_file=root.get("totem.keyfile", KEY_FILE_DEFAULT),
-        of_votes=tuple(dict.fromkeys(_of_votes(root))),
+        of_votes=_of_votes(quorum),
         only_ipv6=root.get("totem.ip_version") == "ipv6",
         wait_for_all=root.get("quorum.wait_for_all"),
         has_nodelist=has_nodelist,
@@ -105,9 +103,9 @@ def _with_id(node: CorosyncNode, met: Sequence[CorosyncNode], resolve: Callable[
     return CorosyncNode(next((each.id for each in met if each.addresses[0] in meant), ""), node.name, node.addresses)
 
 
-def _of_votes(root: Section) -> Iterator[str]:
-    yield from (name for name in ("last_man_standing", "auto_tie_breaker") if root.get(f"quorum.{name}", "0") != "0")
-    yield from ("quorum_votes" for node in root.below("nodelist.node") if node.get("quorum_votes", "1") != "1")
+def _of_votes(quorum: QuorumSettings) -> tuple[str, ...]:
+    options = tuple(name for name in ("last_man_standing", "auto_tie_breaker") if name in quorum.requested)
+    return (*options, "quorum_votes") if any(node.votes != 1 for node in quorum.nodes) else options
 
 
 def _wrong(source: str, line: int, text: str) -> Failure:

@@ -8,12 +8,15 @@ from itertools import count
 
 from cib.configuration import ConfiguredNode
 from heartbeat.addresses import is_ipv6
-from heartbeat.config.corosync_conf import BadConf, with_value
+from heartbeat.config.corosync_conf import BadConf, parse, with_value
+from heartbeat.config.corosync_nodes import LINKS_MAX
 from heartbeat.config.ha_cf import HaConfig
 from heartbeat.config.ha_cf_directives import OF_THE_RING
 from heartbeat.config.ha_cf_editing import with_times, without_directives
+from heartbeat.corosync.quorum_settings import read_quorum
+from heartbeat.corosync.timeouts import with_token
 from host.adopting.converting import deadtime_s, link_and_node_lines
-from host.adopting.corosync_conf import LINKS_MAX, Corosync
+from host.adopting.corosync_conf import Corosync
 from host.corosync import node_list
 from host.joining.messages import Interface
 from ipc import exit_codes
@@ -40,16 +43,15 @@ def corosync_conf(name: str, config: HaConfig, ids: Mapping[str, int], addresses
         text = f"Corosync needs an address of each node on each of 1 to {LINKS_MAX} links, in the order of ha.cf"
         raise Failure(exit_codes.CONFIG, f"{text}: {found}")
     first, *others = sorted(ids, key=ids.__getitem__)
-    values = {"totem.token": config.deadtime, "totem.token_coefficient": 0}
-    if config.wait_for_all != (len(ids) == 2):  # two_node brings it along
-        values["quorum.wait_for_all"] = int(config.wait_for_all)
     try:
         text = node_list.new_conf(name, first, addresses[first], "crm cluster engine")
         text = with_value(text, "nodelist.node.nodeid", str(ids[first]), 0)
         for node in others:
             text = node_list.with_node(text, node, dict(enumerate(addresses[node])), ids[node])
-        for path, value in values.items():
-            text = with_value(text, path, str(value))
+        # Like deadtime, the token timeout is not to depend on the number of nodes.
+        text = with_value(with_token(text, config.deadtime), "totem.token_coefficient", "0")
+        if config.wait_for_all != read_quorum(parse(text)).wait_for_all:
+            text = with_value(text, "quorum.wait_for_all", str(int(config.wait_for_all)))
     except BadConf as error:
         raise Failure(exit_codes.CONFIG, error.at("corosync.conf")) from None
     return text
