@@ -19,6 +19,7 @@ from host.joining.node_removal import leave_for_good
 from ipc.directories import NodeDirectories
 from manage.actions.editing import edit
 from manage.actions.nodes import change_attribute, remove_node
+from manage.actions.watchdog_fencing import refuse_loss_of_fencing
 from manage.backend import BackendError, own_name
 from manage.status.activity import running_on
 
@@ -43,6 +44,8 @@ def leave(session: ShellSession, arguments: list[str]) -> None:
     known = list(voters(session.backend.parsed()))
     if known == [name]:
         raise CommandError(f"{name} is the only node: 'crm cluster stop' ends the cluster")
+    if not session.force:
+        refuse_loss_of_fencing(session.backend.parsed(), [name])
     has_person(session)
     if not session.confirm(f"Move away what runs on {name}, and take it out of the cluster for good?"):
         raise CommandError("nothing was done: say yes, or use -y")

@@ -6,10 +6,10 @@ import os
 from collections.abc import Sequence
 
 from crmsh.levels.framework import CommandError, ShellSession
-from heartbeat.config.corosync_conf import BadConf, with_value
+from heartbeat.config.corosync_conf import BadConf
 from heartbeat.config.ha_cf import read_ha_cf
 from heartbeat.config.ha_cf_values import BadValue, duration
-from heartbeat.corosync import service
+from heartbeat.corosync import service, timeouts
 from host.corosync import here, node_list
 from host.corosync.rollout import Rollout
 from ipc import exit_codes
@@ -17,8 +17,6 @@ from ipc.directories import NodeDirectories
 from manage.backend import BackendError
 
 TOKEN_MS_LEAST, TOKEN_MS_MOST = 200, 600_000
-_MORE_A_NODE_MS = 650
-"""token_coefficient in corosync.conf(5)."""
 
 
 def tell_off(session: ShellSession, off: Sequence[str]) -> None:
@@ -46,7 +44,7 @@ def address(session: ShellSession, old: str, new: str) -> None:
             here.write_text(own)
             session.info(f"this node has {new} in the place of {old}; the same line on a member tells the others")
         return
-    rollout = Rollout(client)
+    rollout = Rollout(client, force=session.force)
     rollout.move(name, {link: new}, trial=session.dry_run)
     if not session.dry_run:
         session.info(f"all members have {new} in the place of {old}")
@@ -79,36 +77,24 @@ def _token(word: str) -> int:
 
 def _tell_times(session: ShellSession, rollout: Rollout) -> None:
     for node, ring in rollout.rings.items():
-        lost = f"a silent node is lost after {ring.token_ms + ring.consensus_ms}ms"
+        lost = f"a silent node is lost after {timeouts.Timeouts(ring.token_ms, ring.consensus_ms).deadtime_ms}ms"
         session.out(f"{node}: token {ring.token_ms}ms, consensus {ring.consensus_ms}ms: {lost}")
     with here.about_conf():
-        more_ms = node_list.number(rollout.root, "totem.token_coefficient", _MORE_A_NODE_MS)
+        more_ms = timeouts.coefficient_ms(rollout.root)
         if more_ms and len(node_list.listed(rollout.root)) > 2:
             session.info(f"Corosync adds {more_ms}ms to the token of its file for each node beyond two")
     session.info("'crm cluster timing set TOKEN' changes it; Corosync logs each pause that comes near it")
 
 
 def _set_token(session: ShellSession, token_ms: int) -> None:
-    rollout = Rollout(session.backend.client())
+    rollout = Rollout(session.backend.client(), force=session.force)
     if rollout.off:
         text = f"timing: {', '.join(rollout.off)} would come back with another token"
         raise CommandError(text, ("start all nodes first, or remove those that are gone",), rc=exit_codes.UNAVAILABLE)
     config = read_ha_cf(NodeDirectories.from_environment().config / "ha.cf", os.uname().nodename).config
-    if config is not None and config.watchdog:
-        text = "timing: what watchdog promises rests on the times: stop the cluster, and change them on each node"
-        raise CommandError(text, (f"  crm corosync set totem.token {token_ms}",))
-    with here.about_conf():
-        before_ms = node_list.number(rollout.root, "totem.token", node_list.TOKEN_MS_DEFAULT)
-        consensus_ms = node_list.number(rollout.root, "totem.consensus", 0)
-    if token_ms < min(before_ms, node_list.TOKEN_MS_DEFAULT) and not session.force:
-        text = f"timing: a node that stands still for {token_ms}ms would be lost, and with fencing it is reset"
-        raise CommandError(text, ("'crm -F' sets it all the same",))
-
-    def changed(text: str) -> str:
-        text = with_value(text, "totem.token", str(token_ms))
-        # One that is given has to stay above the token, by as much as before.
-        return with_value(text, "totem.consensus", str(consensus_ms * token_ms // before_ms)) if consensus_ms else text
-
-    rollout.change(changed, trial=session.dry_run)
+    if config is not None and config.watchdog and (old := rollout.with_fixed_watchdog):
+        text = f"timing: the version on {', '.join(old)} or on the DC cannot change the watchdog timeout"
+        raise CommandError(text, ("  Upgrade all nodes first.",))
+    rollout.change(lambda text: timeouts.with_token(text, token_ms), trial=session.dry_run)
     verb = "would go on with" if session.dry_run else "go on with"
     session.info(f"{', '.join(rollout.rings)} {verb} token {token_ms}ms in corosync.conf")

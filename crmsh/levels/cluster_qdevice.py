@@ -7,10 +7,11 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
+from crmsh.levels.cluster_on_corosync import tell_off
 from crmsh.levels.confirmations import has_person
 from crmsh.levels.framework import CommandError, ShellSession
 from heartbeat.config.ha_cf_values import BadValue, host, whole_number
-from host.corosync import here, quorum_device
+from host.corosync import here, node_list, quorum_device
 from host.corosync.quorum_device import Device
 from host.corosync.rollout import Rollout
 from ipc.distribution import this_family
@@ -32,13 +33,13 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
     members = list(rollout.rings)
     if rollout.root.below("quorum.device") and quorum_device.with_device(rollout.text, device) != rollout.text:
         raise CommandError("the cluster has another quorum device: 'crm cluster remove --qdevice' comes first")
+    rollout.change(lambda text: quorum_device.with_device(text, device), trial=True)
     if reason := quorum_device.why_unreachable(device):
         way = f"  there: {this_family().install('corosync-qnetd')}, and open TCP port {device.port}"
         raise CommandError(f"{device.host} does not answer at port {device.port}: {reason}", (way,))
     install = this_family().install("corosync-qdevice")
     missing = f"command -v corosync-qdevice >/dev/null || {{ echo {install} >&2; exit 1; }}"
     _on_all(members, ("sh", "-c", missing), "nothing was changed: not every node can have a quorum device")
-    rollout.change(lambda text: quorum_device.with_device(text, device), trial=True)
     if session.dry_run:
         session.info(f"{', '.join(members)} would count the vote of {device.host}")
         return
@@ -55,24 +56,30 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
 
 def remove(session: ShellSession, *, agreed: bool) -> None:
     """Go on without it."""
-    rollout = _whole_cluster(session)
+    rollout = _whole_cluster(session, allow_offline=session.force)
     if not rollout.root.below("quorum.device"):
         raise CommandError("the cluster has no quorum device")
     has_person(session)
     if not (session.dry_run or agreed or session.confirm("Go on without the quorum device?")):
         raise CommandError("nothing was removed: say yes, or use -y")
-    rollout.change(quorum_device.without_device, trial=session.dry_run)
+
+    def edited(text: str) -> str:
+        # A higher config_version keeps an offline node from joining with its old votes.
+        return quorum_device.without_device(node_list.newer(text) if rollout.off else text)
+
+    rollout.change(edited, trial=session.dry_run)
     if not session.dry_run:
         _on_all(list(rollout.rings), _START, "corosync.conf has no device any more, but its daemon still runs")
         session.info("the cluster has no quorum device any more")
+        tell_off(session, rollout.off)
 
 
-def _whole_cluster(session: ShellSession) -> Rollout:
+def _whole_cluster(session: ShellSession, *, allow_offline: bool = False) -> Rollout:
     if not here.is_engine():
         text = "a quorum device is Corosync's, and that is not this cluster's engine: 'arbiter' in ha.cf stands for it"
         raise CommandError(text, ("  docs/user/two-nodes.md says how",))
-    rollout = Rollout(session.backend.client())
-    if rollout.off:
+    rollout = Rollout(session.backend.client(), force=session.force)
+    if rollout.off and not allow_offline:
         raise CommandError(f"{', '.join(rollout.off)} would count votes in another way: start all nodes first")
     return rollout
 

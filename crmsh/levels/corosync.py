@@ -21,7 +21,8 @@ from heartbeat.config.corosync_conf import BadConf, encoded, parse, readable, wi
 from heartbeat.config.ha_cf_values import BadValue, host, node_name
 from heartbeat.corosync import ring_files
 from host.corosync import here, node_list
-from host.corosync.rollout import Rollout
+from host.corosync.change_risks import Risk, file_risks
+from host.corosync.rollout import Rollout, refuse
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from manage.actions.other_nodes import is_here, run_on, why
@@ -173,12 +174,43 @@ def _take(session: ShellSession, before: str, after: str, told: str = _NEXT) -> 
             text = "Corosync would not take the file, so nothing was changed ('crm -F' writes it all the same)"
             raise CommandError(text, tuple(f"  {line}" for line in said), exit_codes.CONFIG)
         session.warning(f"Corosync does not take the file as it is: {'; '.join(said)}")
+    if not session.force:
+        _refuse_new_risks(session, before, after)
     if session.dry_run:
         session.out("\n".join(differences(readable(before), readable(after), ("now", "then"), context=1)))
         return
     here.write_text(after)
     if here.is_engine():
         session.info(told)
+
+
+def _refuse_new_risks(session: ShellSession, before: str, after: str) -> None:
+    """Allow the risks that the file already has, so that it can be repaired one value at a time."""
+    cluster, known = _running_cluster(session), []
+    with suppress(Failure):
+        known = _risks(cluster, before)
+    refuse([risk for risk in _risks(cluster, after) if risk not in known], can_force=True)
+
+
+def _risks(cluster: Rollout | None, text: str) -> list[Risk]:
+    with here.about_conf():
+        root = parse(text)
+        return [*file_risks(root), *(cluster.risks(root) if cluster else ())]
+
+
+def _running_cluster(session: ShellSession) -> Rollout | None:
+    """Return None if Pacekeeper does not run here or has no DC."""
+    try:
+        return Rollout(session.backend.client()) if here.is_engine() else None
+    except Failure:
+        return None
+
+
+def _refuse_own_file(cluster: Rollout | None) -> None:
+    """Check this node's file before it takes effect elsewhere. It may have been edited by hand."""
+    text = here.read_text()
+    errors = [Risk("startup", f"Corosync would not start: {line}") for line in ring_files.objections(encoded(text))]
+    refuse(errors or _risks(cluster, text), can_force=True)
 
 
 def status(session: ShellSession, arguments: list[str]) -> None:
@@ -214,9 +246,9 @@ def reload(session: ShellSession, arguments: list[str]) -> None:
 
 def _refuse_harm(session: ShellSession) -> None:
     """As far as the cluster can be asked."""
-    try:
-        rollout = Rollout(session.backend.client())
-    except Failure:
+    rollout = _running_cluster(session)
+    _refuse_own_file(rollout)
+    if rollout is None:
         return
     if rollout.unlike:
         text = f"corosync.conf is another one on {', '.join(rollout.unlike)}: 'crm corosync push' comes first"
@@ -248,6 +280,8 @@ def diff(session: ShellSession, arguments: list[str]) -> None:
 def push(session: ShellSession, arguments: list[str]) -> None:
     """Give other nodes this node's file."""
     here.read_root()
+    if not session.force:
+        _refuse_own_file(_running_cluster(session))
     if (nodes := _others(arguments, session)) and not session.dry_run:
         cluster.copy_file(session, [str(here.conf_path()), *nodes])
 
@@ -289,8 +323,9 @@ def _about_set() -> str:
     return """\
 Comments and layout stay, and sections that lead to the value are made. An empty
 value ('') takes it out. Where several sections have the path, as the nodes do,
-INDEX says which one, counted from 0. What Corosync would not start with is
-refused. It is this node's file alone: 'push' and 'reload' put it in force."""
+INDEX says which one, counted from 0. A change is refused if Corosync would not
+start, or if it would cost membership, quorum or fencing; 'crm -F' overrides.
+It is this node's file alone: 'push' and 'reload' put it in force."""
 
 
 def _about_nodes() -> str:

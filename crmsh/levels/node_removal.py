@@ -35,6 +35,7 @@ from manage.actions.editing import ActionError, edit, read_copy
 from manage.actions.editing_node_files import change_file
 from manage.actions.nodes import forget_node_status, node_element, remove_node
 from manage.actions.other_nodes import NodeResult, is_here, run_on, why
+from manage.actions.watchdog_fencing import refuse_loss_of_fencing
 from manage.status.activity import node_is_online, running_on
 
 FORCE = ("-F", "--force")
@@ -107,6 +108,7 @@ def _check(session: ShellSession, names: list[str], force: bool) -> None:
         raise CommandError("no node would be left: 'crm cluster stop --all' ends the cluster")
     if force:
         return
+    refuse_loss_of_fencing(session.backend.parsed(), names)
     cib = session.read_cib()
     used = [f"{name} ({', '.join(found)})" for name in names if (found := running_on(cib, name))]
     if used:

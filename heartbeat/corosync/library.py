@@ -312,6 +312,9 @@ class VoteFlag(IntFlag):
     """Those of VOTEQUORUM_INFO_... that somebody looks at."""
 
     TWO_NODE = 1
+    LAST_MAN_STANDING = 8
+    AUTO_TIE_BREAKER = 16
+    ALLOW_DOWNSCALE = 32
     QDEVICE_REGISTERED = 64
     QDEVICE_ALIVE = 128
     QDEVICE_CAST_VOTE = 256

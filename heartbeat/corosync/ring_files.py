@@ -16,6 +16,7 @@ import msgspec
 
 from heartbeat.config.corosync_conf import BYTES_MAX, BadConf, Section, decoded, mark_of, parse
 from heartbeat.corosync.library import Cfg, Cmap, CorosyncError, Value, VoteFlag, Votequorum, within
+from heartbeat.corosync.quorum_settings import read_quorum
 from heartbeat.corosync.running import CONFIGURATION, is_encrypted
 from heartbeat.crypto.key_box import BadBox, KeyLock
 from heartbeat.file_changes import DeviceState, PutRingFiles, RingNow
@@ -31,6 +32,7 @@ _ONLY_TO_US = b"\nlogging {\nto_stderr: yes\nto_syslog: no\nto_logfile: no\n}\n"
 """Else each test would say in Corosync's log that it has ended."""
 _LOOK_S = 0.2
 _NODES = "nodelist.node."
+_STARTUP_OPTIONS = VoteFlag.LAST_MAN_STANDING | VoteFlag.AUTO_TIE_BREAKER | VoteFlag.ALLOW_DOWNSCALE
 
 
 def read_conf(path: Path) -> str:
@@ -45,7 +47,17 @@ def key_file(root: Section) -> Path:
 
 
 def objections(conf: bytes) -> list[str]:
-    """What Corosync says against such a file on this machine; nothing where it takes it, or is not installed."""
+    """Return why Corosync would not start with this file on this machine."""
+    if errors := _test_run(conf):
+        return errors
+    try:
+        return list(read_quorum(parse(decoded(conf))).startup_errors)
+    except BadConf as error:
+        return [error.text]
+
+
+def _test_run(conf: bytes) -> list[str]:
+    """What `corosync -t` says against such a file on this machine; nothing where it takes it, or is not installed."""
     with tempfile.NamedTemporaryFile(prefix="corosync.conf.") as file:
         file.write(conf + _ONLY_TO_US)
         file.flush()
@@ -116,7 +128,8 @@ def _ring(cmap: Cmap) -> list[int]:
 def ring_now() -> RingNow:
     """What this node's files and its Corosync say at this moment."""
     try:
-        root, trouble = parse(read_conf(CONF)), ""
+        root = parse(read_conf(CONF))
+        trouble = _defects(root)
     except BadConf as error:
         root, trouble = None, error.at(CONF)
     except OSError as error:
@@ -128,6 +141,13 @@ def ring_now() -> RingNow:
     if root is None:
         return msgspec.structs.replace(now, trouble=trouble)
     return msgspec.structs.replace(now, trouble=trouble, conf=mark_of(root), key=_key_mark(root))
+
+
+def _defects(root: Section) -> str:
+    quorum = read_quorum(root)
+    if quorum.startup_errors:
+        return f"Corosync will not start again with its {CONF}: {'; '.join(quorum.startup_errors)}"
+    return quorum.hazard
 
 
 def _key_mark(root: Section) -> bytes:
@@ -154,6 +174,7 @@ def _asked(root: Section | None) -> RingNow:
             votes=votes.total,
             needed=votes.needed,
             device=_device(votes.flags) if "quorum.device.model" in keys else "",
+            startup_options=tuple(str(flag.name).lower() for flag in votes.flags & _STARTUP_OPTIONS),
         )
 
 

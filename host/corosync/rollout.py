@@ -8,22 +8,37 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import reduce
 
+from cib.document import Document
 from crmd.client import Client, ClientError
 from crmd.messages import FilesChanged
 from heartbeat.config.corosync_conf import Section, encoded, mark_of, parse, with_value
 from heartbeat.crypto.key_box import close_box
 from heartbeat.file_changes import FileChange, KeyBox, PutRingFiles, RingNow
 from host.corosync import here, node_list
+from host.corosync.change_risks import Risk, RunningCluster, file_risks, reload_risks
 from ipc import exit_codes
+from manage.actions.watchdog_fencing import relied_on
 from manage.ground.failure import Failure
 
-_OF_ENCRYPTION = ("totem.crypto_", "totem.secauth")
+ENCRYPTION_PATHS = ("totem.crypto_", "totem.secauth")
 _KNET = ("", "knet")
 _IN_FORCE_S = 30.0
 _LOOK_S = 0.2
+_FORCIBLE = ("timing", "fencing")
+"""The risks that do not stop a service at once, so that an administrator may accept them."""
+_EXIT_CODES = {"startup": exit_codes.CONFIG, "quorum": exit_codes.QUORUM, "timing": exit_codes.ERROR}
+
+
+def refuse(risks: Sequence[Risk], *, can_force: bool) -> None:
+    """Raise a Failure that lists the risks, if there are any."""
+    if risks:
+        first, *others = dict.fromkeys(risk.text for risk in risks)
+        last = "Nothing was changed." + " Use 'crm -F' to make the change anyway." * can_force
+        code = _EXIT_CODES.get(risks[0].kind, exit_codes.UNSAFE)
+        raise Failure(code, first, tuple(f"  {line}" for line in (*others, last)))
 
 
 def rings_of(answer: FilesChanged) -> dict[str, RingNow]:
@@ -35,8 +50,9 @@ def rings_of(answer: FilesChanged) -> dict[str, RingNow]:
 class Rollout:
     """From this node's file, and the members as they are when it is made. Methods raise Failure."""
 
-    def __init__(self, client: Client) -> None:
-        self._client = client
+    def __init__(self, client: Client, *, force: bool = False) -> None:
+        """`force` accepts a short token timeout and the loss of watchdog fencing."""
+        self._client, self._force = client, force
         self._seen = self._order(None, trial=True)
         self.rings = rings_of(self._seen)
         self.text = here.read_text()
@@ -53,11 +69,27 @@ class Rollout:
         """The members whose file says something else."""
         return [node for node, ring in self.rings.items() if ring.conf != mark_of(self.root)]
 
+    @property
+    def with_fixed_watchdog(self) -> list[str]:
+        """The members whose version cannot change the watchdog timeout at run time."""
+        return [each.node for each in self._seen.members if each.taken.now is None or each.taken.now.watchdog is None]
+
+    def risks(self, root: Section, leaving: str = "") -> list[Risk]:
+        """Return the risks of loading a file into the running cluster, after the node `leaving` has stopped."""
+        try:
+            node_ids, document = self._client.state().node_ids, Document.from_bytes(self._client.query())
+        except ClientError as error:
+            raise Failure(error.rc, error.text, error.details) from None
+        rings = {node: ring for node, ring in self.rings.items() if node != leaving}
+        cluster = RunningCluster(rings, dict(node_ids), relied_on(document, self._seen.members))
+        with here.about_conf():
+            return list(reload_risks(root, cluster))
+
     def change(self, edit: Callable[[str], str], *, trial: bool = False) -> None:
         """Have all go on with what `edit` makes of the file."""
         with here.about_conf():
             text = edit(self.text)
-            self._refuse_loss_of_quorum(parse(text))
+        self._refuse_risks(text)
         if text != self.text or any(ring.not_in_force for ring in self.rings.values()):
             self._refuse_strangers()
             self._put(text, trial=trial)
@@ -80,6 +112,7 @@ class Rollout:
             else:
                 between = reduce(node_list.without_link, addresses, before)
                 self._refuse_last_link(name, addresses)
+        self._refuse_risks(text)
         self._refuse_strangers()
         self._put(text, trial=True)
         if trial:
@@ -110,6 +143,7 @@ class Rollout:
         for ring in self.rings.values():
             if name in ring.ring and ring.votes - gone.votes < ring.needed <= ring.votes:
                 raise self._without_quorum(f"when {name} has stopped")
+        self._refuse_risks(text, leaving=name)
         self._refuse_strangers(but=name)
         self._put(text, leaving=gone.id, trial=trial)
 
@@ -124,6 +158,7 @@ class Rollout:
             text = "Corosync's key stands in corosync.conf itself: take totem.key out, and put it into a file of"
             raise Failure(exit_codes.CONFIG, f"{text} its own on all nodes (corosync-keygen)")
         self._refuse_strangers()
+        self._refuse_risks(self.text)
         text, is_encrypted = self.text, all(ring.is_encrypted for ring in self.rings.values())
         if not is_encrypted and self.root.get("totem.transport") in _KNET:
             with here.about_conf():
@@ -138,8 +173,11 @@ class Rollout:
         self._reload()
 
     def refuse_other_encryption(self) -> None:
-        """See `rotate_key`."""
-        if any(path.startswith(_OF_ENCRYPTION) for ring in self.rings.values() for path in ring.not_in_force):
+        """Refuse a reload that would switch members to different keys or another cipher. See `rotate_key`."""
+        if len({ring.key for ring in self.rings.values() if ring.is_encrypted}) > 1:
+            text = "Corosync's key file differs between the members, so a reload would split the cluster"
+            raise Failure(exit_codes.UNSAFE, text, ("  Run 'crm cluster rotate-key' first.",))
+        if any(path.startswith(ENCRYPTION_PATHS) for ring in self.rings.values() for path in ring.not_in_force):
             text = "corosync.conf encrypts in another way than Corosync does, which may lose a node when it reads that"
             raise Failure(exit_codes.UNSAFE, text, ("  'crm cluster restart --all' puts it in force",))
 
@@ -150,10 +188,15 @@ class Rollout:
             text = f"on {', '.join(alone)} Corosync runs without Pacekeeper, and would keep its old files"
             raise Failure(exit_codes.UNAVAILABLE, text, ("  there: 'crm cluster start', or 'crm cluster stop'",))
 
-    def _refuse_loss_of_quorum(self, new: Section) -> None:
-        needed = node_list.votes_needed(new)
-        if needed > node_list.votes_needed(self.root) and any(ring.votes < needed for ring in self.rings.values()):
-            raise self._without_quorum("with the new list")
+    def _refuse_risks(self, text: str, leaving: str = "") -> None:
+        """Refuse the risks of a reload, and the defects that this change adds to the file."""
+        with here.about_conf():
+            root, known = parse(text), set(file_risks(self.root))
+            risks = [risk for risk in file_risks(root) if risk not in known]
+        risks += self.risks(root, leaving)
+        refuse([risk for risk in risks if risk.kind not in _FORCIBLE], can_force=False)
+        if not self._force:
+            refuse(risks, can_force=True)
 
     def _without_quorum(self, when: str) -> Failure:
         text = f"the members would have no quorum {when}, and would stop all services"
@@ -161,7 +204,7 @@ class Rollout:
         return Failure(exit_codes.QUORUM, f"{text}: {way}")
 
     def _put(self, text: str, *, boxes: tuple[KeyBox, ...] = (), leaving: int = 0, trial: bool = False) -> None:
-        if not (boxes or trial or self.unlike):  # a member with another file says so itself
+        if not (boxes or self.unlike):  # a member with another file says so itself
             self.refuse_other_encryption()
         answer = self._order(PutRingFiles(encoded(text), mark_of(self.root), boxes, leaving), trial=trial)
         if answer.problems:

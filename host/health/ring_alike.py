@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 
 from heartbeat.file_changes import RingNow
+from host.corosync.rollout import ENCRYPTION_PATHS
 from host.joining.messages import Finding
 
 Rings = Mapping[str, RingNow]
@@ -16,15 +17,21 @@ def about_files(rings: Rings) -> Iterator[Finding]:
     for node, ring in rings.items():
         if ring.trouble:
             yield Finding(f"{node}: {ring.trouble}")
+    keys = _odd(rings, lambda ring: ring.key if ring.is_encrypted else b"")
     if odd := _odd(rings, lambda ring: ring.conf):
         way = "'crm corosync diff' shows how; 'crm corosync push' on a node where it is right"
         yield Finding(f"corosync.conf differs between {odd}", way)
     elif late := {node: ring.not_in_force for node, ring in rings.items() if ring.not_in_force}:
         paths = ", ".join(dict.fromkeys(path for each in late.values() for path in each))
         text = f"corosync.conf was changed, and Corosync on {', '.join(late)} goes on without that: {paths}"
-        yield Finding(text, "'crm corosync reload'; what that does not take waits for a restart", refuses=False)
-    if odd := _odd(rings, lambda ring: ring.key if ring.is_encrypted else b""):
-        text = f"Corosync's key file differs between {odd}: a node that restarts may not be heard"
+        way = "'crm corosync reload'; what that does not take waits for a restart"
+        if keys:
+            way = "do not reload Corosync before the key files match"
+        elif any(path.startswith(ENCRYPTION_PATHS) for each in late.values() for path in each):
+            way = "run 'crm cluster restart --all' in maintenance mode; a reload may lose a node"
+        yield Finding(text, way, refuses=False)
+    if keys:
+        text = f"Corosync's key file differs between {keys}: a node that restarts may not be heard"
         yield Finding(text, "'crm cluster rotate-key' gives all a new one")
 
 

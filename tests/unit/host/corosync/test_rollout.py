@@ -1,16 +1,19 @@
 """What is ordered of the members for a change of corosync.conf, and when nothing is."""
 
 from functools import reduce
+from types import SimpleNamespace
 
 import pytest
 
 from crmd.messages import FilesChanged, NodeFiles
 from heartbeat.config.corosync_conf import decoded, mark_of, parse
+from heartbeat.corosync.timeouts import read_timeouts
 from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow, RingNow
 from host.corosync import here, node_list
 from host.corosync.rollout import Rollout
 from host.health.members_alike import compare
 from manage.ground.failure import Failure
+from tests.simulation.scripted_ring import cib
 
 
 def added(text, number):
@@ -27,6 +30,17 @@ class Members:
         ring = RingNow(conf=mark_of(parse(text)), ring=names, votes=running, needed=node_list.votes_needed(parse(text)))
         self.rings = dict.fromkeys(names, ring)
         self.done, self.texts, self.problem = [], [], ""
+        self.node_ids = tuple((node.name, node.id) for node in node_list.listed(parse(text)))
+        self.cib, self.watchdog = cib(names).encode(), None
+        timeouts = read_timeouts(parse(text))
+        for name in names:
+            self.tell(name, token_ms=timeouts.token_ms, consensus_ms=timeouts.consensus_ms)
+
+    def state(self):
+        return SimpleNamespace(node_ids=self.node_ids)
+
+    def query(self):
+        return self.cib
 
     def change_files(self, change, *, trial):
         if not trial:
@@ -40,7 +54,12 @@ class Members:
     def taken(self, name, problems):
         peers = tuple(other for other in self.rings if other != name)
         link = LinkNow(f"ring0 10.0.0.{name[1]}", f"10.0.0.{name[1]}", peers, peers)
-        return FilesTaken(0, not problems, problems=problems, now=NodeNow("1", 0, (), (link,), ring=self.rings[name]))
+        return FilesTaken(
+            0,
+            not problems,
+            problems=problems,
+            now=NodeNow("1", 0, (), (link,), ring=self.rings[name], watchdog=self.watchdog),
+        )
 
     def tell(self, name, **values):
         self.rings[name] = RingNow(

@@ -1,0 +1,90 @@
+"""Predicts whether a new corosync.conf would cost the cluster a member, its quorum or its fencing. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Literal
+
+from msgspec import Struct
+
+from heartbeat.config.corosync_conf import Section
+from heartbeat.corosync.quorum_settings import PROVIDER, QuorumSettings, read_quorum
+from heartbeat.corosync.timeouts import TOKEN_MS_DEFAULT, Timeouts, default_consensus_ms, read_timeouts
+from heartbeat.file_changes import RingNow, WatchdogNow
+
+
+class Risk(Struct, frozen=True):
+    """One reason to refuse a change."""
+
+    kind: Literal["startup", "membership", "quorum", "timing", "fencing"]
+    text: str
+
+
+class RunningCluster(Struct, frozen=True):
+    """The state that a change is compared with. The mappings are keyed by node name."""
+
+    rings: Mapping[str, RingNow]
+    node_ids: Mapping[str, int]
+    """The node list that Corosync is using, including offline nodes."""
+    watchdogs: Mapping[str, WatchdogNow | None]
+    """The members that rely on watchdog fencing. None for a member that runs an older version."""
+
+
+def file_risks(root: Section) -> Iterator[Risk]:
+    """Yield the risks that do not depend on the state of the cluster. Raises BadConf."""
+    quorum, timeouts = read_quorum(root), read_timeouts(root)
+    yield from (Risk("startup", f"Corosync would not start: {error}") for error in quorum.startup_errors)
+    if root.get("quorum.provider") != PROVIDER:
+        yield Risk("startup", f"Pacekeeper would not start: quorum.provider must be {PROVIDER}")
+    if quorum.hazard:
+        yield Risk("quorum", quorum.hazard)
+    if timeouts.consensus_ms < default_consensus_ms(timeouts.token_ms):
+        text = "totem.consensus is less than 1.2 times the token timeout, so a new ring may exclude healthy nodes"
+        yield Risk("timing", f"{text}: raise or remove totem.consensus first")
+
+
+def reload_risks(root: Section, cluster: RunningCluster) -> Iterator[Risk]:
+    """Yield the risks of loading this file into the running cluster. Raises BadConf."""
+    quorum, timeouts = read_quorum(root), read_timeouts(root)
+    yield from _lost_members(quorum, cluster)
+    for node, ring in cluster.rings.items():
+        yield from _lost_quorum(quorum, ring, [name for name in cluster.node_ids if name not in cluster.rings])
+        # Removing a node shortens the token timeout too, but only by that node's share.
+        if timeouts.token_ms < min(ring.token_ms, TOKEN_MS_DEFAULT) and len(quorum.nodes) >= len(cluster.node_ids):
+            text = f"a node that pauses for {timeouts.token_ms}ms would be lost, and with fencing it is reset"
+            yield Risk("timing", text)
+        if node in cluster.watchdogs:
+            yield from _lost_fencing(node, timeouts, ring, cluster.watchdogs[node])
+
+
+def _lost_members(quorum: QuorumSettings, cluster: RunningCluster) -> Iterator[Risk]:
+    ids = {node.name: node.id for node in quorum.nodes}
+    for name in cluster.rings:
+        if name not in ids:
+            text = f"{name} is online but missing from the node list, and would be lost"
+            yield Risk("membership", f"{text}: use 'crm cluster remove {name}'")
+        elif ids[name] and ids[name] != cluster.node_ids.get(name, ids[name]):
+            yield Risk("membership", f"{name} is online and would be lost if its nodeid changed: stop it first")
+
+
+def _lost_quorum(quorum: QuorumSettings, ring: RingNow, offline: list[str]) -> Iterator[Risk]:
+    votes = quorum.votes_of(ring.ring, with_device=ring.device == "votes")
+    # A shortfall that exists already is not caused by this change. A tie breaker may be making up for it.
+    if quorum.votes_needed - votes > max(0, ring.needed - ring.votes):
+        text = f"the members would have no quorum with the new list ({votes} of {quorum.votes_needed} required votes)"
+        way = f"start {', '.join(offline)} first, or remove what is gone" if offline else "check the votes in the file"
+        yield Risk("quorum", f"{text}, and would stop all services: {way}")
+    if quorum.device and ring.startup_options and not quorum.startup_errors:
+        text = f"Corosync still runs with {', '.join(ring.startup_options)}, which excludes a quorum device"
+        yield Risk("quorum", f"{text}: run 'crm cluster restart --all' first")
+
+
+def _lost_fencing(node: str, new: Timeouts, ring: RingNow, watchdog: WatchdogNow | None) -> Iterator[Risk]:
+    text = f"watchdog fencing of {node} would stop working: it needs a timeout of {new.watchdog_ms // 1000}s"
+    if watchdog is None:
+        armed_ms = Timeouts(ring.token_ms, ring.consensus_ms, new.device_ms if ring.device else 0).watchdog_ms
+        if new.watchdog_ms > armed_ms:
+            yield Risk("fencing", f"{text}, and older versions cannot change the timeout. Upgrade all nodes first")
+    elif watchdog.is_promised and 0 < watchdog.longest_ms < new.watchdog_ms:
+        limit = f"the limit is {watchdog.longest_ms // 1000}s"
+        yield Risk("fencing", f"{text}, but {limit}. Fence any unclean node, or use shorter timeouts")
