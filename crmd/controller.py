@@ -236,6 +236,7 @@ class Controller:
         """What people should know, as this node sees it."""
         membership, dc, options = self._member.membership, self._dc, self._member.cib.options()
         waiting_for = emptying.sentences(membership.emptying, fencing=options.stonith_enabled)
+        waiting_for += advice.failed_stops(membership.stop_failed, fencing=options.stonith_enabled)
         return waiting_for + advice.sentences(
             options,
             membership.settings,
@@ -327,8 +328,8 @@ class Controller:
                     dc.quorum_changed(quorum, self.state, now)
             case PeerProcess(node, peer_state):
                 member.peer(node, peer_state, self.state, now)
-            case NodesEmptying(nodes):
-                member.membership.emptying = nodes
+            case NodesEmptying(nodes, stop_failed):
+                member.membership.emptying, member.membership.stop_failed = nodes, stop_failed
                 if dc is not None:
                     dc.emptying(nodes, now)
             case SelfResets(nodes):

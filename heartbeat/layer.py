@@ -78,7 +78,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
         or may come, and others, who can't know it, would start them after the reset."""
         self._departed = Departed()
         self._emptying = Emptying()
-        self._emptying_told: tuple[str, ...] = ()
+        self._emptying_told = NodesEmptying(())
         self._promise = promise
         self._peer_promises = PeerPromises()
         self._resets_told: tuple[SelfReset, ...] = ()
@@ -307,6 +307,7 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             takes_files=True,
             lost=lost,
             lost_at=lost_at,
+            stop_failed=self._emptying.stop_failed(self._departed.outside(view)),
         )
         return [ToController(welcome)]
 
@@ -336,9 +337,10 @@ class MessagingLayer(ABC, Generic[EngineEffect]):
             return []
         effects = self._settle_promise(now) if self._life is Life.LIVING else []
         effects += self._tell_peer_states()
-        if (nodes := self._emptying.nodes) != self._emptying_told:
-            self._emptying_told = nodes
-            effects.append(ToController(NodesEmptying(nodes)))
+        emptying = NodesEmptying(self._emptying.nodes, self._emptying.stop_failed(self._departed.outside(self.view)))
+        if emptying != self._emptying_told:
+            self._emptying_told = emptying
+            effects.append(ToController(emptying))
         if (given := self._peer_promises.given) != self._resets_told:
             self._resets_told = given
             effects.append(ToController(SelfResets(given)))

@@ -115,6 +115,8 @@ class Welcome(msgspec.Struct, frozen=True, tag=True):
     """Nodes outside the view of which nobody knows what they run."""
     lost_at: Milliseconds = Milliseconds(0)
     """When the last of them was lost."""
+    stop_failed: tuple[str, ...] = ()
+    """Lost nodes that reported that they could not stop all their resources."""
 
 
 class ViewInstalled(msgspec.Struct, frozen=True, tag=True):
@@ -178,7 +180,7 @@ class LongPause(msgspec.Struct, frozen=True, tag=True):
     text: str
 
 
-class NodesEmptying(msgspec.Struct, frozen=True, tag=True):
+class NodesEmptying(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     """The nodes whose messaging process died while what they ran is still being stopped; said at each change.
 
     Where nothing fences, nothing is to be started before this is empty. It is said before the view without them, and
@@ -186,6 +188,8 @@ class NodesEmptying(msgspec.Struct, frozen=True, tag=True):
     """
 
     nodes: tuple[str, ...]
+    stop_failed: tuple[str, ...] = ()
+    """Lost nodes that reported that they could not stop all their resources."""
 
 
 class SelfReset(msgspec.Struct, frozen=True):

@@ -32,6 +32,7 @@ class KnownMembership:
         """Nodes that said goodbye and have not come back, with their last life."""
         self.emptying: tuple[str, ...] = ()
         """As heartbeat says it: see `crmd.dc.emptying`."""
+        self.stop_failed: tuple[str, ...] = ()
         self.hold_until = Milliseconds(0)
         """Until then what lost nodes ran is not recovered (stop-grace)."""
         self._stops_until = Milliseconds(0)
@@ -59,6 +60,7 @@ class KnownMembership:
     def welcomed(self, message: Welcome) -> None:
         """A messaging layer says where things stand."""
         self.settings, self.peers, self.emptying = message.settings, dict(message.peers), message.emptying
+        self.stop_failed = message.stop_failed
 
     def quorum_changed(self, quorum: Quorum, now: Milliseconds) -> None:
         """The votes of the view are worth something else."""
