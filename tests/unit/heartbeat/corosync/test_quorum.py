@@ -105,3 +105,13 @@ def test_the_dc_of_a_half_writes_only_with_all_of_it(members, told, writes):
     half = Quorum(True, "votequorum", 2, 4, config_writes=True)
     role = dc_role(Term(view=1, round=1, dc="a"), tuple(members), tuple("abcd"), half, told=told)
     assert role.config_writes == writes
+
+
+def test_a_half_needs_a_newer_cib_after_its_peer_went_on_unnoticed():
+    group = Group(2)
+    before = group["n2"].core.view.number
+    group.ring(1)
+    group.ring(1, 2)
+    reunited = group["n2"].core.view.number
+    group.ring(2)
+    assert [group["n2"].core.quorum.allows_writes(view) for view in (before, reunited)] == [False, True]
