@@ -20,7 +20,7 @@ from crmd.member.shutdown import LEAVE_TIMER, EverythingStopped
 from crmd.outbox import Outbox
 from crmd.peer_messages import LEFT_RUNNING, OrderDone
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.left_running import LeftResource
+from crmd.recorded.left_running import LeftResource, to_text
 from heartbeat.messages import Reset, StopReady, StopWaits
 from ipc.units import Milliseconds
 
@@ -185,8 +185,20 @@ class Leaving:
         if leave:
             text = f"not managed, or not to be stopped, and so left running: {', '.join(leave)}"
             self._outbox.note("notice", "leave.running", text, resources=len(leave))
+            self._warn_without_quorum()
         self._answer(by, OrderDone(by.key, "done"))
         self.due = True
+
+    def _warn_without_quorum(self) -> None:
+        """Warn that a majority in another partition cannot know what is left running here."""
+        lost = set(self._cib.voters) - {*self._membership.names, *self._membership.left}
+        if lost and not self._membership.quorum.quorate and not self._cib.options().stonith_enabled:
+            text = (
+                f"This node has no quorum and fencing is off, so {', '.join(sorted(lost))} may start the resources "
+                f"left running here. Before maintenance ends, start {self._me} again, or run this on a node with "
+                f"quorum: crm_attribute -N {self._me} -n left-running -v {to_text(self._leaves)}"
+            )
+            self._outbox.note("warning", "leave.no_quorum", text)
 
     def last_word(self, view: int) -> StopReady:
         """What the messaging layer has to know of what may run here when this node has gone."""

@@ -5,7 +5,7 @@ import pytest
 from cib.configuration import ConfiguredNode, nodes
 from cib.requests import Request
 from cib.values.attribute_names import LEFT_RUNNING
-from crmd.messages import ApplyCib
+from crmd.messages import ApplyCib, UpdateAttribute
 from crmd.recorded.left_running import LeftResource, LeftRunningMark, from_text, marks, sentence, to_text, withhold
 from pengine.graph import PSEUDO_EVENT, RSC_OP, Action, Graph, ResourceRef, Synapse
 from tests.unit.crmd.stack import cib, dummy, group, option, running_cluster
@@ -101,6 +101,32 @@ def test_after_the_bound_a_node_stops_what_it_may_and_leaves_the_rest():
     (other,) = {"n1", "n2"} - {node}
     (mark,) = marks(nodes(cluster.controller(other).document))
     assert {left.id for left in mark.resources} == {"a", "b"}
+
+
+def test_a_minority_warns_that_its_mark_is_unknown_and_the_advice_protects_the_resource():
+    cluster = running_cluster("n1", "n2", "n3", cib=cib(dummy("db"), options=option("maintenance-mode", "false")))
+    (node,) = cluster.where("db")
+    majority = sorted(set(cluster.names) - {node})
+
+    def set_maintenance(value):
+        change = Request("modify", section="crm_config", xml=option("maintenance-mode", value).encode())
+        cluster.ask(majority[0], ApplyCib(2, (change,)))
+        cluster.run(3000)
+
+    set_maintenance("true")
+    cluster.install(node, lost=tuple(majority))
+    cluster.install(*majority, lost=(node,))
+    cluster.run(3000)
+    cluster.stop_node(node)
+    cluster.run(3000)
+    (warning,) = cluster.told("leave.no_quorum")
+    assert warning.endswith(f"crm_attribute -N {node} -n left-running -v db")
+
+    cluster.ask(majority[0], UpdateAttribute(3, node, LEFT_RUNNING, "db", "forever"))
+    set_maintenance("false")
+
+    assert cluster.started("db") == 1
+    assert f"db on {node}" in " ".join(cluster.state(majority[0]).advice)
 
 
 def test_a_node_that_is_alone_does_not_wait_for_a_stop_that_failed():
