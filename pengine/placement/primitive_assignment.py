@@ -13,6 +13,7 @@ from pengine.placement.colocation_scores import (
     apply_colocation,
 )
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
+from pengine.placement.evacuation import evacuating_member
 from pengine.placement.node_choice import (
     best_nodes,
     find_usable_nodes,
@@ -38,6 +39,7 @@ from pengine.vocabulary import (
     GROUP,
     PRIMITIVE,
     PROMOTED,
+    STARTED,
     STOPPED,
 )
 
@@ -75,6 +77,10 @@ def assign_primitive(
             most_capable = ban_insufficient_nodes(cluster, resource)
             prefer = prefer if prefer is not None else most_capable
         choose_node(cluster, resource, prefer, stop_if_fail)
+    is_unplaced = resource.is_connection and resource.managed and resource.placement.assigned is None
+    if is_unplaced and (member := evacuating_member(cluster, resource)) is not None:
+        resource.placement.next_role = STARTED
+        record(cluster, resource, member, forced=True, stop_if_fail=stop_if_fail)
     resource.placement.assigning = False
     if resource.is_connection and not _is_awaited(cluster, resource):
         _update_remote_node(cluster, resource)

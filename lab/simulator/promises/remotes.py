@@ -64,11 +64,12 @@ class RemoteWatch(Watch):
         if state is None or not seen or target in self._stop_failed:
             return
         self.world.reached["fencings of remote nodes"] += 1
-        members = [name for name in state.members if _may_connect(dc, name)]
         since = max(
             FAULTS_BEGIN_MS * (self.world.now > FAULTS_BEGIN_MS), self._joined_at.get((target, dc.name), 0) - NEWS_MS
         )
-        if self.scenario.spares_remotes or not any(at >= since and who.isdisjoint(members) for who, at in seen.items()):
+        if self.scenario.spares_remotes or not any(
+            at >= since and who.isdisjoint(state.members) for who, at in seen.items()
+        ):
             self.fail(17, f"{dc.name} has {target} fenced, which its members have reached ever since {since} ms")
 
     def began(self, node: str, operation: Operation) -> None:
@@ -76,11 +77,3 @@ class RemoteWatch(Watch):
         is_spared = self.scenario.spares_remotes and self.world.now > FAULTS_BEGIN_MS
         if is_spared and operation.action == "stop" and operation.resource in (*REMOTE_SERVICES, *ON_REMOTES):
             self.fail(18, f"{operation.resource} is stopped on {node}, which a member could reach all the time")
-
-
-def _may_connect(dc: SimulatedMachine, member: str) -> bool:
-    """One that leaves, or is in standby, is given no connection."""
-    assert dc.controller is not None
-    standby = f"configuration/nodes/node[@uname='{member}']/*/nvpair[@name='standby'][@value='on']"
-    leaves = f"status/node_state[@uname='{member}']/transient_attributes/*/nvpair[@name='shutdown'][@value!='0']"
-    return not dc.controller.core.document.root.xpath(f"{standby} | {leaves}")
