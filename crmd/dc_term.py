@@ -50,6 +50,7 @@ from crmd.dc.remote.routes import Routes
 from crmd.dc.resets import Resets
 from crmd.dc.results import ARRIVED_TIMER
 from crmd.dc.transition import ACTION_TIMER
+from crmd.dc.withheld import WITHHELD_TIMER
 from crmd.events import ControllerSettings, StopWorker, ToPolicyEngine
 from crmd.local_member import LocalMember
 from crmd.local_replica import DcWrite, OthersChanged, dc_role
@@ -383,6 +384,8 @@ class DcTerm:
             dc.fetch_failed("it did not come in time")
         elif kind == RETRY_TIMER:
             dc.retry()
+        elif kind == WITHHELD_TIMER:
+            dc.retry_withheld(now)
         elif kind == ARRIVED_TIMER:
             dc.execution.results.turn_over(now)
         elif kind == DAMPEN_TIMER:

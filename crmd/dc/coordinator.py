@@ -40,6 +40,7 @@ from crmd.dc.register import NodeRegister
 from crmd.dc.remote.nodes import RemoteNodes
 from crmd.dc.resets import Resets
 from crmd.dc.tool_requests import DcClients
+from crmd.dc.withheld import WithheldActions
 from crmd.events import ControllerSettings, KeepInput
 from crmd.member.private_attributes import PrivateAttributes
 from crmd.peer_messages import (
@@ -60,7 +61,7 @@ from crmd.states import FsaInput, State
 from crmd.timers import Timer, Whose
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, PeerState, Quorum
 from ipc.units import Milliseconds
-from pengine.graph import Graph
+from pengine.graph import Busy, Graph
 
 BEAT_TIMER = Timer(Whose.DC, "beat")
 RECHECK_TIMER = Timer(Whose.DC, "recheck")
@@ -112,6 +113,9 @@ class Coordinator:
         self.private = PrivateChanges(outbox, term, cib, join, private)
         self.register = NodeRegister(outbox, term, cib, join, execution, resets, settings.join_bound_ms)
         self.remotes = RemoteNodes(outbox, me.name, cib, join, execution, resets, cluster)
+        self._withheld = WithheldActions(outbox)
+        self._held_resources: set[Busy] = set()
+        """The resources that the last request omitted because their member is being fenced."""
         self._to_start = False
         """Whether a graph waits until every member knows what was written of the nodes."""
         self._notes: tuple[str, ...] = ()
@@ -491,7 +495,9 @@ class Coordinator:
         self.execution.disturbed_at = None
         self.last_request += 1
         self._asked = self.last_request
-        self._outbox.put(AskSchedule(self._asked, self.execution.tell_busy()))
+        # The stops that follow a loss of quorum must not wait for a fence device.
+        self._held_resources = self.register.held_resources() if self._quorum.quorate else set()
+        self._outbox.put(AskSchedule(self._asked, tuple(sorted({*self.execution.tell_busy(), *self._held_resources}))))
 
     def _transition_delay(self) -> Hold:
         """Counted from the first event, so that decisions come also where something happens all the time."""
@@ -521,6 +527,7 @@ class Coordinator:
         self._dirty = max(self._dirty, self.execution.take_recompute())
         if state is not State.POLICY_ENGINE or self._dirty or self._writes or not self.execution.is_as_told:
             return
+        planned = graph
         graph = self.remotes.admit(graph, now, quorate=self._quorum.quorate)
         # On a member that is given nothing yet nobody looks what runs.
         probed = self.register.probed()
@@ -536,6 +543,7 @@ class Coordinator:
         if elsewhere := {name: mark for name, mark in self._cib.under_other_manager().items() if name not in probed}:
             graph = other_manager.looks_only(graph)
             notes, plans = (*notes, other_manager.sentence(elsewhere)), ()
+        self._withheld.decided(planned, graph, now, partial=bool(self._held_resources))
         actions = self.execution.prepare(graph)
         busy = self.execution.busy
         for plan in plans if actions else ():
@@ -552,6 +560,11 @@ class Coordinator:
             self._outbox.put(Happened(FsaInput.GRAPH))
         else:
             self._outbox.put(Happened(FsaInput.NOTHING_TO_DO))
+
+    def retry_withheld(self, now: Milliseconds) -> None:
+        """Handle WITHHELD_TIMER: decide again, without aborting the transition in progress."""
+        self._withheld.expired()
+        self.execution.look_again(now)
 
     def schedule_failed(self, request: int, reason: str, now: Milliseconds) -> None:
         """The policy engine could not answer: again, after a moment. The same reason is told once."""
@@ -583,7 +596,8 @@ class Coordinator:
             # Every resource was probed on the members, so their histories say what a mark said.
             marks = self._cib.under_other_manager().items()
             going = [name for name, mark in marks if other_manager.is_about_to_go(mark, self._generation(name))]
-            if requests := self._cib.clear_marks(name for name in self.register.probed() if name not in going):
+            probed = (name for name in self.register.probed() if not self._withheld.may_include_probe(name))
+            if requests := self._cib.clear_marks(name for name in probed if name not in going):
                 self._outbox.write(Upkeep("what runs on a node"), requests, force=True)
         wait = self._cib.options().cluster_recheck_interval_ms
         graph = self.execution.graph

@@ -24,9 +24,11 @@ from crmd.peer_messages import NODE_NUMBERS, FencingHere, JoinRequest, Term
 from crmd.recorded import shutdown_locks
 from crmd.recorded.cib_view import CibView, NodeRow
 from crmd.recorded.other_manager import noted
+from crmd.recorded.result_places import may_run
 from heartbeat.messages import Member, Quorum
 from ipc.units import Milliseconds
 from lrmd.messages import ResourceTable
+from pengine.graph import Busy
 
 
 class NodeRegister:
@@ -158,6 +160,21 @@ class NodeRegister:
         """The members that nobody has reset or looked at. The policy engine takes an idle one for down, and beside
         another one it restarts what runs elsewhere: between that stop and its start, it may be on this one alone."""
         return [name for name in self._unprobed if self._gate.holds(name) or name in self._silent]
+
+    def held_resources(self) -> set[Busy]:
+        """Return the resources on members that are being fenced, and on the remote nodes that those members connect.
+
+        They keep running, but cannot be moved until the fencing ends. Unless the scheduler omits them, it treats them
+        as unavailable and stops the resources that depend on them.
+        """
+        found: set[Busy] = set()
+        nodes = list(self._gate.held)
+        for node in nodes:
+            names = sorted({entry.resource for entry in self._cib.history(node)})
+            active = [name for name in names if may_run(self._cib.history(node, name))]
+            found.update(Busy(name, node) for name in active)
+            nodes += [name for name in active if self._cib.is_remote(name) and name not in nodes]
+        return found
 
     @property
     def advice(self) -> tuple[str, ...]:
