@@ -159,6 +159,7 @@ class SimulatedResources:
         self._watch.began(self._machine.name, operation, running)
         cluster = self._machine.cluster
         cluster.invariants.beside.began(self._machine.name, operation, cluster.in_flight(self._machine.name))
+        cluster.invariants.interruption.began(self._machine.name, operation)
         self.executions[run_id] = execution
         # Without a resource the device is asked itself.
         if operation.agent.standard == "stonith" and (operation.action in FENCE_ACTIONS or not operation.resource):

@@ -35,16 +35,17 @@ def resources(primitive: Callable[[str, str, str], str]) -> str:
 
     copies: dict[str, object] = {"clone-max": COPIES}
     return (
-        f'<clone id="agents">{_meta("agents", copies)}{primitive("agent", "", "")}</clone>'
-        f'<clone id="stores">{_meta("stores", copies | {"promotable": "true"})}{promotable("store")}</clone>'
+        f'<clone id="agents">{meta("agents", copies)}{primitive("agent", "", "")}</clone>'
+        f'<clone id="stores">{meta("stores", copies | {"promotable": "true"})}{promotable("store")}</clone>'
         f'<bundle id="shop"><podman image="shop" replicas="{COPIES}"/>{primitive("cart", "", "")}</bundle>'
-        f'<bundle id="base">{_meta("base", {"container-attribute-target": "host"})}'
+        f'<bundle id="base">{meta("base", {"container-attribute-target": "host"})}'
         f'<podman image="base" replicas="{COPIES}" promoted-max="1"/>{promotable("pg")}</bundle>'
         '<bundle id="plain"><podman image="plain"/><network ip-range-start="192.0.2.1"/></bundle>'
     )
 
 
-def _meta(name: str, values: dict[str, object]) -> str:
+def meta(name: str, values: dict[str, object]) -> str:
+    """Return the meta attributes of a resource."""
     pairs = "".join(f'<nvpair id="{name}-{key}" name="{key}" value="{value}"/>' for key, value in values.items())
     return f'<meta_attributes id="{name}-meta">{pairs}</meta_attributes>'
 

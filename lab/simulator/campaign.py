@@ -1,11 +1,12 @@
-"""Storms, one seed after the other, toward a million faults; summed up over all versions in one small file.
+"""Runs combined seeds in order, and counts the faults that each version of the code has passed.
 
 usage: python -m lab.simulator.campaign [--faults N] [--seconds T] [--jobs J] [--file FILE]
 
-It may be ended at any time, and goes on with the next seed: none counts twice. With --seconds 0 it only tells the sums.
+An interrupted run continues with the next seed. With --seconds 0 the command only prints the report.
 """
 
 import argparse
+import hashlib
 import subprocess
 import sys
 import time
@@ -16,14 +17,16 @@ from pathlib import Path
 import msgspec
 
 from lab.simulator.__main__ import run_many
+from lab.simulator.combined import features
 from lab.simulator.coverage import STEPS
 from lab.simulator.runner import SeedResult
-from lab.simulator.scenario import OF_STORMS
+from lab.simulator.scenario import COMBINED
 
 ROOT = Path(__file__).parents[2]
 FILE = ROOT / "tests/simulation/campaign.json"
-GOAL = 1_000_000
-BATCH = 16
+GOAL = 100_000
+PACKAGES = ("cib", "crmd", "heartbeat", "ipc", "lab/simulator", "lrmd", "pengine", "remoted", "stonith")
+BATCH = 12
 """Seeds for each process between two writes of the sums, at which the processes wait for each other."""
 COVERED = {
     "hit": "kinds of faults",
@@ -32,52 +35,67 @@ COVERED = {
     "note": "kinds of notes of the cores",
     "lost datagram": "kinds of datagrams lost",
     "lost message": "kinds of messages between controllers lost",
+    "request": "",
     "writes": "",
     "bursts": "",
 }
 """How the counters begin that are kept, and what the sums call them."""
-_EVENTS = ("takeovers", "fencings", "elections", "views", "reads")
+_EVENTS = ("takeovers", "fencings", "elections", "views", "reads", "live migrations", "migrations with a remote host")
 
 
 class Version(msgspec.Struct, forbid_unknown_fields=True):
-    """What was run on one commit."""
+    """The results for one version of the product and the checks."""
 
     commit: str
+    """The commit at which the version was first run."""
     seeds: int = 0
     faults: int = 0
-    """Those that hit something, in seeds that held all promises."""
+    """The faults that hit something, in seeds that held all promises."""
     broken: list[int] = []
+    code: str = ""
+    """The `code_digest`, which identifies the version."""
 
 
 class Campaign(msgspec.Struct, forbid_unknown_fields=True):
-    """The file."""
+    """The content of the campaign's file."""
 
     versions: list[Version] = []
     covered: dict[str, int] = {}
+    """The counters of the last version."""
+    retry: list[int] = []
+    """Seeds that failed on an earlier version. They run before any new seed."""
+    drawn: int = 0
+    """The number of seeds of `COMBINED` that have been run."""
 
-    @property
-    def seeds(self) -> int:
-        """So many of `OF_STORMS` are done, from the first on."""
-        return sum(each.seeds for each in self.versions)
+    def version(self, code: str, commit: str) -> Version:
+        """Return the results for this code. The counts start again if the last run had other code."""
+        if not self.versions or self.versions[-1].code != code:
+            self.retry += (seed for last in self.versions[-1:] for seed in last.broken if seed in COMBINED)
+            self.versions.append(Version(commit, code=code))
+            self.covered = {}
+        return self.versions[-1]
 
-    @property
-    def faults(self) -> int:
-        """Of all versions."""
-        return sum(each.faults for each in self.versions)
+    def next_seeds(self, count: int) -> list[int]:
+        """Return the seeds to run next."""
+        return [*self.retry, *COMBINED[self.drawn :][:count]][:count]
 
-    def add(self, commit: str, results: Iterable[SeedResult]) -> None:
-        """Count the next seeds."""
-        if not self.versions or self.versions[-1].commit != commit:
-            self.versions.append(Version(commit))
+    def add(self, results: Iterable[SeedResult]) -> None:
+        """Count the results of the next seeds for the last version."""
         version, covered = self.versions[-1], Counter(self.covered)
         for result in results:
             version.seeds += 1
+            if result.seed in self.retry:
+                self.retry.remove(result.seed)
+            else:
+                self.drawn += 1
             if result.broken:
                 version.broken.append(result.seed)
                 continue
-            version.faults += result.reached["hits"]
+            hits = result.reached["hits"]
+            version.faults += hits
             kept = (name for name in result.reached if name in _EVENTS or name.startswith(_BEGINNINGS))
             covered.update({name: result.reached[name] for name in kept})
+            covered.update({f"pair {pair}": hits for pair in features.pairs(features.draw(result.seed))})
         self.covered = dict(sorted((+covered).items()))
 
 
@@ -85,9 +103,9 @@ _BEGINNINGS = tuple(f"{each} " for each in COVERED)
 
 
 def main() -> int:
-    """0 unless a seed of this run broke a promise."""
+    """Return 1 if a seed broke a promise on the version that was run."""
     parser = argparse.ArgumentParser(prog="python -m lab.simulator.campaign", description=__doc__.splitlines()[0])
-    parser.add_argument("--faults", type=int, default=GOAL, help=f"until the sum is this (default {GOAL})")
+    parser.add_argument("--faults", type=int, default=GOAL, help=f"the goal for this version (default {GOAL})")
     parser.add_argument("--seconds", type=float, default=float("inf"), help="begin no seed after this time")
     parser.add_argument("--jobs", type=int, default=2, help="processes (default 2)")
     parser.add_argument("--file", type=Path, default=FILE, help=f"the sums (default {FILE.relative_to(ROOT)})")
@@ -96,17 +114,29 @@ def main() -> int:
         campaign = read(options.file)
     except (OSError, msgspec.DecodeError) as error:
         parser.error(f"{options.file}: {error}")
-    commit = _commit() if options.seconds else ""
-    if options.seconds and not commit:
-        parser.error("the sums are kept by commit: this has to be a checkout in which all *.py are committed")
-    deadline, broken = time.monotonic() + options.seconds, False
-    while campaign.faults < options.faults and (left := deadline - time.monotonic()) > 0:
-        results = run_many(OF_STORMS[campaign.seeds :][: BATCH * options.jobs], options.jobs, left)
-        campaign.add(commit, results)
-        broken |= any(result.broken for result in results)
-        write(options.file, campaign)
+    broken = options.seconds > 0 and _run(campaign, options)
     sys.stdout.write(summary(campaign))
     return int(broken)
+
+
+def _run(campaign: Campaign, options: argparse.Namespace) -> bool:
+    """Run seeds until the goal or the time is reached, and return whether any seed has failed on this version."""
+    version, deadline = campaign.version(code_digest(ROOT), _commit()), time.monotonic() + options.seconds
+    while (campaign.retry or version.faults < options.faults) and (left := deadline - time.monotonic()) > 0:
+        results = run_many(campaign.next_seeds(BATCH * options.jobs), options.jobs, left)
+        if code_digest(ROOT) != version.code:
+            sys.exit("The code changed during the run, so the last seeds were not counted. Use a separate checkout.")
+        campaign.add(results)
+        write(options.file, campaign)
+    return bool(version.broken)
+
+
+def code_digest(root: Path) -> str:
+    """Return a digest of the Python files in the packages that the simulator runs."""
+    digest = hashlib.blake2b(digest_size=6)
+    for path in sorted(path for package in PACKAGES for path in (root / package).rglob("*.py")):
+        digest.update(b"%s\0%s\0" % (bytes(path.relative_to(root)), path.read_bytes()))
+    return digest.hexdigest()
 
 
 def read(path: Path) -> Campaign:
@@ -122,27 +152,27 @@ def write(path: Path, campaign: Campaign) -> None:
 
 
 def summary(campaign: Campaign) -> str:
-    """The sums, and what was covered."""
+    """Return the report: the counts of each version, and the coverage of the last one."""
     lines = [
-        f"{each.commit}: {each.seeds} seeds, {each.faults} faults, broken: {' '.join(map(str, each.broken)) or 'none'}"
+        f"version {each.code or 'unknown'} (commit {each.commit or 'unknown'}): {each.seeds} seeds, "
+        f"{each.faults} faults, broken: {' '.join(map(str, each.broken)) or 'none'}"
         for each in campaign.versions
     ]
-    lines.append(f"in all {campaign.faults} faults of {GOAL}, in {campaign.seeds} seeds")
+    lines.append(f"this checkout is version {code_digest(ROOT)}; the last version above reached:")
     for begin, words in COVERED.items():
         names = [name for name in campaign.covered if name.startswith(f"{begin} ")]
         lines += [f"  {len(names)} {words}"] if words else [f"  {campaign.covered[name]} {name}" for name in names]
     lines += [f"  {campaign.covered.get(name, 0)} {name}" for name in _EVENTS]
     lines += [f"never taken: {step}" for step in STEPS if f"step {step}" not in campaign.covered]
+    faults = {pair: campaign.covered.get(f"pair {pair}", 0) for pair in features.ALL_PAIRS}
+    lines.append(f"{sum(map(bool, faults.values()))} of {len(faults)} pairs of features, with their faults:")
+    lines += [f"  {pair:42}{count or 'not reached'}" for pair, count in faults.items()]
     return "\n".join(lines) + "\n"
 
 
 def _commit() -> str:
-    """Empty where the code is not that of a commit."""
-
-    def git(*words: str) -> str:
-        return subprocess.run(["git", *words], cwd=ROOT, capture_output=True, text=True, check=False).stdout.strip()
-
-    return "" if git("status", "--porcelain", "--", "*.py") else git("rev-parse", "--short=8", "HEAD")
+    command = ["git", "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*"]
+    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False).stdout.strip()
 
 
 if __name__ == "__main__":

@@ -61,6 +61,10 @@ class Administrators:
         machine.controller.client_asks(request)
         return machine.name
 
+    def apply(self, *requests: Request) -> None:
+        """Change the configuration in one transaction, on any node."""
+        self.ask(lambda number: ApplyCib(number, requests))
+
     def write_mark(self, number: int) -> None:
         """Write a mark into the configuration; once it is acknowledged it must never be missing."""
         name = f"{MARK}{number}"
@@ -109,18 +113,18 @@ class Administrators:
         """`crm resource move` as an administrator would do it: a location constraint."""
         xml = f'<rsc_location id="cli-prefer-{resource}" rsc="{resource}" node="{node}" score="500"/>'
         request = Request(op="modify", section="constraints", xml=xml.encode(), allow_create=True)
-        self.ask(lambda number: ApplyCib(number, (request,)))
+        self.apply(request)
 
     def ban(self, resource: str, node: str) -> None:
         """`crm resource ban`, in the place of an earlier one."""
         xml = f'<rsc_location id="cli-ban-{resource}" rsc="{resource}" node="{node}" score="-INFINITY"/>'
         request = Request(op="modify", section="constraints", xml=xml.encode(), allow_create=True)
-        self.ask(lambda number: ApplyCib(number, (request,)))
+        self.apply(request)
 
     def end_ban(self, resource: str) -> None:
         """`crm resource clear` of it."""
         request = Request(op="delete", xpath=f"/cib/configuration/constraints/rsc_location[@id='cli-ban-{resource}']")
-        self.ask(lambda number: ApplyCib(number, (request,)))
+        self.apply(request)
 
     def refresh(self, resource: str, node: str = "", at: SimulatedMachine | None = None) -> None:
         """`crm resource refresh`, on one node or on all."""
@@ -137,17 +141,17 @@ class Administrators:
     def set_maintenance(self, *, on: bool) -> None:
         """`crm configure property maintenance-mode=…`."""
         request = set_property("maintenance-mode", "true" if on else "false")
-        self.ask(lambda number: ApplyCib(number, (request,)))
+        self.apply(request)
 
     def put_at(self, place: str) -> None:
         """`crm resource param share set place`; where the resource was deleted it is created again."""
         request = Request(op="modify", section="resources", xml=movable(place).encode(), allow_create=True)
-        self.ask(lambda number: ApplyCib(number, (request,)))
+        self.apply(request)
 
     def delete_movable(self) -> None:
         """`crm --force configure delete` of a resource that runs."""
         request = Request(op="delete", xpath=f"/cib/configuration/resources/primitive[@id='{MOVABLE}']")
-        self.ask(lambda number: ApplyCib(number, (request,)))
+        self.apply(request)
 
     def end_standby(self) -> None:
         """All nodes online again, and everything managed."""

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from crmd.messages import ClientReply
     from ipc.note import Note
     from lab.simulator.agents import AgentFault
+    from lab.simulator.controller import ControllerProcess
     from lab.simulator.process import SimulatedProcess
     from lab.simulator.scenario import Scenario
     from lab.simulator.supervisor import SimulatedSupervisor
@@ -210,15 +211,27 @@ class SimulatedCluster:
         document = dc.controller.core.document
         if held := [row.uname for row in node_states(document) if row.join == "pending"]:
             return f"{', '.join(held)} is given nothing yet"
-        if deleted := set(self.clients.expected_resources()) - {entry.id for entry in resources(document)}:
-            return f"{', '.join(deleted)} is to be configured again"
         if unowned := [name for name, remote in self.remotes.items() if not remote.owner]:
             return f"{', '.join(unowned)} is not connected to"
-        return self._missing_resources()
+        return self._missing_resources(document)
 
-    def _missing_resources(self) -> str:
+    def _missing_resources(self, document: Document) -> str:
+        if deleted := set(self.clients.expected_resources()) - {entry.id for entry in resources(document)}:
+            return f"{', '.join(deleted)} is to be configured again"
         for name in self.clients.expected_resources():
             holders = [machine.name for machine in self.all_machines.values() if name in machine.resources.active]
             if len(holders) != 1:
                 return f"{name} is active on {holders or 'no node'}"
         return bundles.missing(self.all_machines.values()) if self.scenario.has_bundles else ""
+
+    def check_recorded(self, controller: ControllerProcess) -> None:
+        """Check that a replica of the CIB has every resource active exactly where it is."""
+        recorded = controller.recorded_active()
+        for name in self.clients.expected_resources():
+            holders = {other.name for other in self.all_machines.values() if name in other.resources.active}
+            said = recorded.get(name, set())
+            # After a failed stop or monitor the state is unknown, and the CIB rightly counts the resource as active.
+            unsure = {node for node in said - holders if controller.unsure(name, node)}
+            if said - unsure != holders:
+                member = controller.machine.name
+                self.invariants.rest.fail(6, f"{name} is active on {sorted(holders)}, the CIB of {member} says {said}")

@@ -38,13 +38,14 @@ class Injector:
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
         self._world = cluster.world
+        self.providers: list[object] = [self, RemoteFaults(cluster)]
+        """The objects whose methods are the kinds of faults."""
 
     def inject(self, fault: Fault) -> None:
         """Make one fault happen now."""
         rng = random.Random(fault.seed)
-        action: Callable[[random.Random], str] = getattr(self, fault.kind, None) or getattr(
-            RemoteFaults(self._cluster), fault.kind
-        )
+        provider = next(each for each in self.providers if hasattr(each, fault.kind))
+        action: Callable[[random.Random], str] = getattr(provider, fault.kind)
         what = action(rng)
         self._world.trace("fault", f"{fault.kind} {what}")
         self._world.reached["faults"] += 1
@@ -108,6 +109,13 @@ class Injector:
         machine = self._machine(rng)
         if machine.messaging is not None:
             machine.messaging.die("SIGKILL")
+        return machine.name
+
+    def kill_heartbeat_and_lrmd(self, rng: random.Random) -> str:
+        """SIGKILL to the messaging layer and the executor at once."""
+        machine = self._machine(rng)
+        _die(machine.messaging)
+        _die(machine.executor)
         return machine.name
 
     def lrmd_dies_amid(self, rng: random.Random) -> str:

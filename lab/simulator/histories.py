@@ -124,7 +124,7 @@ class Histories:
             # What changes nothing is answered in a minority, too, which promises nothing.
             if reply.kept_on or 2 * reply.members > nodes:
                 write.outcome, write.found = "acknowledged", _entries(b"".join(reply.results[-1:]))
-                write.alone = nodes == 2 and reply.members == 1
+                write.alone = 2 * reply.members == nodes
         elif isinstance(reply, Failed) and reply.rc != exit_codes.TIMEOUT and "is in force" not in reply.text:
             write.outcome = "refused"
         said = reply.text if isinstance(reply, Failed) else write.found[-2:]

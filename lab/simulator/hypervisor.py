@@ -23,7 +23,7 @@ class Transfer:
     def __init__(self, source: SimulatedMachine, operation: Operation) -> None:
         self._guest = operation.resource
         self._source = source
-        self._target = source.cluster.machines[operation.meta["CRM_meta_migrate_target"]]
+        self._target = source.cluster.all_machines[operation.meta["CRM_meta_migrate_target"]]
         self._boot = self._target.boots
         self._watch = source.cluster.invariants.resources
         if not source.cut_off:  # a fabric has taken its disks: it has no guest any more, and can send none
@@ -37,6 +37,7 @@ class Transfer:
         target.resources.active[guest] = "dirty" if failure == ON_BOTH else "started"
         if failure != ON_BOTH:
             source.cluster.guest_moved(guest, target)
+            source.cluster.invariants.interruption.migrated(guest, source.name, target.name)
             source.resources.crash(guest)
         self._watch.arrived(target.name, guest)
         source.world.trace(target.name, f"{guest} arrives from {source.name} {failure}")

@@ -8,6 +8,7 @@ from lab.simulator.promises.beside import BesideWatch
 from lab.simulator.promises.cib import CibWatch
 from lab.simulator.promises.executor import ExecutorWatch
 from lab.simulator.promises.fencing import FencingWatch
+from lab.simulator.promises.interruption import InterruptionWatch
 from lab.simulator.promises.membership import MembershipWatch
 from lab.simulator.promises.orders import OrderWatch
 from lab.simulator.promises.pair import PairWatch
@@ -37,4 +38,5 @@ class Invariants:
         self.pair = PairWatch(world, scenario)
         self.private = PrivateWatch(world, scenario)
         self.remotes = RemoteWatch(world, scenario)
+        self.interruption = InterruptionWatch(world, scenario)
         self.beside = BesideWatch(world, scenario, content or configuration(scenario))

@@ -30,7 +30,7 @@ def journey(cluster: SimulatedCluster, rng: random.Random) -> str:
     # Mostly between the same two, where its earlier journeys are on record.
     others = [each for each in machines if each is not source]
     target = others[0] if rng.random() < 0.6 else rng.choice(others)
-    trip = _Journey(cluster, guest, source, target, rng)
+    trip = Journey(cluster, guest, source, target, rng)
     if cluster.scenario.rough_journeys:
         mishaps = rng.choices(trip.mishaps() + trip.rough_mishaps(), k=rng.randint(2, 5))
     else:
@@ -46,7 +46,9 @@ def journey(cluster: SimulatedCluster, rng: random.Random) -> str:
     return f"{guest} {source.name} -> {target.name}: {', '.join(names) or 'left alone'}"
 
 
-class _Journey:
+class Journey:
+    """One live migration, and the mishaps that may disturb it."""
+
     def __init__(
         self,
         cluster: SimulatedCluster,
@@ -61,6 +63,10 @@ class _Journey:
         self._source = source
         self._target = target
         self._rng = rng
+
+    def remote_roles(self) -> list[str]:
+        """Return which of "source" and "target" are remote nodes."""
+        return [role for role, host in (("source", self._source), ("target", self._target)) if not host.is_member]
 
     def mishaps(self) -> list[tuple[str, Callable[[], None]]]:
         """What may happen, by name; what people do is there more than once."""

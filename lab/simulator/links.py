@@ -115,6 +115,7 @@ class SimulatedLink:
             return
         there = other.process.machine
         if not there.powered or not self._cluster.network.stream_passes(end.process.machine.name, there.name):
+            self._cluster.network.stopped[end.process.machine.name, there.name] += there.powered
             self._world.after(RESEND_MS, lambda: self._deliver(end))
             return
         end.sending = False

@@ -119,6 +119,7 @@ class SimulatedMachine:
         self.paused = False
         self.watchdog.disarm()
         self.world.trace(self.name, f"power off: {reason}")
+        self.cluster.invariants.interruption.node_down(self.name, reason)
         self.cluster.network.vanish(self.name)
         for process in self.processes():
             process.alive = False
@@ -133,6 +134,8 @@ class SimulatedMachine:
         if not self.powered or self.cut_off:
             return
         self.cut_off = True
+        self.world.trace(self.name, "cut off from its disks")
+        self.cluster.invariants.interruption.node_down(self.name, "fabric fencing")
         boots = self.boots
         self.resources.lose_disks()
 

@@ -47,7 +47,8 @@ class MessagingProcess(LayerProcess[HeartbeatNode]):
         settings = ClusterSettings(scenario.deadtime_ms, stop_grace_ms=scenario.stop_grace_ms)
         third = scenario.third_party
         ties = Tiebreakers(ARBITER if third == "arbiter" else "", third == "ping", scenario.wait_for_all)
-        core = HeartbeatNode(machine.name, scenario.nodes, timing, settings, machine.disk.heartbeat, ties=ties)
+        nodes = tuple(machine.cluster.machines)
+        core = HeartbeatNode(machine.name, nodes, timing, settings, machine.disk.heartbeat, ties=ties)
         super().__init__(machine, core)
         self._watch = ViewWatch(machine.world, scenario, machine.name)
         self._worth: object = None

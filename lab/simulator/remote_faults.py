@@ -161,6 +161,20 @@ class RemoteFaults:
             remote.executor.die("SIGKILL")
         return remote.name
 
+    def kill_both_remote_processes(self, rng: random.Random) -> str:
+        """SIGKILL to the daemon and its executor at once, as `systemctl kill` sends it."""
+        remote = self._remote(rng)
+        kill_both(remote)
+        return remote.name
+
+    def remoted_stalls(self, rng: random.Random) -> str:
+        """The daemon hangs, while its executor and the agents go on."""
+        remote, duration = self._remote(rng), self._lasts(rng)
+        if remote.daemon is not None:
+            remote.daemon.stall()
+            self._world.after(duration, remote.daemon.go_on)
+        return f"{remote.name} {duration} ms"
+
     def remote_stops(self, rng: random.Random) -> str:
         """`systemctl stop`, and a start later."""
         remote, duration = self._remote(rng), rng.randint(1_000, 30_000)
@@ -258,3 +272,9 @@ class RemoteFaults:
         clients.set_standby(name, on=True)
         self._world.after(rng.randint(3_000, SPARING_MS), lambda: clients.set_standby(name, on=False))
         return name
+
+
+def kill_both(remote: SimulatedRemote) -> None:
+    """Kill the daemon and the executor of a remote node in the same instant."""
+    for process in remote.processes():
+        process.die("SIGKILL")

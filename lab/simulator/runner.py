@@ -9,9 +9,11 @@ from cib.values.attribute_names import base_name
 from lab.simulator import bundles
 from lab.simulator.clients import MARK
 from lab.simulator.cluster import SimulatedCluster
+from lab.simulator.combined import features
+from lab.simulator.combined.cluster import CombinedCluster, CombinedOnCorosync
 from lab.simulator.corosync.cluster import CorosyncCluster
 from lab.simulator.promises.broken import InvariantBroken
-from lab.simulator.scenario import SETTLE_MS, make
+from lab.simulator.scenario import COMBINED, SETTLE_MS, make
 from lab.simulator.storm import StormCluster
 from lab.simulator.world import World
 from lrmd.messages import inner_name
@@ -84,16 +86,25 @@ class SeedResult:
     """The number of the promise that was broken; 0 for none, and where a core failed by itself."""
 
 
+def make_cluster(world: World) -> SimulatedCluster:
+    """Return the cluster of the world's seed, switched off."""
+    if world.seed in COMBINED:
+        scenario = features.make(world.seed)
+        return (CombinedOnCorosync if scenario.corosync else CombinedCluster)(world, scenario)
+    scenario = make(world.seed)
+    kind = CorosyncCluster if scenario.corosync else StormCluster if scenario.storm else SimulatedCluster
+    return kind(world, scenario)
+
+
 def run_seed(seed: int, *, verbose: bool = False) -> SeedResult:
     """Run one seed to its end; never raises for a broken promise, but says so."""
     world = World(seed, verbose=verbose)
-    scenario = make(seed)
-    kind = CorosyncCluster if scenario.corosync else StormCluster if scenario.storm else SimulatedCluster
-    cluster = kind(world, scenario)
+    cluster = make_cluster(world)
+    scenario = cluster.scenario
     broken, promise = "", 0
     try:
         cluster.start()
-        world.run(scenario.faults_end_ms + 1_000)
+        world.run(cluster.scenario.faults_end_ms + 1_000)
         _settle(cluster)
         if isinstance(cluster, StormCluster):
             cluster.conclude()
@@ -157,16 +168,6 @@ def _check_end(cluster: SimulatedCluster) -> None:
             controller.version(),
             controller.core.document.digest(),
         )
-        recorded = controller.recorded_active()
         if cluster.scenario.has_bundles:
-            _check_instances(cluster, machine.name, recorded)
-        for name in cluster.clients.expected_resources():
-            holders = {other.name for other in cluster.all_machines.values() if name in other.resources.active}
-            said = recorded.get(name, set())
-            # After a stop that failed nobody can know; that it may be active there is then the right thing to say. A
-            # failed monitor stays the last word where what would have to be stopped before could not be stopped.
-            unsure = {node for node in said - holders if controller.unsure(name, node)}
-            if said - unsure != holders:
-                cluster.invariants.rest.fail(
-                    6, f"{name} is active on {sorted(holders)}, the CIB of {machine.name} says {recorded.get(name)}"
-                )
+            _check_instances(cluster, machine.name, controller.recorded_active())
+        cluster.check_recorded(controller)

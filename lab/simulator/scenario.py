@@ -104,6 +104,9 @@ OF_STORMS = range(24 * FIRST_WITH_HABITS, 25 * FIRST_WITH_HABITS)
 OF_HISTORIES = range(25 * FIRST_WITH_HABITS, 26 * FIRST_WITH_HABITS)
 """Short storms with clients that write and read all the time. Drawn only on request."""
 
+COMBINED = range(26 * FIRST_WITH_HABITS, 27 * FIRST_WITH_HABITS)
+"""The seeds of the campaign, which draw all features independently: see `lab.simulator.combined`."""
+
 OF_REPLICAS = (
     *("power_cut", "kill_crmd", "kill_crmd", "kill_heartbeat", "short_pause", "long_pause", "messaging_stalls"),
     *("controller_stalls", "controller_stalls", "cut", "one_way_cut", "isolate", "partition", "weather"),
@@ -225,6 +228,21 @@ class Storm:
     clients: int
     pause_ms: int
     """Of a client between two writes, at most."""
+    burst: int = 8
+    """The largest number of faults in one burst."""
+    gaps_ms: tuple[int, ...] = (50, 300, 1_500)
+    """The time between two faults of a burst is at most one of these."""
+
+
+@dataclass(frozen=True)
+class Features:
+    """The features of a combined seed that have no other field in `Scenario`."""
+
+    bundle: bool
+    promotable: bool
+    migration: bool
+    join: bool
+    """The last member joins the running cluster."""
 
 
 @dataclass(frozen=True)
@@ -271,6 +289,7 @@ class Scenario:
     faults_end_ms: int = FAULTS_END_MS
     watchdog_ms: int = 2_000
     storm: Storm | None = None
+    features: Features | None = None
 
     @property
     def is_exclusive(self) -> bool:
@@ -280,7 +299,8 @@ class Scenario:
     @property
     def fence_devices(self) -> tuple[str, ...]:
         """The ids of the fence devices."""
-        if not self.fencing or self.devices == WATCHDOGS:
+        has_remote_node = self.features is not None and REMOTES[0] in self.remotes
+        if not self.fencing or (self.devices == WATCHDOGS and not has_remote_node):
             return ()
         return tuple(f"{FENCE_DEVICE}-{each}" for each in "ab") if self.devices == "supplies" else (FENCE_DEVICE,)
 
@@ -463,6 +483,11 @@ def _corosync_conf(rng: random.Random, *, watchdogs: bool) -> CorosyncConf:
     option = rng.choice(("plain", "plain", "two_node", "wait_for_all", "tie", "last_man", "device", "device"))
     sizes = {"two_node": (2,), "tie": (2, 4), "device": (2, 2, 3, 4)}.get(option, (3, 3, 3, 4, 5))
     size = rng.choice([each for each in sizes if each > 2] or (3,)) if watchdogs else rng.choice(sizes)
+    return draw_corosync_conf(rng, option, size)
+
+
+def draw_corosync_conf(rng: random.Random, option: str, size: int) -> CorosyncConf:
+    """Return a random configuration with one of votequorum's options."""
     two_node = option == "two_node" and size == 2
     return CorosyncConf(
         node_ids=tuple(rng.sample(range(1, 10), size)),
@@ -523,12 +548,19 @@ def _in_order(faults: Iterable[Fault]) -> tuple[Fault, ...]:
 
 def configuration(scenario: Scenario) -> bytes:
     """The cib.xml that every node finds at its first start: a group, ordered, colocated and preferring resources."""
-    fencing = scenario.fencing
-    devices = "".join(_device(name, scenario) for name in scenario.fence_devices)
     group = "".join(primitive(name) for name in PRIMITIVES[:3])
     others = "".join(primitive(name) for name in scenario.services[3:]) + (movable("1") if scenario.habits else "")
     others += "".join(_guest(name) for name in GUESTS if scenario.routines)
     others += _of_remotes(scenario)
+    constraints = f"""<rsc_location id="prefer-service" rsc="service" node="{scenario.nodes[0]}" score="100"/>
+{_ties(scenario)}{_places_of_remote_services(scenario)}"""
+    return document(scenario, _nodes(scenario), f'<group id="service">{group}</group>{others}', constraints, 10)
+
+
+def document(scenario: Scenario, nodes: str, resources: str, constraints: str, stickiness: int) -> bytes:
+    """Return a cib.xml with these sections, and with the scenario's options and fencing devices."""
+    fencing = scenario.fencing
+    devices = "".join(_device(name, scenario) for name in scenario.fence_devices)
     counts_on_them = '<nvpair id="opt-watchdog" name="stonith-watchdog-timeout" value="-1"/>'
     watchdog = counts_on_them if scenario.devices == WATCHDOGS else ""
     return f"""<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
@@ -537,14 +569,13 @@ def configuration(scenario: Scenario) -> bytes:
 <nvpair id="opt-quorum" name="no-quorum-policy" value="{scenario.no_quorum_policy}"/>
 <nvpair id="opt-recheck" name="cluster-recheck-interval" value="60s"/>{watchdog}
 </cluster_property_set></crm_config>
-<nodes>{_nodes(scenario)}</nodes>
-<resources>{devices}<group id="service">{group}</group>{others}</resources>
+<nodes>{nodes}</nodes>
+<resources>{devices}{resources}</resources>
 <constraints>
-<rsc_location id="prefer-service" rsc="service" node="{scenario.nodes[0]}" score="100"/>
-{_ties(scenario)}{_places_of_remote_services(scenario)}
+{constraints}
 </constraints>{_topology(scenario)}
 <rsc_defaults><meta_attributes id="rsc-defaults">
-<nvpair id="stickiness" name="resource-stickiness" value="10"/>
+<nvpair id="stickiness" name="resource-stickiness" value="{stickiness}"/>
 <nvpair id="threshold" name="migration-threshold" value="3"/>
 <nvpair id="failure-timeout" name="failure-timeout" value="60s"/>
 </meta_attributes></rsc_defaults>
@@ -605,7 +636,8 @@ def _places_of_remote_services(scenario: Scenario) -> str:
 
 
 def _device(name: str, scenario: Scenario) -> str:
-    hosts = " ".join((*scenario.nodes, *(each for each in scenario.remotes if each != GUEST)))
+    members = () if scenario.devices == WATCHDOGS else scenario.nodes
+    hosts = " ".join((*members, *(each for each in scenario.remotes if each != GUEST)))
     kind = "fence_fabric" if scenario.devices == "fabric" else "fence_sim"
     return (
         f'<primitive id="{name}" class="stonith" type="{kind}"><instance_attributes id="{name}-ia">'
@@ -622,7 +654,8 @@ def _topology(scenario: Scenario) -> str:
     devices = ",".join(scenario.fence_devices)
     levels = (
         f'<fencing-level id="level-{name}" index="1" target="{name.upper()}" devices="{devices}"/>'
-        for name in scenario.nodes
+        for name in (*scenario.nodes, *scenario.remotes)
+        if name != GUEST
     )
     return f"<fencing-topology>{''.join(levels)}</fencing-topology>"
 

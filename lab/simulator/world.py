@@ -22,13 +22,13 @@ class World:
         self.rng = random.Random(seed)
         self.reached: Counter[str] = Counter()
         self.steps = 0
-        self._queue: list[tuple[int, int, Callable[[], None]]] = []
+        self._queue: list[tuple[int, int, Callable[[], object]]] = []
         self._entries = 0
         self._digest = blake2b(digest_size=16)
         self._verbose = verbose
         self.lines: list[str] = []
 
-    def after(self, delay_ms: int, action: Callable[[], None]) -> None:
+    def after(self, delay_ms: int, action: Callable[[], object]) -> None:
         """Do it `delay_ms` from now (after everything that was queued earlier for the same time)."""
         self._entries += 1
         heapq.heappush(self._queue, (self.now + max(0, delay_ms), self._entries, action))

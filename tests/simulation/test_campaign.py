@@ -1,43 +1,76 @@
 """A campaign goes on where it was ended, and counts only faults that hit something."""
 
+import subprocess
+import sys
 from collections import Counter
 
 import pytest
 
 from lab.simulator import campaign
+from lab.simulator.combined import features
+from lab.simulator.hits import Hits
 from lab.simulator.runner import SeedResult
-from lab.simulator.scenario import OF_STORMS, Fault, make
-from lab.simulator.storm import Hits, StormCluster
+from lab.simulator.scenario import COMBINED, OF_HISTORIES, Fault, make
+from lab.simulator.storm import StormCluster
 from lab.simulator.world import World
 
 pytestmark = pytest.mark.simulation
 
 
-def test_it_goes_on_with_the_next_seed_and_sums_up_over_versions(tmp_path, monkeypatch, capsys):
+def test_a_campaign_resumes_counts_by_version_and_retries_failures_on_new_code(tmp_path, monkeypatch, capsys):
     ran = []
 
-    def run_many(seeds, jobs, seconds):
-        ran.extend(seeds)
-        reached = Counter({"faults": 15, "hits": 10, "lost datagram Accept": 1})
-        return [SeedResult(seed, "promise 1" * (seed == OF_STORMS[5]), "", 0, reached) for seed in seeds]
+    def run(code, commit, faults):
+        def run_many(seeds, jobs, seconds):
+            ran.extend(map(COMBINED.index, seeds))
+            reached = Counter({"faults": 15, "hits": 10})
+            return [SeedResult(s, "promise 1" * (s == COMBINED[3] and code == "old"), "", 0, reached) for s in seeds]
 
-    def run(commit, faults):
+        monkeypatch.setattr(campaign, "run_many", run_many)
+        monkeypatch.setattr(campaign, "code_digest", lambda root: code)
         monkeypatch.setattr(campaign, "_commit", lambda: commit)
         monkeypatch.setattr("sys.argv", ["campaign", "--jobs=1", f"--faults={faults}", f"--file={tmp_path}/sums"])
+        capsys.readouterr()
         return campaign.main()
 
-    monkeypatch.setattr(campaign, "run_many", run_many)
-    monkeypatch.setattr(campaign, "BATCH", 4)
-    assert (run("one", 40), run("two", 70), run("three", 70)) == (0, 1, 0)
-    assert ran == list(OF_STORMS[:8])
-    assert campaign.read(tmp_path / "sums") == campaign.Campaign(
-        [campaign.Version("one", 4, 40), campaign.Version("two", 4, 30, [OF_STORMS[5]])], {"lost datagram Accept": 7}
-    )
-    assert "in all 70 faults of 1000000, in 8 seeds" in capsys.readouterr().out
+    monkeypatch.setattr(campaign, "BATCH", 2)
+    assert [run("old", "a", 20), run("old", "b", 30), run("old", "c", 30), run("new", "d", 20)] == [0, 1, 1, 0]
+    assert ran == [0, 1, 2, 3, 3, 4]
+    assert campaign.read(tmp_path / "sums").versions == [
+        campaign.Version("a", 4, 30, [COMBINED[3]], "old"),
+        campaign.Version("d", 2, 20, [], "new"),
+    ]
+    report = [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()]
+    assert "stack=corosync migration=yes 20" in report
+    assert "remote=yes migration=yes 10" in report
+    assert "stack=heartbeat migration=yes not reached" in report
+
+
+def test_only_simulated_code_changes_the_version(tmp_path):
+    def changes(name):
+        before = campaign.code_digest(tmp_path)
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text("x")
+        return campaign.code_digest(tmp_path) != before
+
+    assert all(map(changes, ("crmd/dc/a.py", "lab/simulator/promises/a.py")))
+    assert not any(map(changes, ("docs/a.md", "tests/test_a.py", "manage/a.py")))
+
+
+def test_the_version_covers_every_module_that_the_simulator_imports():
+    program = "import sys, lab.simulator.runner; print(*sys.modules)"
+    modules = subprocess.check_output([sys.executable, "-c", program], cwd=campaign.ROOT, text=True).split()
+    files = [path for name in modules if (campaign.ROOT / (path := name.replace(".", "/") + ".py")).exists()]
+    assert "crmd/controller.py" in files
+    assert [path for path in files if not path.startswith(campaign.PACKAGES)] == []
+
+
+def test_the_first_seeds_draw_every_pair_of_features():
+    assert {pair for seed in COMBINED[:150] for pair in features.pairs(features.draw(seed))} == set(features.ALL_PAIRS)
 
 
 def test_a_fault_that_nothing_suffers_is_no_hit():
-    world = World(OF_STORMS[1])
+    world = World(OF_HISTORIES[1])
     cluster = StormCluster(world, make(world.seed))
     hits = Hits(cluster)
 

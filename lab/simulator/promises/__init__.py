@@ -1,6 +1,6 @@
 """The promises of the design, each checked at the step that could break it; kept apart from what causes the trouble.
 
-The numbers are those of docs/design/testing.md, "The promises".
+The numbers are those of docs/design/simulator.md, "The promises".
 
 - `broken`: how a broken promise ends a run
 - `membership`: generations, votes and views (what 2 and 3 rest on)
@@ -17,4 +17,5 @@ The numbers are those of docs/design/testing.md, "The promises".
 - `transitions`: 15
 - `remotes`: 17 and 18
 - `group`: 19
+- `interruption`: 22
 """

@@ -29,6 +29,11 @@ class BesideWatch(Watch):
         self._members: dict[str, tuple[str, ...]] = {}
         """By an operation's key, who was in the view when it was ordered."""
         self._ordered_at: dict[str, int] = {}
+        self._untied: set[str] = set()
+
+    def untie(self, *resources: str) -> None:
+        """Ignore resources that leave the configuration, because no constraint ties an orphan."""
+        self._untied.update(resources)
 
     def ordered(self, operation: Operation, members: tuple[str, ...]) -> None:
         """An executor gets it. It may wait there until the parts of a cluster have become one again."""
@@ -38,10 +43,10 @@ class BesideWatch(Watch):
     def began(self, node: str, operation: Operation, running: Iterable[tuple[str, Operation]]) -> None:
         """Nothing that is tied to it is in flight by an earlier decision."""
         component = self._components.of(inner_name(operation.resource)[0])
-        if component is None or not _counts(operation):
+        if component is None or not self._counts(operation):
             return
         for where, other in running:
-            if not _counts(other) or self._components.of(inner_name(other.resource)[0]) is not component:
+            if not self._counts(other) or self._components.of(inner_name(other.resource)[0]) is not component:
                 continue
             # Without fencing a part that has lost this node goes on, whatever still waits in its executor.
             if not self.scenario.fencing and self._overtook(other, operation, node):
@@ -61,9 +66,8 @@ class BesideWatch(Watch):
         since = self._ordered_at.get(waiting.transition_key, self.world.now)
         return not self._knew(other, node) and self._ordered_at[other.transition_key] >= since
 
-
-def _counts(operation: Operation) -> bool:
-    return is_ordered(operation) and not operation.interval_ms
+    def _counts(self, operation: Operation) -> bool:
+        return is_ordered(operation) and not operation.interval_ms and operation.resource not in self._untied
 
 
 def _decision(operation: Operation) -> tuple[int, str] | None:

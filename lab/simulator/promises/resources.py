@@ -55,6 +55,8 @@ class ResourceWatch(Watch):
         """(Node, resource) -> the transition of the last stop that was ordered there."""
         self._overtook: dict[tuple[str, str], tuple[int, str]] = {}
         """(Node, guest) -> the same, where the guest has arrived since, and nobody has looked."""
+        self._sent_to: dict[str, str] = {}
+        """Guest -> the target of the last `migrate_to`."""
         self._monitored_at: dict[tuple[str, str, str], int] = {}
         self._hurried: Counter[tuple[str, str, str]] = Counter()
 
@@ -64,6 +66,7 @@ class ResourceWatch(Watch):
             self.fail(6, f"{operation.action} of {operation.resource} on {node} begins while another operation runs")
         if operation.action == "monitor" and self._left.get(operation.resource) == node:
             del self._left[operation.resource]  # it is looked at: from here on the other promises hold
+        self._follow_migration(node, operation)
         self._last_action[node, operation.resource] = operation.action
         self._unnoticed.discard((node, operation.resource))
         if operation.action == "monitor":
@@ -83,6 +86,16 @@ class ResourceWatch(Watch):
         if operation.action == "stop":
             self._stopped_in[node, operation.resource] = _transition(operation)
 
+    def _follow_migration(self, node: str, operation: Operation) -> None:
+        """Check that `migrate_from`, which may start the guest, follows a `migrate_to` toward the same node."""
+        guest = operation.resource
+        if operation.action == "migrate_to":
+            self._sent_to[guest] = operation.meta["CRM_meta_migrate_target"]
+        elif operation.action == "migrate_from" and self._sent_to.get(guest) != node and self.scenario.is_exclusive:
+            others = _others(self._holders.get(guest, []), node)
+            if others:
+                self.fail(1, f"migrate_from of {guest} begins on {node} without a migrate_to, while {others} has it")
+
     def _monitored(self, node: str, operation: Operation) -> None:
         """A recurring operation whose result counts for nothing is repeated without a pause."""
         one = (node, operation.resource, operation.transition_key)
@@ -99,7 +112,7 @@ class ResourceWatch(Watch):
 
     def activated(self, node: str, resource: str) -> None:
         """A start begins: nobody else may have the resource, nor be taken for having it."""
-        if resource in CLONED and self.scenario.has_bundles:
+        if resource in CLONED and (self.scenario.has_bundles or self.scenario.features):
             return
         holders = self._holders.setdefault(resource, [])
         claims = self._claims.setdefault(resource, [])
