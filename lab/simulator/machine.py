@@ -214,9 +214,9 @@ class SimulatedMachine:
         if process is self.controller:
             self.controller = None
             self.cluster.invariants.cib.forget(self.name)
-        if process is self.executor:
+        if self.executor is not None and process is self.executor:
+            self.executor_was_killed = not self.executor.core.has_finished
             self.executor = None
-            self.executor_was_killed = reason.startswith("SIGKILL")
             self.resources.executor_died()
         if self.messaging is not None:
             self.messaging.child_died(process, reason)

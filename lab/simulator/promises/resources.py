@@ -55,6 +55,8 @@ class ResourceWatch(Watch):
         """(Node, resource) -> the transition of the last stop that was ordered there."""
         self._overtook: dict[tuple[str, str], tuple[int, str]] = {}
         """(Node, guest) -> the same, where the guest has arrived since, and nobody has looked."""
+        self._late_report_to: dict[str, str] = {}
+        self._lost_starts: set[tuple[str, int, str]] = set()
         self._sent_to: dict[str, str] = {}
         """Guest -> the target of the last `migrate_to`."""
         self._monitored_at: dict[tuple[str, str, str], int] = {}
@@ -152,22 +154,33 @@ class ResourceWatch(Watch):
             if node not in table.setdefault(guest, []):
                 table[guest].append(node)
         self._last_holder[guest] = node
+        self._late_report_to.pop(guest, None)
         if self._last_action.get((node, guest)) == "stop":
             self._unnoticed.add((node, guest))
         if (node, guest) in self._stopped_in:
             self._overtook[node, guest] = self._stopped_in[node, guest]
 
-    def started_again(self, node: str, operation: Operation) -> None:
-        """A start begins where the resource runs already: a result did not arrive, and nobody looked.
+    def reported_late(self, guest: str, dc: str) -> None:
+        """Record that the DC with this UUID received a result that no transition expected."""
+        self._late_report_to[guest] = dc
 
-        Only fencing ends a migration whose source is lost: without it the guest may come between any look and a start.
-        A DC that hears of that has it looked for; the next DC knows nothing of it.
-        A device may run on both sides of a split; a start of it that is pending on a lost node is ordered again.
+    def start_was_lost(self, device: str, transition: int, dc: str) -> None:
+        """Record that a transition was computed while the start of a device was pending on a lost node."""
+        self._lost_starts.add((device, transition, dc))
+
+    def started_again(self, node: str, operation: Operation) -> None:
+        """Check a start that begins where the resource already runs. Three cases are not the DC's fault.
+
+        - Without fencing, a guest from a lost source arrived between the stop and the start of one transition.
+        - Without fencing, the source reported that late arrival to another DC, which was lost before it acted.
+        - The resource is a fencing device whose start was pending on a lost node. Its starts wait for no fencing.
         """
         one = (node, operation.resource)
         stop, start = self._overtook.get(one), _transition(operation)
-        raced = not self.scenario.fencing and stop is not None and (stop == start or stop[1] != start[1])
-        if one not in self._lied and not raced and operation.agent.standard != "stonith":
+        told = self._late_report_to.get(operation.resource)
+        raced = not self.scenario.fencing and stop is not None and (stop == start or told not in (None, start[1]))
+        repeated = operation.agent.standard == "stonith" and (operation.resource, *start) in self._lost_starts
+        if one not in self._lied and not raced and not repeated:
             self.fail(
                 6, f"{operation.resource} is started on {node}, where it runs already ({operation.transition_key})"
             )
@@ -188,14 +201,6 @@ class ResourceWatch(Watch):
     def gone(self, node: str, resource: str) -> None:
         """It is not active any more, and nobody knows: it crashed, or its node lost its power."""
         _remove(self._holders, resource, node)
-
-    def abandoned(self, node: str) -> None:
-        """Its messaging layer and its executor are both dead, and none follows: only fencing ends what it has."""
-        if self.scenario.is_exclusive and not self.scenario.fencing:
-            for resource, holders in self._holders.items():
-                if node in holders:
-                    holders.remove(node)
-                    self.were_twice.add(resource)
 
     def lied(self, node: str, resource: str) -> None:
         """An agent said that it is not active although it is: what follows is not the cluster's doing."""

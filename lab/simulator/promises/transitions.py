@@ -44,6 +44,9 @@ class TransitionWatch(Watch):
         match note.event:
             case "transition.begins":
                 self._synapses[int(note.fields["transition"])] = {each.actions[0].id: each for each in self._newest}
+                self._note_lost_starts(int(note.fields["transition"]))
+            case "result.unexpected":
+                self._cluster.invariants.resources.reported_late(str(note.fields["resource"]), self._uuid)
             case "transition.aborted":
                 self._aborted_at[int(note.fields["transition"])] = self.world.now
             case "order":
@@ -55,6 +58,13 @@ class TransitionWatch(Watch):
                 self._cluster.invariants.remotes.joined(self._dc.machine.name, str(note.fields["node"]))
             case "action.lost":
                 self._cluster.invariants.remotes.lost(note.text)
+
+    def _note_lost_starts(self, transition: int) -> None:
+        pending = "lrm/*/lrm_resource[@class='stonith']/lrm_rsc_op[@operation='start'][@op-status='-1']/.."
+        for row in self._dc.core.document.root.iterfind("status/node_state"):
+            if row.get("uname") not in self._dc.lives() or row.get("join") != "member":
+                for device in row.iterfind(pending):
+                    self._cluster.invariants.resources.start_was_lost(device.get("id", ""), transition, self._uuid)
 
     def _ordered(self, transition: int, identity: int) -> None:
         synapse, invariants = self._synapses[transition][identity], self._cluster.invariants
