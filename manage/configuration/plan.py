@@ -82,6 +82,7 @@ def destinations_of(data: Document | bytes, resource: str) -> list[str]:
     """The nodes where any part of a resource is to run."""
     found = engine.explain(_outcome_of(data, complete=True).cluster, resource)
     nodes = [part.current if part.verdict == "kept" else [part.target] for part in found.parts if _runs(part)]
+    nodes += [[reason.node] for part in found.parts for reason in part.causes if reason.kind == "awaits-promotion"]
     return list(dict.fromkeys(node for each in nodes for node in each if node is not None))
 
 

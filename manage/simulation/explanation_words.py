@@ -174,6 +174,7 @@ _CAUSES = {
         "bring back enough nodes",
     ),
     "clone-max": ("{subject} has its clone-max of {detail} instances elsewhere", "raise clone-max of {subject}"),
+    "awaits-promotion": ("it starts on {node} after a replica of {subject} that has the data is promoted", ""),
     "clone-surplus": (
         "{subject} has one instance on every node that can run it ({detail})",
         "",

@@ -355,6 +355,8 @@ class _Explainer:
             return [Reason("target-role", resource.top().base_id)]
         if cluster.options.stop_all_resources:
             return [Reason("stop-all")]
+        if (later := resource.placement.postponed_to) is not None:
+            return [Reason("awaits-promotion", resource.outermost().id, node=later.name)]
         reached = cluster.node_by_name.get(resource.id.lower()) if resource.is_connection else None
         if reached is not None and (why := reached.status_attributes.get("absent")):
             return [Reason("absent", detail=why, node=reached.name)]

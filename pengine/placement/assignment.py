@@ -10,6 +10,7 @@ from pengine.placement.instances import distribute_instances, sort_by_number, so
 from pengine.placement.node_choice import find_guests, find_usable_nodes
 from pengine.placement.primitive_assignment import assign_primitive, print_scores_below
 from pengine.placement.promotion import add_promotion_scores, choose_promoted, make_unpromoted
+from pengine.placement.replica_roles import postpone_relocated_replicas
 from pengine.placement.unassignment import assign_nowhere
 from pengine.placement.utilization import sort_resources
 from pengine.run.leaving_instances import Departure
@@ -266,6 +267,7 @@ def assign_bundle(cluster: Cluster, assigner: Assigner, bundle: Resource) -> Non
     if bundle.bundled is not None:
         _confine_clone(cluster, bundle, bundle.bundled)
         assigner.assign(bundle.bundled, None, False)
+        postpone_relocated_replicas(cluster, bundle)
     bundle.placement.assigning = False
     bundle.placement.unassigned = False
 

@@ -13,6 +13,7 @@ from pengine.placement.colocation_scores import (
     score_factor,
 )
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
+from pengine.placement.replica_roles import last_host
 from pengine.placement.unassignment import unassign
 from pengine.run.ledger import ban_everywhere, ban_from, note_restored
 from pengine.run.working import (
@@ -237,7 +238,7 @@ def distribute_instances(
             break
         if not instance.placement.unassigned:
             continue
-        node = _current_if_stays(parent, instance, optimal)
+        node = _current_if_stays(cluster, parent, instance, optimal)
         if node is not None and _assign_to_current(
             cluster, assigner, parent, instance, node, total_max - assigned, node_max
         ):
@@ -252,8 +253,8 @@ def distribute_instances(
             assigned += 1
 
 
-def _current_if_stays(parent: Resource, instance: Resource, optimal: int) -> Node | None:
-    node = instance_node(instance)
+def _current_if_stays(cluster: Cluster, parent: Resource, instance: Resource, optimal: int) -> Node | None:
+    node = instance_node(instance) or last_host(cluster, instance)
     if node is None or instance.found.failed or not node.available() or node.score < 0:
         return None
     if parent.placement.allowed.scores[node.index] != ABSENT and parent.placement.allowed.counts[node.index] >= optimal:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cib.values.posix_pattern import posix_pattern
 from cib.values.posix_syntax import PatternError
-from cib.values.rules import Rule, RuleContext, expand_submatches, passes
+from cib.values.rules import Condition, NodeCondition, Rule, RuleContext, expand_submatches, passes
 from cib.values.scalars import MINUS_INFINITY, ValueFormatError, format_score, parse_score, score_or
 from ipc.digits import is_number
 from pengine.document.constraints import LocationDefinition, SetDefinition
@@ -40,6 +40,7 @@ from pengine.vocabulary import (
 )
 
 _DISCOVERY = {"always": PROBE_ALWAYS, "never": PROBE_NEVER, "exclusive": PROBE_EXCLUSIVE}
+_HOST_IDENTITY = ("#uname", "#id", "#is_dc", "#site-name")
 _NO_SUBMATCHES: tuple[str, ...] = ()
 
 
@@ -126,34 +127,54 @@ def _add(
 
 
 def _add_rule_scores(cluster: Cluster, location: Location, rule: Rule, submatches: tuple[str, ...]) -> None:
-    resource = location.resource
-    attribute = rule.score_attribute
-    if attribute is not None:
-        attribute = expand_submatches(attribute, submatches)
+    location.rule, location.submatches = rule, submatches
     for node in cluster.nodes:
-        context = RuleContext(
-            now=cluster.now,
-            zone=cluster.state.zone,
-            node_attributes=node.attributes,
-            parameters=parameters_on(cluster, resource, node),
-            meta=resource.meta,
-            submatches=submatches,
-            recheck_at=cluster.context.recheck_at,
-        )
-        holds = passes(rule, context)
-        cluster.context.recheck_at = context.recheck_at
-        if not holds:
-            continue
-        if attribute is None:
-            location.scores[node.index] = rule.score or 0
-            continue
-        score = _attribute_score(cluster, node, attribute)
+        score = _rule_score(cluster, location, rule, node, node.attributes)
         if score is not None:
             location.scores[node.index] = score
 
 
-def _attribute_score(cluster: Cluster, node: Node, attribute: str) -> int | None:
-    value = node.attributes.get(attribute)
+def _rule_score(cluster: Cluster, location: Location, rule: Rule, node: Node, attributes: dict[str, str]) -> int | None:
+    context = RuleContext(
+        now=cluster.now,
+        zone=cluster.state.zone,
+        node_attributes=attributes,
+        parameters=parameters_on(cluster, location.resource, node),
+        meta=location.resource.meta,
+        submatches=location.submatches,
+        recheck_at=cluster.context.recheck_at,
+    )
+    holds = passes(rule, context)
+    cluster.context.recheck_at = context.recheck_at
+    if not holds:
+        return None
+    if rule.score_attribute is None:
+        return rule.score or 0
+    return _attribute_score(cluster, attributes.get(expand_submatches(rule.score_attribute, location.submatches)))
+
+
+def replica_score(cluster: Cluster, location: Location, node: Node, host: Node) -> int:
+    """Return a constraint's score for a bundle's node on a host. The constraint may name either of them.
+
+    A rule sees the attributes of both. `#uname` is the host's name unless the rule mentions a replica.
+    """
+    rule = location.rule
+    if rule is None:
+        return location.scores.get(node.index, location.scores.get(host.index, 0))
+    attributes = host.attributes | node.attributes
+    replicas = {each.node.name_lower for each in location.resource.outermost().replicas if each.node is not None}
+    if not _mentions(rule, replicas):
+        attributes |= {name: value for name, value in host.attributes.items() if name in _HOST_IDENTITY}
+    return _rule_score(cluster, location, rule, node, attributes) or 0
+
+
+def _mentions(condition: Condition, names: set[str]) -> bool:
+    if isinstance(condition, Rule):
+        return any(_mentions(each, names) for each in condition.conditions)
+    return isinstance(condition, NodeCondition) and (condition.value or "").lower() in names
+
+
+def _attribute_score(cluster: Cluster, value: str | None) -> int | None:
     if not value:
         return None
     colours = health_colours(cluster)

@@ -15,10 +15,12 @@ from pengine.placement.colocation_scores import (
 )
 from pengine.placement.colocations import this_with_colocations, with_this_colocations
 from pengine.placement.instances import compare_instances
+from pengine.placement.locations import replica_score
 from pengine.placement.node_choice import (
     role_of,
     single_node,
 )
+from pengine.placement.replica_roles import count_untracked_containers, is_relocated, promotable_replica
 from pengine.run.instance_index import MemberPlaces
 from pengine.run.ledger import ban_everywhere, contribute, replace_scores
 from pengine.run.score_rows import PROMOTION as PROMOTION_ROW
@@ -67,7 +69,7 @@ def promotion_score(cluster: Cluster, instance: Resource, node: Node) -> tuple[i
         return total, found
     if not _applies(instance, node) or instance.placement.allowed.scores[node.index] < 0:
         return 0, False
-    attributes = _promotion_attributes(instance, node)
+    attributes = _promotion_attributes(cluster, instance, node)
     text = attributes.get("master-" + (instance.history_id or instance.id))
     if text is None and not instance.settings.unique:
         text = attributes.get("master-" + base_name(instance.id))
@@ -93,11 +95,12 @@ def _nodes_concerned(cluster: Cluster, instance: Resource) -> list[Node]:
 _NO_ATTRIBUTES: dict[str, str] = {}
 
 
-def _promotion_attributes(instance: Resource, node: Node) -> dict[str, str]:
+def _promotion_attributes(cluster: Cluster, instance: Resource, node: Node) -> dict[str, str]:
     """Return the attributes of the node, or of its host where the resource is told about that one."""
     launcher = node.connection.launcher if node.connection is not None else None
     if launcher is None or instance.meta.get("container-attribute-target", "").lower() != "host":
-        return node.attributes
+        replica = promotable_replica(cluster, instance)
+        return _NO_ATTRIBUTES if replica is not None and is_relocated(cluster, replica) else node.attributes
     if instance.placement.unassigned:
         host = launcher.found.running_on[0] if launcher.found.running_on else None
     else:
@@ -142,6 +145,7 @@ def choose_promoted(cluster: Cluster, clone: Resource) -> None:
         _set_priority(cluster, clone, instance)
     _order_instances(cluster, clone)
     promoted = 0
+    untracked = count_untracked_containers(cluster, clone)
     for instance in clone.children:
         _print_promotion(cluster, instance)
         if (promoted >= clone.settings.promoted_max and clone.managed) or instance.placement.promotion_priority < 0:
@@ -152,6 +156,14 @@ def choose_promoted(cluster: Cluster, clone: Resource) -> None:
             _set_unpromoted(instance)
             continue
         if instance.found.orig_role < PROMOTED and not cluster.quorate and cluster.quorum_policy == "freeze":
+            _set_unpromoted(instance)
+            continue
+        needs_promotion = instance.found.orig_role < PROMOTED or instance.found.failed
+        if untracked and needs_promotion and promoted + untracked >= clone.settings.promoted_max:
+            cluster.note(
+                f"no replica of {clone.outermost().id} is promoted: a container that could not be stopped may hold a "
+                "primary. Stop that container manually, then clean up the bundle"
+            )
             _set_unpromoted(instance)
             continue
         table.counts[node.index] += 1
@@ -172,10 +184,13 @@ def _set_priority(cluster: Cluster, clone: Resource, instance: Resource) -> None
         instance.priority = score if found else _NO_PROMOTION_SCORE
     elif role in (STOPPED, UNPROMOTED):
         instance.priority = MINUS_INFINITY
+    replica = promotable_replica(cluster, instance)
+    host = replica.container.placement.assigned if replica is not None else None
     for owner in (instance, clone):
         for location in reversed(owner.locations):
-            if location.role == PROMOTED and node.index in location.scores:
-                instance.priority = add_scores(location.scores[node.index], instance.priority)
+            if location.role == PROMOTED:
+                score = replica_score(cluster, location, node, host) if host else location.scores.get(node.index, 0)
+                instance.priority = add_scores(score, instance.priority)
     for colocation in this_with_colocations(instance):
         apply_colocation(cluster, instance, colocation.primary, colocation)
     instance.placement.promotion_priority = INFINITY if role == PROMOTED else instance.priority
@@ -231,9 +246,23 @@ def _order_instances(cluster: Cluster, clone: Resource) -> None:
             instance.placement.promotion_priority = 0 if score == ABSENT else score
     wanted: dict[str, int] = {}
     clone.children = merge_sort(clone.children, lambda left, right: _compare_promotable(cluster, left, right, wanted))
+    clone.children.sort(key=lambda instance: _replica_rank(cluster, instance))
     clone.work.changes.count += 1
     clone.placement.in_order = False
     clone.placement.guard = False
+
+
+def _replica_rank(cluster: Cluster, instance: Resource) -> tuple[bool, bool]:
+    """Return a sort key that takes precedence over the promotion priorities in a bundle.
+
+    Relocated replicas come last. A host with an INFINITY preference, which `crm resource move` creates, comes first.
+    """
+    replica = promotable_replica(cluster, instance)
+    if replica is None or (host := replica.container.placement.assigned) is None:
+        return True, True
+    scores = (location.scores.get(host.index) for location in instance.outermost().locations)
+    is_preferred = INFINITY in (instance.placement.promotion_priority, *scores)
+    return is_relocated(cluster, replica), not is_preferred
 
 
 def _compare_promotable(cluster: Cluster, left: Resource, right: Resource, wanted: dict[str, int]) -> int:

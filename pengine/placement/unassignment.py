@@ -34,6 +34,16 @@ def assign_nowhere(resource: Resource) -> None:
     resource.placement.unassigned = False
 
 
+def postpone(primitive: Resource) -> None:
+    """Keep an assigned primitive stopped in this transition.
+
+    It still counts towards its node's load and utilization, so that other resources do not move there and back.
+    """
+    primitive.placement.postponed_to = primitive.placement.assigned
+    primitive.placement.assigned = None
+    assign_nowhere(primitive)
+
+
 def cancel_start(resource: Resource) -> None:
     """Without a node nothing can start: stops become required, starts and monitors impossible."""
     for action in reversed(resource.work.actions):

@@ -10,6 +10,7 @@ from pengine.document.state import HistoryEntry
 from pengine.vocabulary import BUNDLE, UNKNOWN
 
 if TYPE_CHECKING:
+    from cib.values.rules import Rule
     from pengine.run.working import Action, Node, Resource
 
 
@@ -97,7 +98,7 @@ class Colocation:
 class Location:
     """A location constraint for one resource: scores by node index."""
 
-    __slots__ = ("id", "mode", "resource", "role", "scores")
+    __slots__ = ("id", "mode", "resource", "role", "rule", "scores", "submatches")
 
     def __init__(self, identifier: str, resource: Resource, role: int, mode: int) -> None:
         self.id = identifier
@@ -106,6 +107,9 @@ class Location:
         """UNKNOWN: for any role."""
         self.mode = mode
         self.scores: dict[int, int] = {}
+        self.rule: Rule | None = None
+        self.submatches: tuple[str, ...] = ()
+        """The groups that the constraint's pattern matched in the resource id."""
 
 
 class TicketConstraint:

@@ -123,6 +123,7 @@ class Assignment:
         "number",
         "placed",
         "placed_at",
+        "postponed_to",
         "promotion_added",
         "promotion_ordered",
         "promotion_priority",
@@ -139,6 +140,8 @@ class Assignment:
         """Set while its preferences are being added to another resource."""
         self.assigned: Node | None = None
         self.assigned_score = 0
+        self.postponed_to: Node | None = None
+        """The node on which a later transition will start the resource."""
         self.next_role = UNKNOWN
         self.promotion_priority = 0
         self.promotion_added = False

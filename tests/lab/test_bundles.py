@@ -395,13 +395,14 @@ def test_a_replica_is_found_when_its_host_is_restarted_in_maintenance(make_clust
     assert [identity(host) for host in hosts] == ["", ""]
 
 
-@pytest.mark.long(seconds=60, watches=(*WATCHES, "docs/user/bundles.md"))
-def test_the_manuals_redis_replicates_and_outlasts_the_host_of_its_primary(make_cluster: ClusterMaker) -> None:
+@pytest.mark.long(seconds=90, watches=(*WATCHES, "docs/user/bundles.md", "pengine/placement/replica_roles.py"))
+@pytest.mark.parametrize("hosts", [3, 4], ids=["no-spare", "spare-host"])
+def test_the_manuals_redis_keeps_its_data_through_moves_and_a_power_cut(make_cluster: ClusterMaker, hosts: int) -> None:
     containers.require_podman()
     programs = ("/bin/bash", "/usr/bin/redis-server", "/usr/bin/redis-cli", "/usr/bin/getent")
     if not all(Path(each).exists() for each in programs):
         pytest.skip("redis is not installed")
-    cluster = make_cluster(3)
+    cluster = make_cluster(hosts)
     lab, node = cluster.lab, cluster.lab["node1"]
     files = {name[1:]: Path(name).read_bytes() for name in programs}
     files["etc/passwd"] = b"root:x:0:0::/:/bin/sh\nredis:x:999:999::/:/bin/false\n"
@@ -412,19 +413,36 @@ def test_the_manuals_redis_replicates_and_outlasts_the_host_of_its_primary(make_
         containers.add_image(each, "localhost/redis:7", image)
         each.run(["ip", "address", "add", f"192.168.1.{number}/24", "dev", "eth0"])
         each.run(["bash", "-c", inline("bundles.md", "install -d")])
-    assert configure(node, block("bundles.md", "the node's executor runs the agent in the container").text) == ""
-    first, *others = (lab[name] for name in wait_for_roles(cluster, node, "Promoted", "Unpromoted", "Unpromoted"))
+    said = configure(node, block("bundles.md", "the node's executor runs the agent in the container").text)
+    assert "4 hosts have room for more than replicas=3" in said if hosts == 4 else said == ""
+    written = []
 
     def ask(host: Node, *words: str) -> str:
         address = re.findall(r"192\.168\.1\.13\d", host.run(["ip", "-brief", "address"]).stdout)[0]
-        return others[0].run(["redis-cli", "-h", address, *words]).stdout.strip()
+        return node.run(["redis-cli", "-h", address, *words]).stdout.strip()
 
-    assert ask(first, "set", "kept", "yes") == "OK"
-    lab.wait_for("both replicas have it", lambda: [ask(host, "get", "kept") for host in others] == ["yes", "yes"], 60)
-    assert failures(node) == []
-    lab.power_cut(first.name)
-    lab.wait_for("its replica is gone", lambda: len(replicas(others[0])) == 2, 90)
-    second, third = (lab[name] for name in wait_for_roles(cluster, others[0], "Promoted", "Unpromoted"))
-    assert ask(second, "append", "kept", "!") == "4"
-    lab.wait_for("the replica follows", lambda: ask(third, "get", "kept") == "yes!", 60)
-    assert failures(second) == []
+    def write(step: str, count: int) -> list[Node]:
+        """Write to the primary, wait until all replicas have every write, and return their hosts, primary first."""
+        found = [lab[name] for name in wait_for_roles(cluster, node, "Promoted", *["Unpromoted"] * (count - 1))]
+        written.append(step)
+        assert ask(found[0], "rpush", "steps", step) == str(len(written)), f"data was lost in the {step}"
+        read = ("lrange", "steps", "0", "-1")
+        lab.wait_for("all replicas have the data", lambda: all(ask(each, *read).split() == written for each in found))
+        assert failures(node) == []
+        return found
+
+    _, target, _ = write("start", 3)
+    node.run(["crm", "--wait", "resource", "move", "caches", target.name], timeout=180)
+    assert write("switchover", 3)[0] is target
+    node.run(["crm", "--wait", "resource", "clear", "caches"], timeout=180)
+
+    primary = write("clear", 3)[0]
+    node.run(["crm", "--wait", "node", "standby", primary.name], timeout=180)
+    assert primary not in write("standby", hosts - 1)
+    node.run(["crm", "--wait", "node", "online", primary.name], timeout=180)
+
+    primary, node, _ = write("return", 3)
+    lab.power_cut(primary.name)
+    lab.wait_for("the primary's host is fenced", lambda: bool(lab.fencings), 90)
+    lab.wait_for("its replica is gone", lambda: all(host != primary.name for _, host in replicas(node)), 90)
+    write("power-cut", hosts - 1)
