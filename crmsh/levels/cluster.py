@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 import time
+from contextlib import nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
         cluster_init,
         cluster_join,
         cluster_leave,
+        cluster_lock,
         cluster_remote_nodes,
         cluster_restart,
         cluster_timing,
@@ -54,6 +56,7 @@ else:
     cluster_init = on_demand("crmsh.levels.cluster_init")
     cluster_join = on_demand("crmsh.levels.cluster_join")
     cluster_leave = on_demand("crmsh.levels.cluster_leave")
+    cluster_lock = on_demand("crmsh.levels.cluster_lock")
     cluster_remote_nodes = on_demand("crmsh.levels.cluster_remote_nodes")
     cluster_restart = on_demand("crmsh.levels.cluster_restart")
     cluster_timing = on_demand("crmsh.levels.cluster_timing")
@@ -133,6 +136,16 @@ def _with_corosync(session: ShellSession, action: str, nodes: list[str]) -> None
         elif not nodes:
             _heartbeat(session, step)
             (corosync_processes.stop if step == "stop" else corosync_processes.follow_device)()
+
+
+def _serialized(name: str, command: Run, only_with: str = "") -> Run:
+    """Keep a command that changes the members' files from overlapping a join. `only_with`: the argument that does."""
+
+    def run(session: ShellSession, arguments: list[str]) -> None:
+        with cluster_lock.locked(session, name) if not only_with or only_with in arguments else nullcontext():
+            command(session, arguments)
+
+    return run
 
 
 def _boot(action: str) -> Run:
@@ -534,7 +547,8 @@ LEVEL = Level(
     name="cluster",
     summary="the service of this node",
     commands=commands(
-        Command("init", cluster_init.init, "init [-y] [-n NAME] [-i NETWORK]… [--engine ENGINE]",
+        Command("init", _serialized("init", cluster_init.init, "qdevice"),
+                "init [-y] [-n NAME] [-i NETWORK]… [--engine ENGINE]",
                 "begin a cluster on this machine, and invite the next one", complete=value_completion.new_cluster,
                 example="init -y -n shop -i eth0", more=_about_init),
         Command("add", cluster_join.add, "add [--remote|--guest] [NODE] [--valid MINUTES] [--withdraw]",
@@ -554,13 +568,13 @@ LEVEL = Level(
                 arguments=("node",), repeat=True, example="enable --all"),
         Command("disable", _boot("disable"), "disable [--all|NODE…]", "do not start the cluster with the machine",
                 arguments=("node",), repeat=True, example="disable n2"),
-        Command("remove", node_removal.remove, "remove [-F] [-y] NODE…",
+        Command("remove", _serialized("remove", node_removal.remove), "remove [-F] [-y] NODE…",
                 "stop nodes and take them out of the cluster for good", minimum=1, arguments=("node",), repeat=True,
                 changes=True, example="remove n3", more=_about_removal),
-        Command("leave", cluster_leave.leave, "leave [-y] [-F]",
+        Command("leave", _serialized("leave", cluster_leave.leave), "leave [-y] [-F]",
                 "take this machine out of the cluster for good", arguments=("-y|-F",), example="leave",
                 more=_about_leave),
-        Command("address", cluster_leave.address, "address OLD NEW",
+        Command("address", _serialized("address", cluster_leave.address), "address OLD NEW",
                 "have all nodes know another address of one of them", minimum=2, maximum=2,
                 example="address 10.0.0.2 10.0.0.12", more=_about_address),
         Command("adopt", adoption.adopt, "adopt [--keep-corosync | --back] [-y]",
@@ -577,10 +591,10 @@ LEVEL = Level(
                 example="restore /root/cluster.tar.gz", more=_about_restore),
         Command("rename", rename, "rename NAME", "give the cluster another name", minimum=1, maximum=1, changes=True,
                 example="rename shop"),
-        Command("rotate-key", key_rotation.rotate, "rotate-key [--remote]",
+        Command("rotate-key", _serialized("rotate-key", key_rotation.rotate), "rotate-key [--remote]",
                 "give the nodes a new key for their messages, while everything goes on", maximum=1, changes=True,
                 arguments=("--remote",), example="rotate-key", more=_about_rotation),
-        Command("timing", cluster_timing.timing, "timing [set [DEADTIME] | off]",
+        Command("timing", _serialized("timing", cluster_timing.timing, "set"), "timing [set [DEADTIME] | off]",
                 "measure which deadtime is safe, and set it on all nodes", maximum=2, changes=True,
                 example="timing set 500ms", more=_about_timing),
         Command("check", cluster_check.check, "check",

@@ -189,7 +189,7 @@ def join(session: ShellSession, arguments: list[str]) -> None:
     try:
         with ending_in_order(), connect(*where, token) as inviting:
             session.info("comparing this machine with the cluster's nodes, and trying the network between them")
-            examined = examine(inviting, token)
+            examined = examine(inviting, token, session.info)
             offer = examined.welcome.remote
             refuse_findings(
                 session,
@@ -273,7 +273,7 @@ def _join(session: ShellSession, inviting: Host, examined: JoinFindings, entranc
         raise CommandError("this machine has the files of a cluster already: say yes or use -y to put them away")
     if welcome.engine == "corosync":
         confirm_corosync_files(session)
-    join_as_member(inviting, examined, entrance, session.info, replaces=welcome.replaceable)
+    join_as_member(inviting, examined, entrance, session.info, replaces=welcome.replaceable, force=session.force)
     members = ", ".join(member.name for member in welcome.members)
     session.info(f"{here} is a member of {welcome.cluster or 'the cluster'}, with {members}")
 

@@ -9,18 +9,18 @@ from functools import partial
 
 import msgspec
 
-from cib.configuration import highest_node_number, known_node_id, node_number
+from cib.configuration import cluster_options, highest_node_number, known_node_id, node_number
 from cib.tree.xml import descendants
 from crmd.client import ClientError
 from heartbeat.addresses import is_ipv6, is_loopback
 from heartbeat.config.ha_cf import HaConfig, read_ha_cf
-from heartbeat.file_changes import AddNode, FileChange, RemoveNode
+from heartbeat.file_changes import AddNode, FileChange, FilesTaken, RemoveNode
 from heartbeat.messages import Status, StatusQuery
 from heartbeat.network.links import LinkError, own_ipv6_addresses
 from host.corosync import here as corosync_here
 from host.corosync.rollout import Rollout
 from host.joining import on_corosync
-from host.joining.join_checks import about_resolving, same_but_for_case
+from host.joining.join_checks import about_pending_edits, about_resolving, same_but_for_case
 from host.joining.links import offers
 from host.joining.machine import addresses_of, this_machine
 from host.joining.messages import File, Finding, LinkOffer, Machine, Member, Welcome
@@ -36,10 +36,11 @@ from manage.ground.failure import Failure
 from manage.status.reader import read_status
 
 GONE_S_MAX = 30.0
+SETTLE_S_MAX = 30.0
 
 
 class ClusterSide:
-    """Asks this node's daemons, over a connection of its own. Methods raise Failure."""
+    """Asks this node's daemons, over a connection of its own. Methods raise Failure or ClientError."""
 
     def __init__(self, directories: NodeDirectories) -> None:
         self._directories = directories
@@ -49,6 +50,7 @@ class ClusterSide:
 
     def welcome(self, new: Machine, marker: bytes) -> Welcome:
         """What a new machine is told first, with what is wrong with it as seen from here."""
+        trials = self.settled_members()
         copy, members = read_copy(self._backend), self._backend.client().state().members
         if new.name in members:
             text = (
@@ -76,10 +78,26 @@ class ClusterSide:
             tuple(Member(name, _addresses(name, here)) for name in members),
             links,
             marker,
-            tuple(self._about(new, known)),
+            (*self._about(new, known), *about_pending_edits(here.name, trials)),
             new.name in known,
             engine=engine,
+            watchdog=self._fencing_watchdog(),
         )
+
+    def settled_members(self) -> dict[str, FilesTaken]:
+        """Return each member's result of a trial reload. After a membership change, wait until all can answer."""
+        until = time.monotonic() + SETTLE_S_MAX
+        while True:
+            try:
+                return {each.node: each.taken for each in self._backend.client().change_files(None, trial=True).members}
+            except ClientError as error:
+                if error.rc not in (exit_codes.UNAVAILABLE, exit_codes.TRY_AGAIN) or time.monotonic() > until:
+                    raise
+                time.sleep(0.2)
+
+    def _fencing_watchdog(self) -> str:
+        options = cluster_options(self._backend.parsed())
+        return (self._config().watchdog or "") if options.stonith_enabled and options.watchdog_timeout_ms else ""
 
     def _about(self, new: Machine, known: Sequence[str]) -> Iterator[Finding]:
         other = same_but_for_case(known, new.name)
@@ -135,16 +153,19 @@ class ClusterSide:
             except ClientError as error:
                 raise Failure(error.rc, error.text, error.details) from None
 
-    def enlist(self, name: str, addresses: Sequence[tuple[LinkOffer, str]]) -> None:
-        """All members learn of the node, and where it is."""
+    def enlist(
+        self, name: str, addresses: Sequence[tuple[LinkOffer, str]], *, force: bool, trial: bool = False
+    ) -> None:
+        """Add the node and its addresses to the files of all members. With `trial`, only check that this can work."""
         if self._is_on_corosync:
             document = self._backend.parsed()  # which may still know a node that has left
             wanted_id = node_number(known_node_id(document, name) or "") or highest_node_number(document) + 1
-            on_corosync.enlist(Rollout(self._backend.client()), name, [address for _, address in addresses], wanted_id)
+            rollout = Rollout(self._backend.client(), force=force)
+            on_corosync.enlist(rollout, name, [address for _, address in addresses], wanted_id, trial=trial)
             return
         single = tuple((link.device, address) for link, address in addresses if link.kind == "ucast")
         self._enlisted[name] = tuple(address for _, address in single)
-        self._change(AddNode(name, single))
+        self._change(AddNode(name, single), trial=trial)
 
     def strike(self, name: str) -> None:
         """All members forget the node, as soon as it is gone: while it comes and goes they are not all to be asked."""
@@ -152,7 +173,7 @@ class ClusterSide:
         while True:
             try:
                 if self._is_on_corosync:
-                    Rollout(self._backend.client()).remove(name)
+                    Rollout(self._backend.client(), force=True).remove(name)
                 else:
                     self._change(RemoveNode(name, addresses=self._enlisted.get(name, ())))
                 return
@@ -161,11 +182,13 @@ class ClusterSide:
                     raise
                 time.sleep(1)
 
-    def _change(self, change: FileChange) -> None:
+    def _change(self, change: FileChange, *, trial: bool = False) -> None:
         try:
-            self._backend.client().change_files(change)
+            problems = self._backend.client().change_files(change, trial=trial).problems
         except ClientError as error:
             raise Failure(error.rc, error.text, error.details) from None
+        if problems:
+            raise Failure(exit_codes.ERROR, "not every member can update its ha.cf:", problems)
 
     def is_member(self, name: str) -> bool:
         """Whether the node is in the view."""

@@ -15,7 +15,7 @@ from typing import TypeVar
 import msgspec
 
 from heartbeat.addresses import on_device, plain
-from host.joining.messages import FILES_BYTES_MAX, KNOCK_BYTES_MAX, FromInviting, FromNew, Refused
+from host.joining.messages import FILES_BYTES_MAX, KNOCK_BYTES_MAX, Busy, FromInviting, FromNew, Refused
 from host.joining.token import JoinToken, fingerprint_of
 from ipc.blocking import FramedSocket, Unreachable
 from ipc.decoding import msgpack_decoder
@@ -35,6 +35,10 @@ class NotTrusted(Exception):
 
 class RefusedThere(Exception):
     """The inviting node ended it; the text says why."""
+
+
+class BusyThere(RefusedThere):
+    """The request has to wait for the change that the text describes, and can be repeated."""
 
 
 class JoinConnection:
@@ -83,6 +87,8 @@ class Host:
         answer = _decode_from_inviting(self._frames.receive())
         if isinstance(answer, Refused):
             raise RefusedThere(answer.text)
+        if isinstance(answer, Busy):
+            raise BusyThere(answer.holder)
         if not isinstance(answer, kind):
             raise Unreachable(f"it answered with {type(answer).__name__}, expected {kind.__name__}")
         return answer

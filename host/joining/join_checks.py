@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from heartbeat.addresses import is_ipv6, is_link_local
 from heartbeat.config.ha_cf_values import BadValue, node_name
+from heartbeat.config.key_compatibility import ADVICE, key_conflicts
+from heartbeat.file_changes import FilesTaken
 from host.joining.messages import Finding, Heard, LinkOffer, Machine
 from ipc.distribution import this_family
 from manage.ground.durations import in_words
@@ -51,6 +53,16 @@ def about_clocks(new: Machine, old: Machine, travelled_ms: int) -> Iterator[Find
     if apart - travelled_ms > CLOCKS_MS_MAX:
         text = f"the clocks of {new.name} and {old.name} differ by {in_words(round(apart / 1000))}"
         yield Finding(text, f"have both set by the network: {this_family().install('chrony')}")
+
+
+def about_pending_edits(inviting: str, trials: Mapping[str, FilesTaken]) -> Iterator[Finding]:
+    """Report edits on the inviting node that the members do not use. The new node would start with those files."""
+    if conflict := key_conflicts(trials).get(inviting):
+        yield Finding(conflict, ADVICE)
+    for setting in trials[inviting].settings:
+        if setting.in_file != setting.in_force:
+            text = f"ha.cf on {inviting} has {setting.name} {setting.in_file}, but {setting.in_force} is in effect"
+            yield Finding(text, "undo the edit, or apply it on all nodes first")
 
 
 def about_paths(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Callable, Iterator
 
@@ -13,7 +14,7 @@ from heartbeat.addresses import is_link_local, without_zone, zone_of
 from heartbeat.network.interfaces import own_address_to
 from host.corosync import processes
 from host.joining import remote_service, service
-from host.joining.connection import Host
+from host.joining.connection import BusyThere, Host
 from host.joining.join_checks import about_clocks, about_paths, about_resolving, about_versions
 from host.joining.links import interface_for, translated
 from host.joining.machine import addresses_of, this_machine
@@ -56,10 +57,18 @@ class JoinFindings(Struct, frozen=True):
     """This machine's, for each link of the cluster."""
 
 
-def examine(host: Host, token: JoinToken) -> JoinFindings:
+def examine(host: Host, token: JoinToken, tell: Callable[[str], None]) -> JoinFindings:
     """Show the secret, and compare the two machines. Raises RefusedThere, Failure, OSError, ValueError."""
-    here, begun = this_machine(), time.monotonic()
-    welcome = host.ask(Knock(PROTOCOL, token.secret, here), Welcome)
+    announced = ""
+    while True:
+        here, begun = this_machine(), time.monotonic()
+        try:
+            welcome = host.ask(Knock(PROTOCOL, token.secret, here), Welcome)
+            break
+        except BusyThere as holder:
+            if str(holder) != announced:
+                tell(f"waiting for {holder}")
+            announced = str(holder)
     travelled_ms = round((time.monotonic() - begun) * 1000)
     if welcome.remote is not None:
         differences = (*about_versions(here, welcome.machine), *about_clocks(here, welcome.machine, travelled_ms))
@@ -91,6 +100,9 @@ def _interfaces(here: Machine, welcome: Welcome, reached: str) -> tuple[Interfac
 def _about(here: Machine, welcome: Welcome, travelled_ms: int) -> Iterator[Finding]:
     yield from about_versions(here, welcome.machine)
     yield from about_clocks(here, welcome.machine, travelled_ms)
+    if welcome.watchdog and not os.path.exists(welcome.watchdog):
+        text = f"the cluster uses watchdog fencing, but {here.name} has no {welcome.watchdog} and could not be fenced"
+        yield Finding(text, "load the driver of its watchdog")
     for member in welcome.members:
         yield from about_resolving(here.name, member.name, addresses_of(member.name), member.addresses)
 
@@ -106,12 +118,12 @@ def _try_paths(host: Host, here: Machine, welcome: Welcome, interfaces: tuple[In
 
 
 def join_as_member(
-    host: Host, examined: JoinFindings, entrance: JoinFiles, tell: Callable[[str], None], *, replaces: bool
+    host: Host, examined: JoinFindings, entrance: JoinFiles, tell: Callable[[str], None], *, replaces: bool, force: bool
 ) -> None:
     """Become a member. Where that fails, this machine is as before. Raises as `examine`."""
     interfaces = examined.interfaces
     devices = {link.device: own.device for link, own in zip(examined.welcome.links, interfaces, strict=True)}
-    admitted = host.ask(LetIn(tuple(own.address for own in interfaces), replaces), Admitted)
+    admitted = host.ask(LetIn(tuple(own.address for own in interfaces), replaces, force), Admitted)
     on_corosync = examined.welcome.engine == "corosync"
     if on_corosync:
         processes.stop()

@@ -13,9 +13,11 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 
+from crmd.client import ClientError
 from host.joining.cluster_side import ClusterSide
 from host.joining.connection import PORT_DEFAULT, JoinConnection, server_side
 from host.joining.invitation import Invitation, Kind
+from host.joining.membership_lock import MembershipLock
 from host.joining.messages import PROTOCOL, Knock, Machine, Refused
 from host.joining.remote_side import RemoteSide
 from host.joining.remote_visit import RemoteVisit
@@ -25,7 +27,7 @@ from ipc import exit_codes
 from ipc.directories import NodeDirectories
 from ipc.modes import make_directory
 from manage.backend import LiveBackend
-from manage.ground.failure import Failure
+from manage.ground.failure import Failure, in_words
 
 PORTS = 16
 """So many invitations can be open at a time, each on a port of its own."""
@@ -89,7 +91,11 @@ class JoinListener:
                 visitor.answer(Refused("it can't join with its version: install that of the cluster's nodes"))
             else:
                 visit.run()
-        except Failure as error:
+        except OSError as error:
+            # Without an answer, the new machine would suspect its firewall.
+            _log(f"{name} ({visitor.address}): {in_words(error)}")
+            visitor.answer(Refused(f"the join failed on {os.uname().nodename}: {in_words(error)}"))
+        except (Failure, ClientError) as error:
             _log(f"{name} ({visitor.address}): {error.text}")
             visitor.answer(Refused(" ".join((error.text, *error.details))))
         finally:
@@ -99,15 +105,16 @@ class JoinListener:
     def _visit(self, visitor: JoinConnection, machine: Machine) -> Visit | RemoteVisit:
         kind, name = self._invitation.kind, self._invitation.remote_name
         if kind == "member":
-            return Visit(ClusterSide(self._directories), visitor, machine, self._admit)
+            lock = MembershipLock(f"the join of {machine.name}")
+            return Visit(ClusterSide(self._directories), visitor, machine, self._admit, lock)
         cluster = RemoteSide(self._directories, LiveBackend(), name, visitor.address, guest=kind == "guest")
         return RemoteVisit(cluster, visitor, machine)
 
     def _end(self, visit: Visit | RemoteVisit) -> None:
         try:
-            if isinstance(visit, Visit) and not visit.is_member:
-                visit.take_back()
-        except Failure as error:
+            if isinstance(visit, Visit):
+                visit.end()
+        except (Failure, ClientError) as error:
             _log(error.text)
         finally:
             with self._one:

@@ -49,6 +49,8 @@ class Machine(Struct, frozen=True):
     """Whether its version can be a remote node."""
     of_corosync: tuple[str, ...] | None = None
     """Which of `corosync` and `corosync-qdevice` it has; None: its version knows one engine."""
+    can_wait: bool = False
+    """Whether its version understands `Busy`."""
 
 
 class LinkOffer(Struct, frozen=True):
@@ -99,7 +101,7 @@ class Finding(Struct, frozen=True):
 
 
 class Knock(Struct, frozen=True, tag=True):
-    """The first message; answered with Welcome or Refused."""
+    """The first message; answered with Welcome, Busy or Refused."""
 
     protocol: int
     secret: bytes
@@ -119,6 +121,8 @@ class LetIn(Struct, frozen=True, tag=True):
     """For each link."""
     replaces: bool = False
     """Somebody said that this is the new machine of a node that is lost."""
+    force: bool = False
+    """The administrator gave -F."""
 
 
 class Running(Struct, frozen=True, tag=True):
@@ -134,6 +138,12 @@ class Refused(Struct, frozen=True, tag=True):
     """It ends here, and nothing is changed in the cluster."""
 
     text: str
+
+
+class Busy(Struct, frozen=True, tag=True):
+    """Another change of the cluster is in progress. The new machine sends Knock again."""
+
+    holder: str
 
 
 class Welcome(Struct, frozen=True, tag=True):
@@ -153,6 +163,8 @@ class Welcome(Struct, frozen=True, tag=True):
     remote: RemoteOffer | None = None
     """Then no paths are tried, and the files are its certificates."""
     engine: Engine = "heartbeat"
+    watchdog: str = ""
+    """The device that the new node needs for watchdog fencing; empty if the cluster does not use that."""
 
 
 class Heard(Struct, frozen=True):
@@ -189,4 +201,4 @@ class Joined(Struct, frozen=True, tag=True):
     """The new node is a member and has its vote."""
 
 
-FromInviting = Refused | Welcome | PathsTried | Admitted | Joined
+FromInviting = Refused | Welcome | PathsTried | Admitted | Joined | Busy

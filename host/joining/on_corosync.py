@@ -96,16 +96,16 @@ def _free(address: str, port: int) -> int:
         return int(trying.getsockname()[1])
 
 
-def enlist(rollout: Rollout, name: str, addresses: Sequence[str], wanted_id: int) -> None:
+def enlist(rollout: Rollout, name: str, addresses: Sequence[str], wanted_id: int, *, trial: bool = False) -> None:
     """All members have the node in their list. One that is there already keeps its id. Raises Failure."""
     with here.about_conf():
         nodes = node_list.listed(rollout.root)
     wanted = dict(zip(nodes[0].addresses, addresses, strict=True))
     known = next((node for node in nodes if node.name == name), None)
     if known is None:
-        rollout.change(lambda text: node_list.newer(node_list.with_node(text, name, wanted, wanted_id)))
+        rollout.change(lambda text: node_list.newer(node_list.with_node(text, name, wanted, wanted_id)), trial=trial)
     elif moved := {link: new for link, new in wanted.items() if new not in addresses_of(known.addresses[link])}:
-        rollout.move(name, moved)
+        rollout.move(name, moved, trial=trial)
 
 
 def strangers_conf() -> Path | None:

@@ -8,7 +8,19 @@ from collections.abc import Callable
 
 from host.joining.cluster_side import ClusterSide
 from host.joining.connection import JoinConnection
-from host.joining.messages import Admitted, Joined, LetIn, LinkOffer, Machine, PathsTried, Running, TryPaths
+from host.joining.membership_lock import MembershipLock, pause
+from host.joining.messages import (
+    Admitted,
+    Busy,
+    Joined,
+    Knock,
+    LetIn,
+    LinkOffer,
+    Machine,
+    PathsTried,
+    Running,
+    TryPaths,
+)
 from host.joining.paths import MARKER_BYTES, PathTest, headers_bytes
 from host.joining.probes import PathEnds, Probes
 from ipc import exit_codes
@@ -18,6 +30,8 @@ NEXT_S = 600.0
 """Between two messages somebody may be asked something."""
 MEMBER_S = 90.0
 """A node that is started is a member after some seconds, if it is heard."""
+SILENT_WAIT_S = 40.0
+"""How long a machine that does not understand `Busy` is kept waiting. It gives up after 60 seconds."""
 _LOOK_S = 0.2
 
 
@@ -25,20 +39,27 @@ class Visit:
     """What the cluster does for a machine that has shown the secret."""
 
     def __init__(
-        self, cluster: ClusterSide, visitor: JoinConnection, machine: Machine, admit: Callable[[], None]
+        self,
+        cluster: ClusterSide,
+        visitor: JoinConnection,
+        machine: Machine,
+        admit: Callable[[], None],
+        lock: MembershipLock,
     ) -> None:
         """`admit` is told when the members are about to learn of the node."""
         self._cluster = cluster
         self._visitor = visitor
         self._machine = machine
         self._admit = admit
+        self._lock = lock
         self._admitted = False
         self._enlisted = False
         """Whether the members knew nothing of a node of this name before."""
         self.is_member = False
 
     def run(self) -> None:
-        """Answer what it asks. Raises Failure, OSError, ValueError."""
+        """Answer what it asks. Raises Failure, ClientError, OSError, ValueError."""
+        self._wait_for_lock()
         marker = os.urandom(MARKER_BYTES)
         welcome = self._cluster.welcome(self._machine, marker)
         self._visitor.answer(welcome)
@@ -46,18 +67,29 @@ class Visit:
             match self._visitor.hear(NEXT_S):
                 case TryPaths(addresses):
                     self._visitor.answer(self._try_paths(welcome.links, addresses, marker))
-                case LetIn(addresses, replaces):
+                case LetIn(addresses, replaces, force):
                     if welcome.replaceable and not replaces:
                         raise Failure(
                             exit_codes.EXISTS, f"there is a node {self._machine.name}, which was not to be replaced"
                         )
-                    if replaces:
-                        self._cluster.bury(self._machine.name)
-                    self._let_in(welcome.links, addresses, is_new=not welcome.replaceable)
+                    links = list(zip(welcome.links, addresses, strict=True))
+                    self._let_in(links, is_new=not welcome.replaceable, force=force)
                 case Running():
                     self._wait_for_member()
                 case _:
                     raise ValueError("a second first message")
+
+    def _wait_for_lock(self) -> None:
+        """Take the lock before the welcome, because another join changes the members and ports that it lists."""
+        until = time.monotonic() + SILENT_WAIT_S
+        while holder := self._lock.try_acquire():
+            pause()
+            if self._machine.can_wait:
+                self._visitor.answer(Busy(holder))
+                if not isinstance(self._visitor.hear(NEXT_S), Knock):
+                    raise ValueError("expected the first message again")
+            elif time.monotonic() >= until:
+                raise Failure(exit_codes.TRY_AGAIN, f"{holder} is in progress: try again when it has finished")
 
     def _try_paths(self, links: tuple[LinkOffer, ...], addresses: tuple[str, ...], marker: bytes) -> PathsTried:
         ends = [
@@ -67,10 +99,15 @@ class Visit:
             headers = [headers_bytes(link.address) for link in links]
             return PathsTried(probes.run(PathTest(marker, 0, [link.mtu for link in links], headers)))
 
-    def _let_in(self, links: tuple[LinkOffer, ...], addresses: tuple[str, ...], *, is_new: bool) -> None:
+    def _let_in(self, links: list[tuple[LinkOffer, str]], *, is_new: bool, force: bool) -> None:
+        name = self._machine.name
+        self._lock.verify()
+        self._cluster.enlist(name, links, force=force, trial=True)
+        if not is_new:
+            self._cluster.bury(name)
         self._admit()
         self._admitted, self._enlisted = True, is_new
-        self._cluster.enlist(self._machine.name, list(zip(links, addresses, strict=True)))
+        self._cluster.enlist(name, links, force=force)
         self._visitor.answer(Admitted(self._cluster.files()))
 
     def _wait_for_member(self) -> None:
@@ -87,10 +124,15 @@ class Visit:
         self.is_member = True
         self._visitor.answer(Joined())
 
-    def take_back(self) -> None:
-        """The node did not join: the members forget it."""
-        if self._enlisted:
-            self._cluster.strike(self._machine.name)
+    def end(self) -> None:
+        """Undo a join that did not complete, then let the next change begin. Raises Failure, ClientError."""
+        try:
+            if self.is_member:
+                self._cluster.settled_members()
+            elif self._enlisted:
+                self._cluster.strike(self._machine.name)
+        finally:
+            self._lock.release()
 
 
 def ends_of(link: LinkOffer, device: str, own: str, other: str) -> PathEnds:

@@ -9,9 +9,11 @@ import pytest
 
 from host.joining.messages import (
     Admitted,
+    Busy,
     FromInviting,
     FromNew,
     Joined,
+    Knock,
     LetIn,
     LinkOffer,
     Machine,
@@ -32,6 +34,7 @@ class Cluster:
 
     def __init__(self, *, knows: bool = False, comes: bool = True) -> None:
         self.done: list[str] = []
+        self.is_unsafe = False
         self._knows, self._comes = knows, comes
 
     def welcome(self, new: Machine, marker: bytes) -> Welcome:
@@ -39,6 +42,15 @@ class Cluster:
 
     def __getattr__(self, name: str) -> Callable[..., None]:
         return lambda *arguments: self.done.append(f"{name} {arguments[0]}")
+
+    def enlist(self, name, links, *, force, trial=False) -> None:
+        if self.is_unsafe and not force:
+            raise Failure(1, "no quorum")
+        if not trial:
+            self.done.append(f"enlist {name}")
+
+    def settled_members(self) -> dict:
+        return {}
 
     def files(self) -> tuple[()]:
         return ()
@@ -67,13 +79,31 @@ class Stranger:
         return True
 
 
-def visited(cluster: Cluster, *messages: FromNew) -> tuple[Visit, Stranger]:
+class Lock:
+    """Is held by each of `holders` for one attempt."""
+
+    def __init__(self, cluster: Cluster, *holders: str) -> None:
+        self._cluster, self._holders = cluster, iter(holders)
+        self.released_after: list[str] | None = None
+
+    def try_acquire(self) -> str:
+        return next(self._holders, "")
+
+    def verify(self) -> None:
+        assert self.released_after is None
+
+    def release(self) -> None:
+        self.released_after = list(self._cluster.done)
+
+
+def visited(cluster: Cluster, *messages: FromNew, holders=(), machine=NEW) -> tuple[Visit, Stranger]:
     stranger = Stranger(*messages)
-    visit = Visit(cluster, stranger, NEW, lambda: cluster.done.append("admit"))  # type: ignore[arg-type]
+    lock = Lock(cluster, *holders)
+    visit = Visit(cluster, stranger, machine, lambda: cluster.done.append("admit"), lock)  # type: ignore[arg-type]
     with suppress(ConnectionError):
         visit.run()
-    if not visit.is_member:
-        visit.take_back()
+    visit.end()
+    assert lock.released_after == cluster.done
     return visit, stranger
 
 
@@ -117,3 +147,29 @@ def test_nothing_is_given_out_of_turn() -> None:
     with pytest.raises(ValueError, match="zip"):
         visited(cluster, LetIn(()))
     assert "give_vote n2" not in cluster.done
+
+
+def test_a_machine_is_welcomed_only_after_the_other_join(monkeypatch) -> None:
+    monkeypatch.setattr("host.joining.visit.pause", lambda: None)
+    machine = Machine("n2", "1", 0, (), can_wait=True)
+    messages = (Knock(1, b"", machine), LetIn(ADDRESSES), Running())
+    _, stranger = visited(Cluster(), *messages, holders=["the join of n3"], machine=machine)
+    assert [type(message) for message in stranger.heard] == [Busy, Welcome, Admitted, Joined]
+
+
+def test_a_released_machine_waits_silently_and_is_refused_in_time(monkeypatch) -> None:
+    monkeypatch.setattr("host.joining.visit.pause", lambda: None)
+    _, stranger = visited(Cluster(), holders=["the join of n3"])
+    assert [type(message) for message in stranger.heard] == [Welcome]
+    monkeypatch.setattr("host.joining.visit.SILENT_WAIT_S", 0)
+    with pytest.raises(Failure, match="the join of n3 is in progress"):
+        visited(Cluster(), holders=["the join of n3"])
+
+
+def test_an_unsafe_join_is_refused_before_anything_is_written() -> None:
+    cluster = Cluster(knows=True)
+    cluster.is_unsafe = True
+    with pytest.raises(Failure, match="no quorum"):
+        visited(cluster, LetIn(ADDRESSES, replaces=True))
+    assert cluster.done == []
+    assert visited(cluster, LetIn(ADDRESSES, replaces=True, force=True), Running())[0].is_member
