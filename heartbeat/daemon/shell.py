@@ -315,7 +315,8 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
 
     def _node_now(self, links: Iterable[tuple[LinkNow, bool]]) -> NodeNow:
         refused, deaths = self._refusals.just_now(boot_clock()), tuple(self._children.deaths.values())
-        return node_now(self._config.nodes, links, self._place.directories.state, refused, deaths)
+        now = node_now(self._config.nodes, links, self._place.directories.state, refused, deaths)
+        return msgspec.structs.replace(now, watchdog=self._watchdog.now())
 
     def _retime(self) -> None:
         """The configuration has other times."""
