@@ -15,6 +15,7 @@ from pengine.run.working import (
 from pengine.transition.action_attributes import MAINTENANCE_TASK, describe_action, maintenance_changes
 from pengine.transition.effective_flags import flags_of
 from pengine.transition.notifications import create_notifications
+from pengine.transition.stops_after_probes import with_stops_after_probes
 from pengine.vocabulary import (
     ALWAYS_IN_GRAPH,
     BUNDLE,
@@ -48,6 +49,7 @@ def build_graph(cluster: Cluster) -> Graph:
     for action in reversed(cluster.actions):
         if not action.flags & IN_GRAPH:
             builder.add(action)
+    synapses = with_stops_after_probes(cluster, builder.synapses) if cluster.state.as_run else builder.synapses
     options = cluster.options
     return Graph(
         transition_id=_TRANSITION_ID,
@@ -58,7 +60,7 @@ def build_graph(cluster: Cluster) -> Graph:
         batch_limit=options.batch_limit,
         migration_limit=options.migration_limit,
         recheck_at=cluster.context.recheck_at,
-        synapses=tuple(builder.synapses),
+        synapses=tuple(synapses),
         cluster_delay=options.cluster_delay,
         stonith_timeout=options.fencing_timeout,
         outside=builder.outside(),

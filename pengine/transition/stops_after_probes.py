@@ -1,0 +1,125 @@
+"""Makes the stop of a healthy resource wait for the probes of the resources that it depends on.
+
+A resource without history counts as stopped and unpromoted until it is probed, for example after a refresh. The plan
+for its dependents rests on that assumption. A probe that finds the resource running aborts the transition, so a stop
+that waits for the probe is never executed needlessly.
+
+Pacemaker has such orderings only along mandatory start-then-start constraints (`probe_orderings`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import TypeVar
+
+from msgspec.structs import replace
+
+from pengine.graph import Synapse
+from pengine.run.actions import task_of
+from pengine.run.working import Action, Cluster, Edge, Resource
+from pengine.vocabulary import IN_GRAPH, MIGRATION_ABORT, ORDERED, PSEUDO, STOPPED, UNPROMOTED
+
+_INTERRUPTIONS = frozenset({"stop", "demote", "migrate_to"})
+_ACTIVATIONS = frozenset({"start", "promote"})
+_T = TypeVar("_T")
+
+
+def with_stops_after_probes(cluster: Cluster, synapses: list[Synapse]) -> list[Synapse]:
+    """Return the synapses with the additional inputs.
+
+    Only probes that do not themselves wait for a delayed stop are used, so no ordering loop can result.
+    """
+    operations = [each for each in cluster.actions if each.flags & IN_GRAPH and not each.flags & PSEUDO]
+    probes = [each for each in operations if each.task == "monitor" and not each.interval_ms]
+    stops = [each for each in operations if each.task in _INTERRUPTIONS]
+    if not (probes and stops and (cluster.quorate or cluster.quorum_policy == "ignore")):
+        return synapses
+    inputs = {each.actions[0].id: each.inputs for each in synapses}
+    urgent = _closure((each.id for each in stops if _is_urgent(cluster, each)), lambda key: inputs.get(key, ()))
+    stops = [each for each in stops if each.id not in urgent]
+    probes_of: dict[Resource | Action, list[Action]] = {}
+    for probe in _independent(probes, stops, inputs):
+        probes_of.setdefault(_subject(probe), []).append(probe)
+    dependencies = _dependencies(cluster)
+    for stop in stops:
+        related = _closure((_subject(stop),), lambda each: dependencies.get(each, ()))
+        known = set(inputs[stop.id])
+        added = [probe for each in probes_of.keys() & related for probe in probes_of[each] if probe.id not in known]
+        for probe in sorted(added, key=lambda each: each.id):
+            edge = Edge(probe, ORDERED)
+            edge.in_graph = True
+            stop.before.append(edge)
+        inputs[stop.id] = tuple(sorted(known.union(each.id for each in added)))
+    return [replace(each, inputs=inputs[each.actions[0].id]) for each in synapses]
+
+
+def _is_urgent(cluster: Cluster, stop: Action) -> bool:
+    """Return whether a stop is required regardless of the result of any probe."""
+    resource, node = stop.resource, stop.node
+    assert resource is not None
+    assert node is not None
+    tickets = (*resource.tickets, *resource.outermost().tickets)
+    return (
+        resource.found.failed
+        or resource.outermost().removed
+        or resource.settings.target_role in (STOPPED, UNPROMOTED)
+        or bool(stop.flags & MIGRATION_ABORT)
+        or node.standby
+        or (node.shutdown and not node.is_guest)
+        or any(cluster.tickets.get(each.ticket) != (True, False) for each in tickets)
+    )
+
+
+def _independent(probes: list[Action], stops: list[Action], inputs: dict[int, tuple[int, ...]]) -> list[Action]:
+    """Return the probes that wait neither for one of the stops nor for an action outside the graph."""
+    successors: dict[int, list[int]] = {}
+    for key, needed in inputs.items():
+        for each in needed:
+            successors.setdefault(each, []).append(key)
+    obstacles = (*(each.id for each in stops), *(successors.keys() - inputs.keys()))
+    blocked = _closure(obstacles, lambda key: successors.get(key, ()))
+    return [each for each in probes if each.id not in blocked]
+
+
+def _subject(action: Action) -> Resource | Action:
+    return action if action.resource is None else action.resource.outermost()
+
+
+def _dependencies(cluster: Cluster) -> dict[Resource | Action, set[Resource | Action]]:
+    """Return, for each outermost resource, the resources whose state directly affects its plan.
+
+    The pseudo action that stands for a resource set with `require-all=false`, or for `clone-min`, is a link as well.
+    """
+    found: dict[Resource | Action, set[Resource | Action]] = {}
+    for colocation in cluster.colocations:
+        dependent, primary = colocation.dependent.outermost(), colocation.primary.outermost()
+        found.setdefault(dependent, set()).add(primary)
+        found.setdefault(primary, set()).add(dependent)
+    for wish in cluster.ordering_requests:
+        first = _activated(wish.first_resource, wish.first_key, wish.first)
+        then = _activated(wish.then_resource, wish.then_key, wish.then)
+        if first is not None and then is not None:
+            found.setdefault(then, set()).add(first)
+    for node in cluster.nodes:
+        if node.connection is not None:
+            for resource in node.running:
+                found.setdefault(resource.outermost(), set()).add(node.connection.outermost())
+    return found
+
+
+def _activated(resource: Resource | None, key: str, action: Action | None) -> Resource | Action | None:
+    """Return the subject of one side of an ordering, if that side is a start or a promotion."""
+    if resource is None:
+        return action if action is not None and action.required_before else None
+    return resource.outermost() if task_of(key) in _ACTIVATIONS else None
+
+
+def _closure(seeds: Iterable[_T], neighbours: Callable[[_T], Iterable[_T]]) -> set[_T]:
+    """Return the seeds and everything that can be reached from them."""
+    found = set(seeds)
+    waiting = list(found)
+    while waiting:
+        new = set(neighbours(waiting.pop())) - found
+        found |= new
+        waiting += new
+    return found
