@@ -135,7 +135,7 @@ def _order_starts(cluster: Cluster, resource: Resource, fencing: Action) -> None
     target = fencing.node
     assert target is not None
     # Else a guest that can't be stopped would stop the connections to all other machines.
-    is_never_there = cluster.state.as_run and _is_never_in(resource, target)
+    is_never_there = cluster.state.as_run and _is_never_in(cluster, resource, target)
     for action in reversed(resource.work.actions):
         if action.needs == NEEDS_FENCING:
             order_actions(fencing, action, ORDERED)
@@ -148,8 +148,8 @@ def _order_starts(cluster: Cluster, resource: Resource, fencing: Action) -> None
             order_actions(fencing, action, ORDERED | UNRUNNABLE_FIRST_BLOCKS)
 
 
-def _is_never_in(resource: Resource, node: Node) -> bool:
-    return node.is_guest and not may_be_on_remote(resource, node)
+def _is_never_in(cluster: Cluster, resource: Resource, node: Node) -> bool:
+    return node.is_guest and not may_be_on_remote(cluster, resource, node)
 
 
 def _is_known_on(resource: Resource, node: Node) -> bool:
@@ -187,7 +187,7 @@ def _order_looks_for_migrant(cluster: Cluster, resource: Resource, fencing: Acti
     """Until it is fenced, a lost node may go on sending a resource: what is found or stopped elsewhere before that
     says nothing."""
     assert fencing.node is not None
-    if _is_never_in(resource, fencing.node):
+    if _is_never_in(cluster, resource, fencing.node):
         return  # the fencing of a guest waits for the probes of what it runs in
     # The target's history may be all that tells of it, where that of the source was cleaned up.
     sources = (cluster.node_by_name.get(source) for each, source, _ in cluster.possible_arrivals if each is resource)

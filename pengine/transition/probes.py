@@ -137,7 +137,7 @@ def _probe_clone(cluster: Cluster, clone: Resource, node: Node, clones: dict[str
 
 
 def _probe_primitive(cluster: Cluster, resource: Resource, node: Node) -> None:
-    if node.is_remote_kind and not may_be_on_remote(resource, node):
+    if node.is_remote_kind and not may_be_on_remote(cluster, resource, node):
         return
     if resource.launcher is not None and not resource.is_connection:
         return
@@ -157,11 +157,15 @@ def _probe_primitive(cluster: Cluster, resource: Resource, node: Node) -> None:
     _ask(cluster, resource, node)
 
 
-def may_be_on_remote(resource: Resource, node: Node) -> bool:
+def may_be_on_remote(cluster: Cluster, resource: Resource, node: Node) -> bool:
     """Say whether a resource is of a kind that a remote or guest node could run."""
     if resource.is_fence_device or resource.is_connection:
         return False
-    return not (node.is_guest and any(item.is_connection for item in resource.launched))
+    if not node.is_guest:
+        return True
+    # A guest node cannot host another guest node, but it can host a container. The DC records the container's host.
+    nested = (cluster.node_by_name.get(item.id.lower()) for item in resource.launched if item.is_connection)
+    return all(each is not None and each.status_attributes.get("host") == node.name for each in nested)
 
 
 def _guest_stays(cluster: Cluster, resource: Resource, node: Node) -> bool:
