@@ -5,7 +5,7 @@ Source: Pacemaker Explained, "Migrating resources".
 
 from __future__ import annotations
 
-from pengine.run.actions import operation_key, order_tasks, request, request_task
+from pengine.run.actions import first_action, operation_key, order_tasks, request, request_task
 from pengine.run.working import (
     Action,
     Cluster,
@@ -15,9 +15,12 @@ from pengine.run.working import (
 from pengine.vocabulary import (
     FIRST_ELSE_THEN,
     MIGRATABLE,
+    OPTIONAL,
     ORDERED,
     PSEUDO,
+    RUNNABLE,
     UNMIGRATABLE_THEN_BLOCKS,
+    UNRUNNABLE_FIRST_BLOCKS,
 )
 
 
@@ -32,7 +35,16 @@ def may_migrate(resource: Resource, current: Node) -> bool:
         and not current.unclean
         and assigned is not None
         and not assigned.unclean
+        and not _is_restarting_guest(assigned)
     )
+
+
+def _is_restarting_guest(node: Node) -> bool:
+    """Return whether a guest node is about to be recovered or moved, which a resource that arrives may not survive."""
+    launcher = node.connection.launcher if node.connection is not None else None
+    if launcher is None:
+        return False
+    return launcher.found.failed or any(host is not launcher.placement.assigned for host in launcher.found.running_on)
 
 
 def add_migration_actions(cluster: Cluster, resource: Resource, current: Node) -> None:
@@ -51,10 +63,14 @@ def add_migration_actions(cluster: Cluster, resource: Resource, current: Node) -
         if not resource.is_connection:
             migrate_to.meta["record-pending"] = "true"
         order_tasks(cluster, resource, "monitor", resource, "migrate_to", ORDERED)
-        order_tasks(cluster, resource, "migrate_to", resource, "migrate_from", ORDERED | UNMIGRATABLE_THEN_BLOCKS)
+        # Both steps run, or neither does. Pacemaker can keep migrate_from after it has dropped migrate_to.
+        marks = ORDERED | UNMIGRATABLE_THEN_BLOCKS | UNRUNNABLE_FIRST_BLOCKS
+        order_tasks(cluster, resource, "migrate_to", resource, "migrate_from", marks)
     else:
         migrate_from.needs = start.needs
         order_tasks(cluster, resource, "monitor", resource, "migrate_from", ORDERED)
+        if cluster.state.as_run and not resource.is_connection:
+            request_task(cluster, resource, "stop", assigned, False).set(MIGRATABLE)  # see drop_fallback_stops
     start.set(MIGRATABLE | PSEUDO)
     stop.set(MIGRATABLE)
     order_tasks(cluster, resource, "migrate_from", resource, "stop", ORDERED | UNMIGRATABLE_THEN_BLOCKS)
@@ -66,6 +82,18 @@ def add_migration_actions(cluster: Cluster, resource: Resource, current: Node) -
         "start",
         ORDERED | UNMIGRATABLE_THEN_BLOCKS | FIRST_ELSE_THEN,
     )
+
+
+def drop_fallback_stops(cluster: Cluster) -> None:
+    """Drop the stop on the target of each half-finished migration that can be completed.
+
+    The orderings may turn such a migration into a stop and a start. The resource is already on the target by then, and
+    must be stopped there too. The stop is created in advance so that it gets all orderings.
+    """
+    for resource, _, target in cluster.possible_arrivals:
+        arrival, stop = first_action(resource, "migrate_from", target), first_action(resource, "stop", target)
+        if arrival is not None and stop is not None and arrival.flags & RUNNABLE:
+            stop.set(OPTIONAL)
 
 
 def _request(cluster: Cluster, resource: Resource, task: str, node: Node, source: Node, target: Node) -> Action:

@@ -32,8 +32,10 @@ from pengine.run.working import (
 )
 from pengine.transition.edge_effects import CHANGED_FIRST, CHANGED_THEN, Updater, apply_edge
 from pengine.transition.effective_flags import COMPLETED_BY, flags_for_ordering
-from pengine.transition.graph_builder import is_input
+from pengine.transition.graph_builder import belongs_in_graph, is_input
+from pengine.transition.migration import drop_fallback_stops
 from pengine.transition.probe_orderings import order_probes
+from pengine.transition.remote_orderings import is_dispensable, is_leftover_stop
 from pengine.vocabulary import (
     CLONE,
     FIRST_IMPLIES_THEN,
@@ -66,7 +68,9 @@ def apply_orderings(cluster: Cluster) -> None:
     order_probes(cluster)
     for action in reversed(list(cluster.actions)):
         engine.update(action)
+    drop_fallback_stops(cluster)
     drop_invalid_orderings(cluster)
+    _drop_invalid_connection_orderings(cluster)
 
 
 def _resolve(cluster: Cluster, wish: OrderingRequest) -> None:
@@ -84,7 +88,7 @@ def _resolve(cluster: Cluster, wish: OrderingRequest) -> None:
     if wish.first is not None:
         firsts = [wish.first]
     else:
-        firsts = _find_by_task(first_resource, wish.first_key)
+        firsts = _ordered_actions(cluster, first_resource, wish.first_key)
         if not firsts and first_resource is not then_resource:
             made = _make_first(cluster, first_resource, wish.first_key)
             firsts = [made] if made is not None else []
@@ -97,6 +101,12 @@ def _resolve(cluster: Cluster, wish: OrderingRequest) -> None:
         return
     for first in firsts:
         _order_resource_after(cluster, first, then_resource, wish)
+
+
+def _ordered_actions(cluster: Cluster, resource: Resource, key: str) -> list[Action]:
+    """Return the actions to which an ordering that names this key applies."""
+    found = _find_by_task(resource, key)
+    return [each for each in found if not is_leftover_stop(cluster, each)] if resource.is_connection else found
 
 
 def _find_by_task(resource: Resource, key: str) -> list[Action]:
@@ -123,7 +133,7 @@ def _make_first(cluster: Cluster, resource: Resource, key: str) -> Action | None
 
 
 def _order_resource_after(cluster: Cluster, first: Action | None, resource: Resource, wish: OrderingRequest) -> None:
-    thens = [wish.then] if wish.then is not None else _find_by_task(resource, wish.then_key)
+    thens = [wish.then] if wish.then is not None else _ordered_actions(cluster, resource, wish.then_key)
     marks = wish.marks
     if first is not None and first.resource is resource and first.flags & MIGRATION_ABORT:
         marks &= ~FIRST_IMPLIES_THEN
@@ -311,6 +321,30 @@ def drop_invalid_orderings(cluster: Cluster) -> None:
                 and _leads_to(cluster, action, edge.action)
             ):
                 edge.marks = 0
+
+
+def _drop_invalid_connection_orderings(cluster: Cluster) -> None:
+    """Drop the orderings with connections that would stall the transition."""
+    if not any(node.is_remote_kind for node in cluster.nodes):
+        return
+    for action in cluster.actions:
+        if action.task not in ("stop", "migrate_to") or not belongs_in_graph(cluster, action):
+            continue
+        for edge in action.before:
+            first = edge.action
+            if _is_abandoned_migration(first, action) or (
+                cluster.state.as_run
+                and is_dispensable(first, action, edge.marks)
+                and is_input(cluster, action, edge)
+                and _leads_to(cluster, action, first)
+            ):
+                edge.marks = 0
+
+
+def _is_abandoned_migration(first: Action, then: Action) -> bool:
+    """Return whether a connection waits for a migration step on its node that a stop and a start have replaced."""
+    is_abandoned = first.task in ("migrate_to", "migrate_from") and not first.flags & RUNNABLE
+    return is_abandoned and first.node is not None and first.node.connection is then.resource
 
 
 def _is_guest_and_launcher(first: Action, then: Action, marks: int) -> bool:

@@ -17,6 +17,8 @@ from pengine.status.resource_state import current_node
 from pengine.vocabulary import (
     FIRST_IMPLIES_THEN,
     GUEST_ALLOWED,
+    MIGRATABLE,
+    MIGRATION_ABORT,
     ORDERED,
     PSEUDO,
     STOPPED,
@@ -40,7 +42,14 @@ def order_remote_actions(cluster: Cluster) -> None:
             start = operation_key(resource.id, "start")
             request_ordering(cluster, resource, action.key, action, resource, start, None, ORDERED)
             continue
-        if node is None or not node.is_remote_kind or action.flags & PSEUDO or node.connection is None:
+        if is_leftover_stop(cluster, action):
+            for task in ("start", "migrate_to", "migrate_from"):
+                key = operation_key(resource.id, task)
+                request_ordering(cluster, resource, action.key, action, resource, key, None, ORDERED)
+        if node is None or not node.is_remote_kind or node.connection is None:
+            continue
+        # The pseudo start of a migration passes its orderings on to migrate_to, and may still become a real start.
+        if action.flags & PSEUDO and not (cluster.state.as_run and action.flags & MIGRATABLE):
             continue
         if action.task == "start":
             _order_stop_elsewhere(cluster, resource, node, node.connection)
@@ -50,12 +59,38 @@ def order_remote_actions(cluster: Cluster) -> None:
             _order_on_remote(cluster, action, node, node.connection)
 
 
+def is_leftover_stop(cluster: Cluster, action: Action) -> bool:
+    """Return whether an action stops a connection on a member that the connection has already left.
+
+    Such a stop does not disconnect the node, so the orderings of the connection's stop do not apply to it. They would
+    turn every live migration to or from the node into a restart.
+    """
+    resource = action.resource
+    if not (action.flags & MIGRATION_ABORT and cluster.state.as_run and resource and resource.is_connection):
+        return False
+    return bool(resource.found.running_on) and action.node not in resource.found.running_on
+
+
 def _order_stop_elsewhere(cluster: Cluster, resource: Resource, node: Node, connection: Resource) -> None:
     """A resource stays where it is until the node that it moves to can be reached."""
     key = operation_key(connection.id, "start")
     for other in reversed(list(resource.work.actions)):
         if other.task == "stop" and other.node is not node:
             request_ordering(cluster, connection, key, None, resource, other.key, other, ORDERED)
+
+
+def is_dispensable(first: Action, then: Action, marks: int) -> bool:
+    """Return whether an ordering with a connection is only a preference, which may be dropped to break a loop.
+
+    A resource need not stay where it is until its new node is connected. A connection that migrates live need not wait
+    for operations on its node, because the node stays connected.
+    """
+    if first.resource is None or then.resource is None or first.resource is then.resource:
+        return False
+    if first.resource.is_connection and (first.task, then.task, marks) == ("start", "stop", ORDERED):
+        return True
+    is_live = bool(then.flags & MIGRATABLE) and then.task in ("stop", "migrate_to")
+    return is_live and then.resource.is_connection and then.resource.launcher is None
 
 
 def connection_state(node: Node, connection: Resource) -> int:
@@ -140,6 +175,8 @@ def _order_on_guest(cluster: Cluster, action: Action, node: Node, connection: Re
     task = action.task
     if task in ("start", "promote"):
         _after_start(cluster, launcher, action, FIRST_IMPLIES_THEN)
+        _after_start(cluster, connection, action)
+    elif task == "migrate_from" and cluster.state.as_run:
         _after_start(cluster, connection, action)
     elif task in ("stop", "demote", "migrate_to", "migrate_from"):
         if not launcher.found.failed:
