@@ -177,7 +177,6 @@ class ExecutorProcess(SimulatedProcess):
         operation = effect.operation
         self.world.trace(str(self), f"{operation.action} {operation.resource} [{operation.interval_ms}]")
         self.machine.cluster.invariants.executor.began(self.machine.name, operation)
-        self.machine.cluster.invariants.remotes.began(self.machine.name, operation)
         self.machine.resources.spawn(effect.run_id, operation, lambda exited: self.post(exited, 1))
 
 
