@@ -63,10 +63,8 @@ def reunited_after_a_change_on_n1():
     ring.until(lambda: ring.serving == ["n1"])
     ring.clients.write_mark(1)
     ring.until(lambda: ring.world.reached["acknowledged changes"] == 1)
-    ring.isolate(["n2"], [ARBITER])  # n1 keeps the vote while the rings merge
     ring.machines["n2"].power_on()
     ring.until(lambda: ring.machines["n2"].messaging and ring.layer("n2").quorum.basis == "majority")
-    ring.network.heal()
     return ring
 
 

@@ -107,7 +107,7 @@ class QuorumDevice:
                 reached = all(self._reaches(each) for each in still)
                 if not reached or (not holder.is_lost and len(holder.members) >= len(ring.members)):
                     return 0
-            self._recount(holder, 0)
+            self._recount(holder, 0, successor=ring)
         self._holder, self._reached_at = ring, self._world.now
         return self._conf.device_votes
 
@@ -140,10 +140,11 @@ class QuorumDevice:
         passes = self._network.passes
         return corosync.runs and passes(corosync.name, ARBITER) and passes(ARBITER, corosync.name)
 
-    def _recount(self, ring: Ring, votes: int) -> None:
+    def _recount(self, ring: Ring, votes: int, successor: Ring | None = None) -> None:
+        """Members that have moved on to the `successor` ring keep the vote without interruption."""
         quorate = 2 * (len(ring.members) + votes) > len(self._conf.node_ids) + self._conf.device_votes
         for each in ring.members:
             word = each.votequorum.word
-            if word.ring == ring.id and word.quorate != quorate:
+            if word.ring == ring.id and word.quorate != quorate and each.ring is not successor:
                 self._world.reached["changes of quorum within a ring"] += 1
                 each.votequorum.say(QuorumSaid(ring.id, quorate))
