@@ -1,7 +1,5 @@
 """Remote and guest nodes in histories that are played."""
 
-from dataclasses import replace
-
 import pytest
 
 from cib.requests import Request
@@ -15,7 +13,7 @@ from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.earlier_members import earlier_members
 from lab.simulator.links import SimulatedLink
 from lab.simulator.many_remotes import DEADTIME_MS, lose_a_member, started
-from lab.simulator.scenario import GUEST, LAUNCHER, WITH_REMOTES, connection, launcher, make, primitive
+from lab.simulator.scenario import GUEST, LAUNCHER, Scenario, connection, launcher, names, primitive
 from lab.simulator.stage import DEVICE, Stage
 from lab.simulator.world import World
 from lrmd.messages import AgentName, Finished, Operation, OperationStatus
@@ -155,7 +153,7 @@ def test_after_maintenance_the_lease_is_counted_on_again():
 @pytest.mark.parametrize("earlier", ["n1", "n2"])
 def test_remote_nodes_wait_until_all_members_know_them(earlier):
     world = World(1)
-    cluster = SimulatedCluster(world, replace(make(WITH_REMOTES[0]), fencing=True, faults=(), spares_remotes=False))
+    cluster = SimulatedCluster(world, Scenario(1, names(3), fencing=True, faults=(), remotes=REMOTES))
     with earlier_members(earlier):
         cluster.start()
         world.run(15_000)

@@ -4,16 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from lab.simulator.bundles import ON_REMOTES
 from lab.simulator.promises.broken import Watch
-from lab.simulator.scenario import FAULTS_BEGIN_MS, REMOTE_SERVICES
+from lab.simulator.scenario import FAULTS_BEGIN_MS
 
 if TYPE_CHECKING:
     from lab.simulator.cluster import SimulatedCluster
     from lab.simulator.machine import SimulatedMachine
     from lab.simulator.scenario import Scenario
     from lab.simulator.world import World
-    from lrmd.messages import Finished, Operation
+    from lrmd.messages import Finished
 
 LOOK_MS = 100
 NEWS_MS = 5_000
@@ -67,13 +66,5 @@ class RemoteWatch(Watch):
         since = max(
             FAULTS_BEGIN_MS * (self.world.now > FAULTS_BEGIN_MS), self._joined_at.get((target, dc.name), 0) - NEWS_MS
         )
-        if self.scenario.spares_remotes or not any(
-            at >= since and who.isdisjoint(state.members) for who, at in seen.items()
-        ):
+        if not any(at >= since and who.isdisjoint(state.members) for who, at in seen.items()):
             self.fail(17, f"{dc.name} has {target} fenced, which its members have reached ever since {since} ms")
-
-    def began(self, node: str, operation: Operation) -> None:
-        """An agent begins."""
-        is_spared = self.scenario.spares_remotes and self.world.now > FAULTS_BEGIN_MS
-        if is_spared and operation.action == "stop" and operation.resource in (*REMOTE_SERVICES, *ON_REMOTES):
-            self.fail(18, f"{operation.resource} is stopped on {node}, which a member could reach all the time")
