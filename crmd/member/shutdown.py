@@ -171,6 +171,7 @@ class LocalStop:
         self._active = False
         self._current = ""
         self._failed: list[str] = []
+        self._refused: set[str] = set()
         self._leave: frozenset[str] | None = None
 
     def begin(self, reason: str, leave: frozenset[str] | None = None) -> None:
@@ -182,6 +183,7 @@ class LocalStop:
         if self._active:
             return
         self._active, self._current, self._failed, self._leave = True, "", [], leave
+        self._refused.clear()
         if count := len(self._left()):
             text = f"stopping {count} resources here: {reason}"
             self._outbox.note("warning", "node.gives_up", text, resources=count)
@@ -203,6 +205,8 @@ class LocalStop:
         failed, may_go_on = tuple(self._failed), self._leave is not None
         if failed and not may_go_on:
             reason = f"{', '.join(failed)} could not be stopped on a node that must not run it"
+            if self._refused.issuperset(failed):
+                reason = f"lrmd rejected the stop of {', '.join(failed)}. See its log for its own stop"
             self._outbox.note("critical", "node.stop_failed", reason)
             self._outbox.put(ToHeartbeat(Reset(reason)))
         self._outbox.put(EverythingStopped(failed, may_go_on))
@@ -216,6 +220,7 @@ class LocalStop:
     def refused(self, resource: str) -> None:
         """lrmd did not take a stop."""
         if self._active and resource == self._current:
+            self._refused.add(resource)
             self._over(failed=True)
 
     def _over(self, *, failed: bool) -> None:
