@@ -19,12 +19,13 @@ It is a second shell over the very cores that the daemons run: `heartbeat.node.H
 - `private_notes`: agents that keep a position in a private attribute
 - `scenario`: what a seed means: cluster, configuration, workload, faults; `faults`: what each kind does
 - `coincidences`: faults that wait for the moment of another one
-- `storm`: one burst of faults after the other; `coverage`: what it reached; `campaign`: storms, summed up
+- `storm`: one burst of faults after the other; `hits`: counts its faults; `coverage`: what it reached
+- `combined`: seeds that draw all features independently; `campaign`: runs them and keeps the counts
 - `invariants`: the promises together; `promises`: each kind of them
 - `runner`: runs seeds and says what was reached
 - `stage`, `played`: a cluster whose history a test plays, with a messaging layer that does what it is told
 - `broken`, `unprepared`, `overhasty`, `biased`: cores with a defect, which a run must catch
 - `mutations`: looks for seeds that show one wrong line in a core
 
-docs/design/testing.md says what is checked, what a seed is made of, and what to do when one fails.
+docs/design/simulator.md says what is checked, what a seed is made of, and what to do when one fails.
 """

@@ -11,20 +11,28 @@ import time
 from collections import Counter
 from collections.abc import Iterable
 from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wait
+from itertools import islice, repeat
 from multiprocessing import get_context
 from pathlib import Path
 
 import msgspec
 
+from lab.simulator.combined import features
 from lab.simulator.runner import (
     MUST_BE_REACHED,
     REACHED_IN_STORMS,
     REACHED_ON_COROSYNC,
-    REACHED_WITH_REMOTES,
+    REACHED_WITH_FEATURE,
     SeedResult,
     run_seed,
 )
-from lab.simulator.scenario import OF_HISTORIES, OF_MANY, OF_ROUGH_JOURNEYS, OF_STORMS, ON_COROSYNC, SEEDS, WITH_REMOTES
+from lab.simulator.scenario import (
+    COMBINED,
+    OF_HISTORIES,
+    OF_MANY,
+    ON_COROSYNC,
+    SEEDS,
+)
 
 PROGRESS_S = 300
 """Time between two words about how far a long run is."""
@@ -38,12 +46,18 @@ def main() -> int:
     kinds = parser.add_mutually_exclusive_group()
     for option, among, what in (
         ("--many", OF_MANY, "3 to 30 nodes that stand still now and then"),
-        ("--journeys", OF_ROUGH_JOURNEYS, "live migrations with several mishaps each"),
-        ("--remotes", WITH_REMOTES, "remote and guest nodes"),
+        ("--combined", COMBINED, "the campaign, which combine all features"),
         ("--corosync", ON_COROSYNC, "the second engine, on a played Corosync"),
         ("--histories", OF_HISTORIES, "clients that write and read at the same time"),
     ):
         kinds.add_argument(option, dest="among", action="store_const", const=among, help=f"seeds of {what}")
+    for option, feature, what in (
+        ("--journeys", "migration", "live migration"),
+        ("--remotes", "remote", "remote nodes"),
+    ):
+        kinds.add_argument(
+            option, dest="feature", action="store_const", const=feature, help=f"combined seeds with {what}"
+        )
     parser.add_argument("--seconds", type=float, help="stop after this time, whatever --seeds says")
     parser.add_argument("--jobs", type=int, default=2, help="processes (default 2)")
     parser.add_argument("--verbose", action="store_true", help="print the trace")
@@ -55,7 +69,8 @@ def main() -> int:
         sys.stdout.write(f"seed {result.seed}: {result.broken or 'all promises held'} (trace {result.digest})\n")
         return 1 if result.broken else 0
     results = recorded(options.record) if options.record else []
-    seeds = fresh(options.seeds - len(results), options.among or range(SEEDS))
+    count = max(0, options.seeds - len(results))
+    seeds = fresh_with(options.feature, count) if options.feature else fresh(count, options.among or range(SEEDS))
     results += run_many(seeds, options.jobs, options.seconds, options.record)
     sys.stdout.write(summary(results))
     return 0 if not failures(results) and not unreached(results) else 1
@@ -64,6 +79,12 @@ def main() -> int:
 def fresh(count: int, among: range = range(SEEDS)) -> list[int]:
     """Seeds that nobody has tried yet, of every kind."""
     return [random.SystemRandom().choice(among) for _ in range(count)]
+
+
+def fresh_with(feature: str, count: int) -> list[int]:
+    """Return random combined seeds that have a feature."""
+    seeds = map(random.SystemRandom().choice, repeat(COMBINED))
+    return list(islice((seed for seed in seeds if feature in features.present(seed)), count))
 
 
 def recorded(record: Path) -> list[SeedResult]:
@@ -126,14 +147,15 @@ def failures(results: list[SeedResult]) -> list[SeedResult]:
 def unreached(results: list[SeedResult]) -> list[str]:
     """What no seed reached although a good run does."""
     total: Counter[str] = sum((result.reached for result in results), Counter())
-    if results and all(result.seed in WITH_REMOTES for result in results):
-        return [name for name in REACHED_WITH_REMOTES if not total[name]]
+    if results and all(result.seed in COMBINED for result in results):
+        drawn = {feature for result in results for feature in features.present(result.seed)}
+        wanted = (name for feature, names in REACHED_WITH_FEATURE.items() if feature in drawn for name in names)
+        return [name for name in wanted if not total[name]]
     if results and all(result.seed in ON_COROSYNC for result in results):
         return [name for name in REACHED_ON_COROSYNC if not total[name]]
-    if results and all(result.seed in OF_STORMS or result.seed in OF_HISTORIES for result in results):
+    if results and all(result.seed in OF_HISTORIES for result in results):
         return [name for name in REACHED_IN_STORMS if not total[name]]
-    only_journeys = bool(results) and all(result.seed in OF_ROUGH_JOURNEYS for result in results)
-    return [name for name in (("journeys with mishaps",) if only_journeys else MUST_BE_REACHED) if not total[name]]
+    return [name for name in MUST_BE_REACHED if not total[name]]
 
 
 def summary(results: list[SeedResult]) -> str:

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 from cib.requests import Request
 from cib.settings import set_property
 from crmd.messages import ApplyCib, CibApplied, CleanupResource, ClientReply, ClientRequest, Done, UpdateAttribute
-from lab.simulator.bundles import BUNDLES
 from lab.simulator.scenario import MOVABLE, movable
 
 if TYPE_CHECKING:
@@ -159,8 +158,6 @@ class Administrators:
             self.set_maintenance(on=False)
         for name in self._cluster.all_machines:
             self.set_standby(name, on=False)
-        for name in BUNDLES if self._cluster.scenario.has_bundles else ():
-            self.end_ban(name)
 
     def cleanup(self) -> None:
         """`crm resource cleanup` of everything."""

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 from cib.configuration import remote_nodes, resources
 from cib.document import Document
 from cib.typed.status_view import node_states
-from lab.simulator import bundles
 from lab.simulator.clients import Administrators
 from lab.simulator.faults import Injector
 from lab.simulator.invariants import Invariants
@@ -222,7 +221,7 @@ class SimulatedCluster:
             holders = [machine.name for machine in self.all_machines.values() if name in machine.resources.active]
             if len(holders) != 1:
                 return f"{name} is active on {holders or 'no node'}"
-        return bundles.missing(self.all_machines.values()) if self.scenario.has_bundles else ""
+        return ""
 
     def check_recorded(self, controller: ControllerProcess) -> None:
         """Check that a replica of the CIB has every resource active exactly where it is."""

@@ -31,10 +31,7 @@ def journey(cluster: SimulatedCluster, rng: random.Random) -> str:
     others = [each for each in machines if each is not source]
     target = others[0] if rng.random() < 0.6 else rng.choice(others)
     trip = Journey(cluster, guest, source, target, rng)
-    if cluster.scenario.rough_journeys:
-        mishaps = rng.choices(trip.mishaps() + trip.rough_mishaps(), k=rng.randint(2, 5))
-    else:
-        mishaps = rng.choices(trip.mishaps(), k=rng.choices((0, 1, 2, 3), (4, 3, 2, 1))[0])
+    mishaps = rng.choices(trip.mishaps(), k=rng.choices((0, 1, 2, 3), (4, 3, 2, 1))[0])
     fails = rng.choice(("migrate_to", "migrate_to", "migrate_from")) if mishaps and rng.random() < 0.3 else ""
     if fails == "migrate_to":
         source.resources.faults[(guest, fails)] = AgentFault(rng.choice((STAYS, ARRIVES, ON_BOTH, "hang")), 1)

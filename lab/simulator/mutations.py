@@ -20,7 +20,7 @@ import msgspec
 
 from ipc.on_demand import on_demand
 from lab.mutation import mutate_on_import
-from lab.simulator.scenario import OF_HISTORIES, ON_COROSYNC, SEEDS
+from lab.simulator.scenario import COMBINED, OF_HISTORIES, ON_COROSYNC, SEEDS
 
 if TYPE_CHECKING:
     from lab.simulator import runner
@@ -83,9 +83,11 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=2, help="processes (default 2)")
     parser.add_argument("--only", default="", metavar="WORDS", help="those that have these words in name or file")
     parser.add_argument("--histories", action="store_true", help="look in seeds of clients that write and read")
+    parser.add_argument("--combined", action="store_true", help="look in the seeds of the campaign")
     options = parser.parse_args()
     mutations, chance = read(options.file), random.Random(0)
-    seeds = [OF_HISTORIES[each] if options.histories else chance.randrange(SEEDS) for each in range(options.seeds)]
+    family = COMBINED if options.combined else OF_HISTORIES if options.histories else None
+    seeds = [family[each] if family else chance.randrange(SEEDS) for each in range(options.seeds)]
     chosen = {name: each for name, each in mutations.items() if options.only in f"{name} {each.file}" and not each.why}
     with fresh_processes(options.jobs) as pool:
         # Few seeds for all before many for the stubborn ones, and never so many that much is lost by an interruption.

@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from cib.values.attribute_names import promotion_score_name
-from lab.simulator import bundles
-from lab.simulator.agents import AgentFault
-from lab.simulator.scenario import LAUNCHER, REMOTES
+from lab.simulator.scenario import LAUNCHER
 
 if TYPE_CHECKING:
     import random
@@ -17,8 +14,8 @@ if TYPE_CHECKING:
     from lab.simulator.machine import SimulatedMachine
     from lab.simulator.remote_machine import SimulatedRemote
 
-SPARING_MS = 12_000
-"""Nothing lasts longer where one fault is to be over before the next."""
+OWNER_AWAY_MS = 12_000
+"""The longest time for which a connecting member is off, stopped or stalled."""
 
 
 class RemoteFaults:
@@ -37,7 +34,7 @@ class RemoteFaults:
 
     def _lasts(self, rng: random.Random) -> int:
         """Shorter than a search, than a lease, or longer than all that the DC waits for."""
-        longest = SPARING_MS if self._cluster.scenario.spares_remotes else rng.choice((3_000, 12_000, 50_000))
+        longest = rng.choice((3_000, 12_000, 50_000))
         return rng.randint(300, longest)
 
     def _cut(self, rng: random.Random, pairs: Iterable[tuple[str, str]]) -> str:
@@ -54,14 +51,14 @@ class RemoteFaults:
         """It loses its power, and comes back."""
         owner = self._owner(rng)
         owner.power_off("power cut")
-        self._cluster.boot_later(owner, rng.randint(1_500, SPARING_MS))
+        self._cluster.boot_later(owner, rng.randint(1_500, OWNER_AWAY_MS))
         return owner.name
 
     def dc_dies(self, rng: random.Random) -> str:
         """The same of the DC."""
         dc = self._cluster.dc() or self._owner(rng)
         dc.power_off("power cut")
-        self._cluster.boot_later(dc, rng.randint(1_500, SPARING_MS))
+        self._cluster.boot_later(dc, rng.randint(1_500, OWNER_AWAY_MS))
         return dc.name
 
     def owners_controller_dies(self, rng: random.Random) -> str:
@@ -73,7 +70,7 @@ class RemoteFaults:
 
     def owners_controller_stalls(self, rng: random.Random) -> str:
         """Its links stand, and are silent."""
-        owner, duration = self._owner(rng), rng.randint(200, SPARING_MS)
+        owner, duration = self._owner(rng), rng.randint(200, OWNER_AWAY_MS)
         if owner.controller is not None:
             owner.controller.stall()
             self._world.after(duration, owner.controller.go_on)
@@ -83,12 +80,8 @@ class RemoteFaults:
         """`heartbeat stop`, and a start later."""
         owner = self._owner(rng)
         owner.stop_messaging()
-        self._world.after(rng.randint(5_000, SPARING_MS), owner.start_messaging)
+        self._world.after(rng.randint(5_000, OWNER_AWAY_MS), owner.start_messaging)
         return owner.name
-
-    def owner_in_standby(self, rng: random.Random) -> str:
-        """And back."""
-        return self._standby(rng, self._owner(rng).name)
 
     def owner_split_off(self, rng: random.Random) -> str:
         """It is in the smaller half, and both halves reach the machines."""
@@ -99,12 +92,6 @@ class RemoteFaults:
             self._cluster.network.cut(*way)
         self._world.after(duration, lambda: self._cluster.network.mend(ways))
         return f"{half} {duration} ms"
-
-    def connection_moves(self, rng: random.Random) -> str:
-        """An administrator prefers another member for it."""
-        name, member = self._remote(rng).name, rng.choice(self._cluster.scenario.nodes)
-        self._cluster.clients.prefer(name, member)
-        return f"{name} {member}"
 
     # -- links -----------------------------------------------------------------------------------------------------
 
@@ -182,96 +169,9 @@ class RemoteFaults:
         self._world.after(duration, remote.start_messaging)
         return f"{remote.name} {duration} ms"
 
-    def remote_updated(self, rng: random.Random) -> str:
-        """Its software is stopped and started in maintenance."""
-        remote, clients = self._remote(rng), self._cluster.clients
-        stop = rng.randint(1_000, 3_000)
-        back = stop + rng.randint(500, 15_000)
-        end = back + rng.randint(-400, 8_000)
-        clients.set_maintenance(on=True)
-        self._world.after(stop, remote.stop_messaging)
-        self._world.after(back, remote.start_messaging)
-        self._world.after(end, lambda: clients.set_maintenance(on=False))
-        return f"{remote.name}, until {end} ms"
-
-    def remote_in_standby(self, rng: random.Random) -> str:
-        """And back."""
-        return self._standby(rng, self._remote(rng).name)
-
     def launcher_crashes(self, _rng: random.Random) -> str:
         """What a guest runs in ends by itself."""
         return " ".join(name for name, each in self._cluster.machines.items() if each.resources.crash(LAUNCHER))
-
-    def launcher_moves(self, rng: random.Random) -> str:
-        """An administrator prefers another host for it."""
-        member = rng.choice(self._cluster.scenario.nodes)
-        self._cluster.clients.prefer(LAUNCHER, member)
-        return member
-
-    # -- bundles and clones ----------------------------------------------------------------------------------------
-
-    def _host(self, rng: random.Random, resource: str) -> SimulatedMachine:
-        machines = list(self._cluster.all_machines.values())
-        return rng.choice([each for each in machines if resource in each.resources.active] or machines)
-
-    def _crash(self, rng: random.Random, name: str) -> str:
-        host = self._host(rng, name)
-        return f"{name} on {host.name}" if host.resources.crash(name) else f"{name} (runs nowhere)"
-
-    def container_dies(self, rng: random.Random) -> str:
-        """With all that is in it."""
-        return self._crash(rng, rng.choice(bundles.CONTAINERS))
-
-    def instance_dies(self, rng: random.Random) -> str:
-        """One of a clone, or what runs in a container."""
-        return self._crash(rng, rng.choice((*bundles.CLONED, *bundles.INSIDE)))
-
-    def instance_fails(self, rng: random.Random) -> str:
-        """The next operation of a kind fails, hangs or takes long; soon there is a reason for it."""
-        name, action = rng.choice(bundles.ALL), rng.choice(("start", "stop", "stop", "promote", "demote", "monitor"))
-        host, kind = self._host(rng, name), rng.choice(("fail", "hang", "slow"))
-        host.resources.faults[name, action] = AgentFault(kind, 1)
-        self._world.after(rng.randint(0, 3_000), lambda: self._world.trace("fault", self.instance_dies(rng)))
-        return f"{name} {action} on {host.name}: {kind}"
-
-    def bundle_moves(self, rng: random.Random) -> str:
-        """An administrator bans it from one of its hosts for a while."""
-        name, clients = rng.choice(bundles.BUNDLES), self._cluster.clients
-        host = self._host(rng, f"{name}-podman-0").name
-        clients.ban(name, host)
-        self._world.after(rng.randint(500, SPARING_MS), lambda: clients.end_ban(name))
-        return f"{name} from {host}"
-
-    def promotion_moves(self, rng: random.Random) -> str:
-        """Another node gets the best score."""
-        name = rng.choice(bundles.PROMOTABLE)
-        host = rng.choice(REMOTES) if name in bundles.CLONED else self._host(rng, rng.choice(bundles.INSIDE[2:])).name
-        self._cluster.clients.set_attribute(host, promotion_score_name(name), str(self._world.now))
-        return f"{name} to {host}"
-
-    def host_is_hit(self, rng: random.Random) -> str:
-        """The host of a container loses its power, its executor or its controller, often amid the container's end."""
-        name = rng.choice(bundles.CONTAINERS)
-        host, delay_ms = self._host(rng, name), rng.choice((0, rng.randint(1, 1_500)))
-        what = rng.choice(("power", "executor", "controller"))
-
-        def hit() -> None:
-            if what == "power":
-                host.power_off("power cut")
-                self._cluster.boot_later(host, rng.randint(1_500, SPARING_MS))
-            elif (process := host.executor if what == "executor" else host.controller) is not None:
-                process.die("SIGKILL")
-
-        if delay_ms:
-            host.resources.crash(name)
-        self._world.after(delay_ms, hit)
-        return f"{what} of {host.name}, which has {name}, after {delay_ms} ms"
-
-    def _standby(self, rng: random.Random, name: str) -> str:
-        clients = self._cluster.clients
-        clients.set_standby(name, on=True)
-        self._world.after(rng.randint(3_000, SPARING_MS), lambda: clients.set_standby(name, on=False))
-        return name
 
 
 def kill_both(remote: SimulatedRemote) -> None:

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 
-from cib.values.attribute_names import base_name
-from lab.simulator import bundles
 from lab.simulator.clients import MARK
 from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.combined import features
@@ -16,7 +14,6 @@ from lab.simulator.promises.broken import InvariantBroken
 from lab.simulator.scenario import COMBINED, SETTLE_MS, make
 from lab.simulator.storm import StormCluster
 from lab.simulator.world import World
-from lrmd.messages import inner_name
 
 CHECK_EVERY_MS = 500
 CLEANUP_EVERY_MS = 20_000
@@ -36,12 +33,13 @@ MUST_BE_REACHED = (
     "services started by hand",
 )
 """A run of many seeds that reaches none of one of these has tested nothing of it."""
-REACHED_WITH_REMOTES = (
-    "lost links",
-    "fencings of remote nodes",
-    "remote machines that stopped everything",
-    "guests that were recovered",
-)
+REACHED_WITH_FEATURE = {
+    "stack": ("takeovers", "writes acknowledged"),
+    "fencing": ("fencings",),
+    "remote": ("lost links", "fencings of remote nodes", "remote machines that stopped everything"),
+    "guest": ("guests that were recovered",),
+    "migration": ("journeys with mishaps",),
+}
 REACHED_ON_COROSYNC = (
     "takeovers",
     "fencings",
@@ -145,15 +143,6 @@ def _settle(cluster: SimulatedCluster) -> None:
     cluster.invariants.rest.fail(7, f"{SETTLE_MS // 1000} s after the last fault: {reason}")
 
 
-def _check_instances(cluster: SimulatedCluster, member: str, recorded: dict[str, set[str]]) -> None:
-    controller, names = cluster.machines[member].controller, {inner_name(name)[0] for name in bundles.ALL}
-    assert controller is not None
-    said = {(base_name(name), node) for name, nodes in recorded.items() for node in nodes if base_name(name) in names}
-    true = bundles.places(cluster.all_machines.values())
-    if wrong := {each for each in said - true if not controller.unsure(*each)} | (true - said):
-        cluster.invariants.rest.fail(6, f"the CIB of {member} is wrong about {sorted(wrong)}")
-
-
 def _check_end(cluster: SimulatedCluster) -> None:
     for machine in cluster.machines.values():
         controller = machine.controller
@@ -168,6 +157,4 @@ def _check_end(cluster: SimulatedCluster) -> None:
             controller.version(),
             controller.core.document.digest(),
         )
-        if cluster.scenario.has_bundles:
-            _check_instances(cluster, machine.name, controller.recorded_active())
         cluster.check_recorded(controller)

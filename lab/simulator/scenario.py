@@ -7,7 +7,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
-from lab.simulator import bundles
 from lab.simulator.corosync.conf import CorosyncConf
 
 FAULTS_BEGIN_MS = 15_000
@@ -89,17 +88,8 @@ OF_MANY = range(15 * FIRST_WITH_HABITS, 16 * FIRST_WITH_HABITS)
 """Seeds with 3 to 30 nodes, whose processors take time and whose machines stand still. Each takes several times as
 long as the others, so they are drawn only on request."""
 
-OF_ROUGH_JOURNEYS = range(16 * FIRST_WITH_HABITS, 17 * FIRST_WITH_HABITS)
-"""Seeds in which little else happens than migrations, and several mishaps to each. Drawn only on request."""
-
-WITH_REMOTES = range(17 * FIRST_WITH_HABITS, 18 * FIRST_WITH_HABITS)
-"""Seeds with two remote nodes, and some with a guest; every other thousand has bundles and clones. Drawn on request."""
-
 ON_COROSYNC = range(20 * FIRST_WITH_HABITS, 21 * FIRST_WITH_HABITS)
 """Seeds with the second engine. Drawn only on request."""
-
-OF_STORMS = range(24 * FIRST_WITH_HABITS, 25 * FIRST_WITH_HABITS)
-"""Seeds with one burst of faults after the other, of which a campaign is made. Drawn only on request."""
 
 OF_HISTORIES = range(25 * FIRST_WITH_HABITS, 26 * FIRST_WITH_HABITS)
 """Short storms with clients that write and read all the time. Drawn only on request."""
@@ -139,30 +129,6 @@ LONG_ONE_IN = 32
 
 REMOTES = ("r1", "r2")
 GUEST, LAUNCHER = "g1", "vm"
-REMOTE_SERVICES = ("nova", "neutron", "cinder")
-"""They run on no member."""
-OF_OWNERS = (
-    "owner_dies",
-    "dc_dies",
-    "owners_controller_dies",
-    "owners_controller_stalls",
-    "owner_stops",
-    "owner_in_standby",
-    "owner_split_off",
-    "connection_moves",
-)
-"""These and the next three are methods of `remote_faults.RemoteFaults`."""
-OF_LINKS = ("cut_from_owner", "cut_from_some", "cut_from_all", "split_off_with_owner")
-OF_REMOTES = ("remote_dies", "kill_remoted", "kill_remote_lrmd", "remote_stops", "remote_in_standby")
-OF_BUNDLES: tuple[tuple[str, int, int], ...] = (
-    ("container_dies", 0, 2),
-    ("instance_dies", 0, 1),
-    ("instance_fails", 0, 2),
-    ("bundle_moves", 0, 1),
-    ("promotion_moves", 0, 1),
-    ("host_is_hit", 0, 2),
-)
-SPARED_EVERY_MS = 24_000
 
 STANDSTILLS = (("short_pause", 2, 6), ("long_pause", 1, 3), ("controller_stalls", 1, 3))
 
@@ -270,7 +236,6 @@ class Scenario:
     nodes' own watchdogs."""
     habits: bool = False
     routines: bool = False
-    rough_journeys: bool = False
     third_party: Literal["", "arbiter", "ping"] = ""
     """What decides between two nodes."""
     wait_for_all: bool = False
@@ -278,10 +243,6 @@ class Scenario:
     """See `Tempo`."""
     remotes: tuple[str, ...] = ()
     """Remote and guest nodes."""
-    spares_remotes: bool = False
-    """One fault at a time, and none that leaves a remote node without a member that has quorum and reaches it."""
-    has_bundles: bool = False
-    """All that `lab.simulator.bundles` has."""
     corosync: CorosyncConf | None = None
     """None: the engine is heartbeat."""
     services: tuple[str, ...] = PRIMITIVES
@@ -311,22 +272,17 @@ class Scenario:
     @property
     def primitives(self) -> tuple[str, ...]:
         """The ids of all resources but the fence devices."""
-        remote = (*(REMOTE_SERVICES if self.remotes else ()), *([LAUNCHER] if GUEST in self.remotes else ()))
-        return (*self.services, *([MOVABLE] if self.habits else ()), *(GUESTS if self.routines else ()), *remote)
+        return (*self.services, *([MOVABLE] if self.habits else ()), *(GUESTS if self.routines else ()))
 
 
 def make(seed: int) -> Scenario:
     """Decide. The same seed gives the same scenario on every machine and Python."""
-    if seed in WITH_REMOTES:
-        return _with_remotes(seed)
     if seed in ON_COROSYNC:
         return _on_corosync(seed)
-    if seed in OF_STORMS or seed in OF_HISTORIES:
-        return _of_a_storm(seed)
+    if seed in OF_HISTORIES:
+        return _of_histories(seed)
     if seed in OF_MANY:
         return _of_many(seed)
-    if seed in OF_ROUGH_JOURNEYS:
-        return _of_rough_journeys(seed)
     if seed >= FIRST_WITH_COINCIDENCES:
         return _with_more(_of_any_size(seed, watchdogs=seed % 7 == 0), COINCIDENCES)
     if seed >= FIRST_WITH_ROUTINES:
@@ -378,77 +334,24 @@ def _of_many(seed: int) -> Scenario:
     return replace(scenario, nodes=names(size), event_us=rng.choice((20, 100, 500)))
 
 
-def _of_a_storm(seed: int) -> Scenario:
+def _of_histories(seed: int) -> Scenario:
     of_two = seed % 6 == 5
     scenario = _of_two(seed // 6) if of_two else _of_any_size(seed, watchdogs=seed % 7 == 0)
-    kinds = [kind for kind, weight in KINDS for _ in range(weight)] if seed in OF_STORMS else list(OF_REPLICAS)
+    kinds = list(OF_REPLICAS)
     if of_two:
         kinds = [kind for kind in kinds if scenario.fencing or kind in HARMLESS]
         kinds += (kind for kind, weight in BETWEEN_TWO for _ in range(weight))
-    if seed in OF_STORMS:
-        storm, end_ms = Storm(tuple(kinds), clients=2, pause_ms=30_000), 300_000
-        # A fault costs twice as much with five nodes as with three.
-        scenario = scenario if seed % 5 == 0 else replace(scenario, nodes=scenario.nodes[:3])
-    else:
-        storm, end_ms = Storm(tuple(kinds), clients=4, pause_ms=1_500), 40_000
     return replace(
         scenario,
         seed=seed,
-        storm=storm,
+        storm=Storm(tuple(kinds), clients=4, pause_ms=1_500),
         faults=(),
-        faults_end_ms=end_ms,
+        faults_end_ms=40_000,
         marks_at_ms=(),
         maintenance=False,
         habits=False,
-        services=PRIMITIVES if seed in OF_STORMS and seed % 11 == 0 else PRIMITIVES[:3],
+        services=PRIMITIVES[:3],
     )
-
-
-def _of_rough_journeys(seed: int) -> Scenario:
-    scenario = _of_any_size(seed, watchdogs=seed % 7 == 0)
-    calm = replace(scenario, faults=tuple(random.Random(f"few of {seed}").sample(scenario.faults, 3)))
-    calm = replace(calm, maintenance=any(fault.kind == "maintenance" for fault in calm.faults))
-    return replace(_with_more(calm, (("clocks_differ", 0, 1), ("journey", 10, 16))), routines=True, rough_journeys=True)
-
-
-def _with_remotes(seed: int) -> Scenario:
-    rng = random.Random(seed)
-    spared, fencing = seed % 4 == 0, rng.random() < 0.6
-    nodes = names(rng.choice((3, 3, 5) if spared else (2, 3, 3, 5)))
-    policy = "stop" if spared else rng.choice(("stop", "stop", "stop", "freeze", "ignore"))
-    guests = (GUEST,) if fencing and seed % 4 == 1 else ()
-    kinds = [*OF_OWNERS, *OF_REMOTES, *(("launcher_crashes", "launcher_moves") * 2 if guests else ())]
-    # No lease helps where a machine stands still, or where a half that may go on can't ask it who owns it.
-    if fencing or (policy == "stop" and len(nodes) > 2):
-        kinds += OF_LINKS * 2
-    if fencing:
-        kinds += ("remote_pauses",)
-    maintenance = seed % 8 == 3
-    if spared:
-        times = range(FAULTS_BEGIN_MS + 1_000, FAULTS_END_MS - 10_000, SPARED_EVERY_MS)
-        chosen = [(at, rng.choice((*OF_OWNERS, "cut_from_owner", "cut_from_some"))) for at in times]
-    else:
-        usual = rng.choices([kind for kind, _ in KINDS], [weight for _, weight in KINDS], k=rng.randint(0, 4))
-        all_kinds = (*rng.choices(kinds, k=rng.randint(4, 8)), *usual)
-        chosen = [(rng.randint(FAULTS_BEGIN_MS, FAULTS_END_MS), kind) for kind in all_kinds]
-        # What goes wrong while the cluster deals with a fault finds more than what meets it at rest.
-        soon = ((at + rng.randint(0, rng.choice((50, 1_500, 5_000))), rng.choice(kinds)) for at, _ in chosen[::2])
-        chosen += [(min(at, FAULTS_END_MS), kind) for at, kind in soon]
-    if maintenance:
-        chosen.append((rng.randint(FAULTS_BEGIN_MS, FAULTS_END_MS - 30_000), "remote_updated"))
-    scenario = Scenario(
-        seed=seed,
-        nodes=nodes,
-        fencing=fencing,
-        no_quorum_policy=policy,
-        faults=_in_order(Fault(at, kind, rng.getrandbits(32)) for at, kind in chosen),
-        marks_at_ms=tuple(sorted(rng.randint(8_000, FAULTS_END_MS) for _ in range(MARKS // 3))),
-        maintenance=maintenance,
-        remotes=(*REMOTES, *guests),
-        spares_remotes=spared,
-        has_bundles=WITH_REMOTES.index(seed) // 1000 % 2 == 1,
-    )
-    return _with_more(scenario, OF_BUNDLES) if scenario.has_bundles and not spared else scenario
 
 
 def _on_corosync(seed: int) -> Scenario:
@@ -551,10 +454,11 @@ def configuration(scenario: Scenario) -> bytes:
     group = "".join(primitive(name) for name in PRIMITIVES[:3])
     others = "".join(primitive(name) for name in scenario.services[3:]) + (movable("1") if scenario.habits else "")
     others += "".join(_guest(name) for name in GUESTS if scenario.routines)
-    others += _of_remotes(scenario)
+    others += "".join(map(connection, scenario.remotes))
+    nodes = "".join(f'<node id="{name}" uname="{name}"/>' for name in scenario.nodes)
     constraints = f"""<rsc_location id="prefer-service" rsc="service" node="{scenario.nodes[0]}" score="100"/>
-{_ties(scenario)}{_places_of_remote_services(scenario)}"""
-    return document(scenario, _nodes(scenario), f'<group id="service">{group}</group>{others}', constraints, 10)
+{_ties(scenario)}"""
+    return document(scenario, nodes, f'<group id="service">{group}</group>{others}', constraints, 10)
 
 
 def document(scenario: Scenario, nodes: str, resources: str, constraints: str, stickiness: int) -> bytes:
@@ -594,13 +498,6 @@ def _ties(scenario: Scenario) -> str:
 <rsc_order id="index-then-report" first="index" then="report" kind="Optional"/>"""
 
 
-def _nodes(scenario: Scenario) -> str:
-    if not scenario.has_bundles:
-        return "".join(f'<node id="{name}" uname="{name}"/>' for name in scenario.nodes)
-    kinds = {**dict.fromkeys(scenario.nodes, "member"), **dict.fromkeys(REMOTES, "remote")}
-    return "".join(f'<node id="{n}" uname="{n}" type="{kind}">{bundles.scores(n)}</node>' for n, kind in kinds.items())
-
-
 def connection(name: str) -> str:
     """That of a remote node."""
     return (
@@ -609,29 +506,12 @@ def connection(name: str) -> str:
     )
 
 
-def _of_remotes(scenario: Scenario) -> str:
-    if not scenario.remotes:
-        return ""
-    found = "".join((*map(connection, REMOTES), *map(primitive, REMOTE_SERVICES)))
-    found += bundles.resources(primitive) if scenario.has_bundles else ""
-    return found + launcher(live=scenario.seed % 8 == 5) if GUEST in scenario.remotes else found
-
-
 def launcher(*, live: bool) -> str:
     """What the guest runs in; `live`: it migrates."""
     return primitive(
         LAUNCHER,
         f'<meta_attributes id="vm-meta"><nvpair id="vm-node" name="remote-node" value="{GUEST}"/>'
         f'<nvpair id="vm-live" name="allow-migrate" value="{str(live).lower()}"/></meta_attributes>',
-    )
-
-
-def _places_of_remote_services(scenario: Scenario) -> str:
-    of_bundles = bundles.constraints((*scenario.nodes, *scenario.remotes[len(REMOTES) :])) * scenario.has_bundles
-    return of_bundles + "".join(
-        f'<rsc_location id="{name}-{node}" rsc="{name}" node="{node}" score="{score}"/>'
-        for name, home in zip(REMOTE_SERVICES, scenario.remotes * 2, strict=False)
-        for node, score in ((home, "100"), *((member, "-INFINITY") for member in scenario.nodes))
     )
 
 

@@ -1,7 +1,6 @@
 """One burst of faults after the other, each as soon as the cluster has got over the last.
 
 Faults that come faster meet a cluster that is down anyway, and idle time between them costs without showing anything.
-A fault counts as a hit only when something is seen to have suffered it.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from lab.simulator.cluster import SimulatedCluster
 from lab.simulator.coverage import CountingMessaging, PeerMessages
 from lab.simulator.histories import BEGIN_MS, Histories, with_the_list
 from lab.simulator.hits import Hits
-from lab.simulator.scenario import PRIMITIVES, Fault, configuration
+from lab.simulator.scenario import Fault, configuration
 
 if TYPE_CHECKING:
     from ipc.note import Note
@@ -29,7 +28,7 @@ RECOVERY_MS = 12_000
 """The next burst waits no longer than this."""
 DEVICE_MS = 20_000
 """So long a fence device stays slow."""
-NO_FAULTS = ("standby", "graceful_stop", "move_preference", "owner_stops", "remote_stops", "request")
+NO_FAULTS = ("graceful_stop", "owner_stops", "remote_stops", "request")
 """What administrators do in between; it is not counted."""
 
 
@@ -39,9 +38,6 @@ class StormCluster(SimulatedCluster):
     def __init__(self, world: World, scenario: Scenario, content: bytes = b"") -> None:
         super().__init__(world, scenario, with_the_list(content or configuration(scenario)))
         assert scenario.storm is not None
-        self._kinds = [
-            kind for kind in scenario.storm.kinds if kind != "move_preference" or scenario.services == PRIMITIVES
-        ]
         self._storm = scenario.storm
         self._rng = random.Random(f"storm of {scenario.seed}")
         self._histories = Histories(self, scenario.storm)
@@ -130,7 +126,7 @@ class StormCluster(SimulatedCluster):
         if self.world.now >= self.scenario.faults_end_ms:
             return
         rng = self._rng
-        self.inflict(rng.choice(self._kinds))
+        self.inflict(rng.choice(self._storm.kinds))
         if left > 1:
             self.world.after(rng.randint(0, rng.choice(self._storm.gaps_ms)), partial(self._strike, left - 1))
         else:  # the time to notice it

@@ -11,12 +11,12 @@ import pytest
 from lab.simulator.__main__ import failures, fresh, run_many, summary, unreached
 from lab.simulator.runner import run_seed
 from lab.simulator.scenario import (
+    COMBINED,
     FIRST_OF_TWO,
     FIRST_WITH_COINCIDENCES,
     FIRST_WITH_HABITS,
     FIRST_WITH_ROUTINES,
     FIRST_WITH_WATCHDOGS,
-    WITH_REMOTES,
     make,
 )
 from tests.seeds import FULL
@@ -58,10 +58,8 @@ def test_seeds_hold_all_promises_and_reach_everything() -> None:
 
 
 @pytest.mark.timeout(0)
-def test_seeds_with_remote_nodes_hold_all_promises_and_reach_everything() -> None:
-    seeds = (
-        fresh(FULL_SEEDS // 20, WITH_REMOTES) if FULL else [WITH_REMOTES[each] for each in (101, 105, 113, 1992, 1993)]
-    )
+def test_combined_seeds_hold_all_promises_and_reach_everything() -> None:
+    seeds = fresh(FULL_SEEDS // 20, COMBINED) if FULL else [COMBINED[each] for each in (4, 11, 12, 14, 29)]
     results = run_many(seeds, os.cpu_count() or 2, None)
     assert not failures(results), summary(failures(results))
     assert not unreached(results)

@@ -50,6 +50,11 @@ def draw(seed: int) -> dict[str, str]:
     return drawn
 
 
+def present(seed: int) -> set[str]:
+    """Return the features that a seed has."""
+    return {feature for feature, value in draw(seed).items() if value != "none"}
+
+
 def pairs(drawn: dict[str, str]) -> list[str]:
     """Return the names of all pairs of feature values in a seed."""
     return [" ".join(pair) for pair in combinations((f"{feature}={value}" for feature, value in drawn.items()), 2)]
@@ -66,7 +71,7 @@ ALL_PAIRS = tuple(
 def make(seed: int) -> Scenario:
     """Return the scenario of a combined seed."""
     drawn, rng = draw(seed), random.Random(f"details of {seed}")
-    has = {feature for feature, value in drawn.items() if value != "none"}
+    has = present(seed)
     on_corosync = drawn["stack"] == "corosync"
     if drawn["fencing"] == WATCHDOGS:
         size = rng.choices((3, 4, 5), (12, 8 if "tiebreaker" in has else 2, 1))[0]

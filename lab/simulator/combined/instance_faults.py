@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from lab.simulator.agents import AgentFault
+from lab.simulator.bundles import CLONED
 from lab.simulator.combined.fault_kinds import may_stall_members
-from lab.simulator.combined.layout import BUNDLE, CLONED
+from lab.simulator.combined.layout import BUNDLE
 
 if TYPE_CHECKING:
     import random

@@ -9,6 +9,7 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from lab.simulator import bundles
+from lab.simulator.bundles import BUNDLED, CLONED
 from lab.simulator.promises.resources import promotion_of
 from lab.simulator.scenario import GUEST, LAUNCHER, MOVABLE, connection, document, movable, primitive
 from lrmd.messages import outer_name
@@ -20,8 +21,7 @@ if TYPE_CHECKING:
     from lab.simulator.scenario import Scenario
 
 GROUP, MIGRANT = "service", "guest"
-CLONE, CLONED = "stores", "store"
-BUNDLE, BUNDLED = "base", "pg"
+CLONE, BUNDLE = "stores", "base"
 RENAMED = "new-"
 """A rename adds this prefix to an id, or removes it."""
 DEPENDENTS = {

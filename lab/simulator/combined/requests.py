@@ -14,8 +14,9 @@ from cib.tree.xml import serialise
 from cib.values.attribute_names import promotion_score_name
 from crmd.messages import CleanupResource, Fence
 from lab.simulator import bundles
+from lab.simulator.bundles import BUNDLED, CLONED
 from lab.simulator.combined import layout
-from lab.simulator.combined.layout import BUNDLE, BUNDLED, CLONE, CLONED, GROUP, MIGRANT, RENAMED
+from lab.simulator.combined.layout import BUNDLE, CLONE, GROUP, MIGRANT, RENAMED
 from lab.simulator.promises.interruption import PROMISE, Instance
 from lab.simulator.promises.resources import promotion_of
 from lab.simulator.scenario import GUEST, LAUNCHER, MOVABLE, movable

@@ -114,7 +114,7 @@ class ResourceWatch(Watch):
 
     def activated(self, node: str, resource: str) -> None:
         """A start begins: nobody else may have the resource, nor be taken for having it."""
-        if resource in CLONED and (self.scenario.has_bundles or self.scenario.features):
+        if resource == CLONED and self.scenario.features:
             return
         holders = self._holders.setdefault(resource, [])
         claims = self._claims.setdefault(resource, [])
