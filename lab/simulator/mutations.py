@@ -34,12 +34,19 @@ class Mutation(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True):
     file: str
     right: str
     wrong: str
+    also: tuple[tuple[str, str, str], ...] = ()
+    """File, right and wrong text of further changes, where guards in several files prevent the same harm."""
     seed: int | None = None
     """One in which it is seen."""
     tried: int = 0
     """Until there is one: in how many it was not."""
     why: str = ""
     """Why no seed can show it, such as a first guard behind which this one stands. None is looked for then."""
+
+    @property
+    def changes(self) -> tuple[tuple[str, str, str], ...]:
+        """File, right text and wrong text of every change."""
+        return ((self.file, self.right, self.wrong), *self.also)
 
 
 def read(path: Path) -> dict[str, Mutation]:
@@ -57,7 +64,8 @@ def _write(path: Path, mutations: dict[str, Mutation]) -> None:
 
 def first_seen(mutation: Mutation, seeds: Iterable[int]) -> tuple[int, str] | None:
     """In a process that has loaded no core: the first of the seeds that fails with the mutation, and how."""
-    mutate_on_import(mutation.file, mutation.right, mutation.wrong)
+    for change in mutation.changes:
+        mutate_on_import(*change)
     for seed in seeds:
         if broken := runner.run_seed(seed).broken:
             return seed, broken

@@ -15,10 +15,10 @@ pytestmark = pytest.mark.simulation
 
 @pytest.mark.parametrize("name", MUTATIONS)
 def test_a_mutation_still_fits_the_code(name):
-    mutation = MUTATIONS[name]
-    text = (ROOT / mutation.file).read_text()
-    assert text.count(mutation.right) == 1
-    compile(text.replace(mutation.right, mutation.wrong), mutation.file, "exec")
+    for file, right, wrong in MUTATIONS[name].changes:
+        text = (ROOT / file).read_text()
+        assert text.count(right) == 1
+        compile(text.replace(right, wrong), file, "exec")
 
 
 def test_sixty_mutations_have_a_seed_and_the_others_a_reason():

@@ -10,6 +10,7 @@ import msgspec
 
 from cib.typed.initial import empty_document
 from cib.values.attribute_names import base_name
+from crmd.messages import ClientReply, Failed
 from heartbeat.corosync.events import RingNode
 from heartbeat.events import Reconfigured
 from lab.simulator.combined import layout
@@ -54,6 +55,7 @@ class CombinedCluster(StormCluster):
         self.tempo.agents |= {"promote": (20, 800), "demote": (20, 800)}
         self.injector.providers += (self, InstanceFaults(self), Sequences(self))
         self._boot_speedup = 1
+        self._refusals: list[str] = []
         self._newcomer = self.machines[scenario.nodes[-1]]
 
     def start(self) -> None:
@@ -100,14 +102,23 @@ class CombinedCluster(StormCluster):
         self.invariants.interruption.protect(
             procedure.text, instances, nodes - set(self.machines) if is_fault else nodes, procedure.promise
         )
+        self._refusals.clear()
         for step in procedure.steps:
             step()
             if procedure.loses or is_fault:
                 self.world.run(self.world.now + 12_000)
             self._wait_for(self._is_idle, RECOVERY_MS)
+        if self._refusals:
+            self.invariants.rest.fail(7, f"a healthy cluster refused '{procedure.text}': {self._refusals[0]}")
         self._settle(procedure.text)
         self.invariants.interruption.release()
         self.world.reached[f"request {kind}"] += 1
+
+    def answered(self, _node: str, _client: int, reply: ClientReply) -> None:
+        """Keep refusals: a request that was refused has tested nothing."""
+        if isinstance(reply, Failed):
+            self._refusals.append(reply.text)
+        super().answered(_node, _client, reply)
 
     def request(self, rng: random.Random) -> str:
         """Carry out one request during the storm, without waiting for the cluster between its steps."""

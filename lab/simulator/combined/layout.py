@@ -92,13 +92,13 @@ def expected(cib: Document) -> Counter[str]:
     return found
 
 
-SIZES = {CLONED: ("nvpair[@name='clone-max']", "value"), BUNDLED: ("podman", "replicas")}
+_SIZES = {CLONED: ("nvpair[@name='clone-max']", "value"), BUNDLED: ("podman", "replicas")}
 """The element and the attribute that hold the number of instances."""
 
 
 def copies(cib: Document, name: str) -> int:
     """Return the configured number of instances of `CLONED` or `BUNDLED`."""
-    path, attribute = SIZES[name]
+    path, attribute = _SIZES[name]
     return int(next(cib.root.iterfind(f"configuration/resources//{path}")).get(attribute, ""))
 
 

@@ -165,7 +165,7 @@ class Requests:
     def change(self) -> Procedure:
         """Change a parameter of a running resource."""
         place = self._rng.randint(2, 9)
-        request = Request(op="modify", xpath="//nvpair[@name='place']", xml=f'<nvpair value="{place}"/>'.encode())
+        request = Request("modify", "resources", xml=f'<nvpair id="{MOVABLE}-place" value="{place}"/>'.encode())
         return Procedure(f"set place={place}", [self._apply(request)], self._named(MOVABLE, RENAMED + MOVABLE))
 
     def delete(self) -> Procedure:
@@ -178,15 +178,15 @@ class Requests:
     def resize(self) -> Procedure:
         """Change `clone-max` or `replicas` from two to one, or back."""
         name = self._rng.choice(self._promotable)
-        (path, attribute), size = layout.SIZES[name], 3 - layout.copies(self._cib, name)
-        xml = f'<{path.partition("[")[0]} {attribute}="{size}"/>'
+        size = 3 - layout.copies(self._cib, name)
         if name == BUNDLED:
+            request = Request("modify", xpath="//podman", xml=f'<podman replicas="{size}"/>'.encode())
             removed = layout.replica(layout.current_id(self._cib, BUNDLE), 1)
             self._cluster.invariants.beside.untie(*removed)
             ended = self._named(*removed)
         else:
+            request = Request("modify", "resources", xml=f'<nvpair id="{CLONE}-clone-max" value="{size}"/>'.encode())
             ended = [each for each in self._named(name) if (each[0], promotion_of(name)) not in self._instances]
-        request = Request(op="modify", xpath=f"//{path}", xml=xml.encode())
         return Procedure(f"run {size} instances of {name}", [self._apply(request)], ended)
 
     def rename(self) -> Procedure:
