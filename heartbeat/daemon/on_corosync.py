@@ -241,7 +241,7 @@ class CorosyncDaemon(LayerShell[CorosyncEvent, GroupEffect]):
 
     async def _now(self) -> NodeNow:
         ring = await asyncio.to_thread(ring_files.ring_now)
-        return msgspec.structs.replace(self._node_now(self._links.now()), ring=ring, watchdog=self._watchdog.now())
+        return msgspec.structs.replace(self._node_now(self._links.now()), ring=ring)
 
     # effects
 
