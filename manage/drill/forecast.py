@@ -189,7 +189,7 @@ class Forecaster:
             return self._judged(lost, self._rehearse(lost, quorate=self._has_quorum(left)))
 
     def _rehearse(self, lost: Collection[str], *, quorate: bool) -> Ending:
-        return self.rehearsal.lose(lost, self._durations.of, quorate=quorate, unfenceable=self._unreached)
+        return self.rehearsal.lose(lost, self._durations.of, quorate=quorate, unfenceable=self._unfenceable(lost))
 
     def keeps_quorum(self, *lost: str) -> bool:
         """Whether the other members have it without these nodes."""
@@ -219,7 +219,7 @@ class Forecaster:
 
     def _judged(self, lost: tuple[str, ...], ending: Ending) -> Loss:
         fates, going_on = self._fates(lost, ending)
-        unfenced = [name for name in lost if name in self._unreached]
+        unfenced = [name for name in lost if name in self._unfenceable(lost)]
         device, device_at = ("none", 0) if unfenced else self._answers(ending.fenced, lost)
         troubles = list(self._standstills(lost, unfenced, ending))
         ways: list[str] = []
@@ -372,6 +372,14 @@ class Forecaster:
         return "failed" if failed else "answered", max(each.checked_at for each in checks)
 
     # all else
+
+    def _unfenceable(self, lost: Collection[str]) -> list[str]:
+        """Return the nodes that the survivors cannot fence. Not every quorate partition can rely on watchdogs."""
+        left = [name for name in self._members if name not in lost]
+        needed = len(self._voters) + (not self._votes.device_arbitrates)
+        if not self._fences or 2 * len(left) >= needed or not self._has_quorum(left):
+            return self._unreached
+        return sorted({*self._unreached, *unreached_nodes(self._fencing, [], self._voters)})
 
     def _unreached_without(self, devices: Collection[str]) -> list[str]:
         left = tuple(each for each in self._fencing.devices if each.id not in devices)

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from heartbeat.config.corosync_conf import Section
 from heartbeat.corosync.quorum_settings import is_quorate, read_quorum, tie_breakers
+from heartbeat.corosync.timeouts import read_timeouts
 
 TWO_NODES = 2
 
@@ -33,6 +34,8 @@ class Votes(Struct, frozen=True):
     """`last_man_standing`: nodes that have been away for a while are not expected."""
     two_node_at_any_size: bool = False
     """See `QuorumSettings.two_node`."""
+    device_arbitrates: bool = False
+    """See `Timeouts.device_arbitrates`."""
 
     def suffice(self, left: Collection[str], members: Collection[str], voters: Collection[str]) -> bool:
         """Whether `left` have quorum when the other `members` are lost at once; `voters` has absent nodes, too."""
@@ -63,4 +66,5 @@ def of_corosync(conf: Section, node_ids: Sequence[tuple[str, int]]) -> Votes:
         tie_breakers=tuple(names[number] for number in tie_breakers(quorum.tie_breaker, names)),
         shrinks=quorum.last_man_standing,
         two_node_at_any_size=True,
+        device_arbitrates=read_timeouts(conf).device_arbitrates(quorum),
     )

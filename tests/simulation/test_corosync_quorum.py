@@ -2,12 +2,17 @@
 
 import pytest
 
+from heartbeat.config.corosync_conf import parse
 from heartbeat.corosync.events import GroupDelivered, RingChanged
 from heartbeat.corosync.messages import Process, RingId, Silent
 from lab.simulator.clients import MARK
 from lab.simulator.promises.broken import InvariantBroken
 from lab.simulator.third_party import ARBITER
+from manage.drill.evidence import Evidence
+from manage.drill.forecast import Forecaster
+from manage.drill.votes import of_corosync
 from tests.simulation.scripted_ring import ScriptedRing
+from tests.unit.heartbeat.corosync.test_quorum_settings import DEVICE, conf
 
 pytestmark = pytest.mark.simulation
 
@@ -54,6 +59,14 @@ def test_the_half_that_wins_the_tie_stays_on(rule, winners):
     ring.isolate(["n1", "n2"], ["n3", "n4"])
     ring.run(20_000)
     assert ring.powered == winners
+
+
+def test_the_drill_predicts_which_half_takes_over():
+    ring = ScriptedRing(4, watchdogs=True)
+    for options, down in (("auto_tie_breaker=1", ["web"]), (f"{DEVICE} device.votes=1", [])):
+        votes = of_corosync(parse(conf(4, options)), list(ring.totem.ids.items()))
+        drill = Forecaster(ring.dc().controller.core.document, Evidence(votes=votes), 0)
+        assert (drill.of_nodes("n3", "n4").down, drill.of_nodes("n4").down) == (down, [])
 
 
 def reunited_after_a_change_on_n1():
