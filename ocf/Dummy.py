@@ -4,21 +4,21 @@ import sys
 
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.state_file import read_state, state_path, write_state
+from ocf.state_file import Marker
 
 
 def _start(call: Call) -> Exit:
-    write_state(state_path(call, "Dummy", "state"), "")
+    Marker(call, "Dummy", "state").write()
     return Exit.OK
 
 
 def _stop(call: Call) -> Exit:
-    state_path(call, "Dummy", "state").unlink(missing_ok=True)
+    Marker(call, "Dummy", "state").remove()
     return Exit.OK
 
 
 def _monitor(call: Call) -> Exit:
-    running = read_state(state_path(call, "Dummy", "state")) is not None
+    running = Marker(call, "Dummy", "state").read() is not None
     if not running and not call.is_probe and call.meta("name") == "monitor":
         fail(Exit.NOT_RUNNING, "the state file is gone")
     return Exit.OK if running else Exit.NOT_RUNNING

@@ -20,6 +20,7 @@ from ipc.digits import is_number
 from ocf import agent, patience
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.devices import path_of
+from ocf.machine_mounts import SYSTEM_DIRECTORIES, belongs_to_machine
 from ocf.mount_identity import WantedMount, is_surely_other
 from ocf.mounts import Mount, mounted_at, mounted_below, read_mounts
 from ocf.unmounting import Deadlines, Unmounting, claim_of, last_line
@@ -28,7 +29,6 @@ _NEEDS_FSCK = frozenset({"ext2", "msdos", "vfat", "minix"})
 """Without a journal; the others look after themselves at the mount."""
 _SHARED = frozenset({"nfs", "nfs4", "cifs", "smbfs", "gfs2", "ocfs2", "glusterfs", "ceph", "lustre", "tmpfs"})
 """May be mounted on several nodes at once."""
-_ROOT = ("/", "//")
 _NO_DEVICE = frozenset({"tmpfs", "overlay", "proc", "sysfs", "none", ""})
 _FSCK_FAILED = 4
 """fsck(8): below it all errors are corrected; from it on some are left, or it could not work."""
@@ -185,11 +185,15 @@ def _is_bind(call: Call) -> bool:
     return any(option in ("bind", "rbind") for option in _options(call))
 
 
+def _reject_system_directory(directory: str) -> None:
+    if directory in SYSTEM_DIRECTORIES:
+        fail(Exit.NOT_CONFIGURED, f"parameter directory: {directory!r} is a system directory. Choose another one")
+
+
 def _validate(call: Call) -> None:
     if not call.text("directory").startswith("/"):
         fail(Exit.NOT_CONFIGURED, f"parameter directory: {call.text('directory')!r} is no absolute path")
-    if os.path.normpath(call.text("directory")) in _ROOT:
-        fail(Exit.NOT_CONFIGURED, "parameter directory: '/' can't be a mount point of the cluster's")
+    _reject_system_directory(os.path.normpath(call.text("directory")))
     for name, known in (("run_fsck", ("auto", "force", "no")), ("force_unmount", ("true", "false", "safe"))):
         value = call.text(name)
         if value not in known and name == "run_fsck":
@@ -205,12 +209,16 @@ def _validate(call: Call) -> None:
 
 def _is_impossible(call: Call) -> bool:
     """Whether no start can have mounted anything with these parameters. Raises AgentError where that can't be told."""
-    directory = call.text("directory")
-    if not directory.startswith("/") or os.path.normpath(directory) in _ROOT:
+    if not call.text("directory").startswith("/"):
+        return True
+    directory = _directory(call)
+    stacked = [mount for mount in read_mounts() if mount.directory == directory]
+    is_taken = stacked and all(belongs_to_machine(mount, call.text("device")) for mount in stacked)
+    if directory in SYSTEM_DIRECTORIES or is_taken:
         return True
     if call.text("device"):
         return False
-    if mounted_at(read_mounts(), _directory(call)) is not None:
+    if stacked:
         fail(Exit.NOT_CONFIGURED, f"parameter device is required: it says whose the mount on {directory} is")
     return True
 
@@ -231,11 +239,14 @@ def _monitor(call: Call) -> Exit:
 
 def _start(call: Call) -> Exit:
     directory, device = _directory(call), call.text("device")
+    _reject_system_directory(directory)
     mounts = read_mounts()
     mount = mounted_at(mounts, directory)
     if mount is not None:
         if is_surely_other(mount, _wanted(call), mounts):
             fail(Exit.GENERIC, f"{mount.source} is mounted on {directory} already, not {device}")
+        if belongs_to_machine(mount, device):
+            fail(Exit.GENERIC, f"the system has mounted {mount.source} on {directory}. Choose another directory")
         return Exit.OK
     if hidden := mounted_below(mounts, directory):
         fail(Exit.GENERIC, f"{hidden[0].source} is mounted on {hidden[0].directory}, which would be covered")

@@ -15,7 +15,9 @@ from pathlib import Path
 from ipc.digits import is_number
 from ocf import agent, arp
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
-from ocf.netlink import LOOPBACK, Address, Kernel, KernelInterface
+from ocf.machine_addresses import why_permanent
+from ocf.netlink import LOOPBACK, Address, Kernel, KernelInterface, NoSuchNamespace
+from ocf.state_file import read_state, write_state
 
 _LABEL_BYTES = 15
 _COLLISION_WAIT_MS = 500
@@ -32,7 +34,8 @@ PARAMETERS = (
     Parameter(
         "ip",
         "IPv4 or IPv6 address",
-        "The address: IPv4 in dotted notation (192.168.1.1), IPv6 in colon notation (2001:db8::1).",
+        "The address: IPv4 in dotted notation (192.168.1.1), IPv6 in colon notation (2001:db8::1).\n"
+        "A zone (fe80::5%eth0) selects the interface. A permanent address of a node is rejected.",
         required=True,
         unique=True,
     ),
@@ -166,10 +169,16 @@ class WantedAddress:
 def _wanted(call: Call) -> WantedAddress:
     ip = _ip(call)
     nic, _, label = call.text("nic").partition(":")
-    label = label or call.text("iflabel")
-    # stop and probe find the address whatever its mask is said to be
-    prefix = None if call.tolerant else _prefix(call.text("cidr_netmask"), ip.max_prefixlen)
-    return WantedAddress(str(ip), nic, label, prefix, ip.version)
+    zone = call.text("ip").partition("%")[2]
+    if zone and nic and zone != nic:
+        fail(Exit.NOT_CONFIGURED, f"parameter ip: the zone %{zone} contradicts nic={nic}. Remove one of them")
+    try:
+        prefix = _prefix(call.text("cidr_netmask"), ip.max_prefixlen)
+    except agent.AgentError:
+        if not call.tolerant:
+            raise
+        prefix = None  # the mask may have been valid at the start
+    return WantedAddress(str(ip).partition("%")[0], nic or zone, label or call.text("iflabel"), prefix, ip.version)
 
 
 def _ip(call: Call) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
@@ -183,16 +192,21 @@ def _ip(call: Call) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
 
 
 def _where_possible(handler: agent.Handler, nothing: Exit) -> agent.Handler:
-    """For stop and probe: what can't be an address is on no interface."""
+    """Make a stop or probe return `nothing` if the address is invalid or its network namespace does not exist."""
 
     def guarded(call: Call) -> Exit:
-        if call.tolerant:
-            try:
-                _ip(call)
-            except agent.AgentError as error:
-                sys.stderr.write(f"{error.reason}: nothing can be running\n")
-                return nothing
-        return handler(call)
+        if not call.tolerant:
+            return handler(call)
+        try:
+            _wanted(call)
+        except agent.AgentError as error:
+            sys.stderr.write(f"{error.reason}: nothing can be running\n")
+            return nothing
+        try:
+            return handler(call)
+        except NoSuchNamespace as error:
+            sys.stderr.write(f"{error.strerror}: nothing can be running\n")
+            return nothing
 
     return guarded
 
@@ -243,6 +257,33 @@ def _present(kernel: Kernel, wanted: WantedAddress) -> list[Address]:
     return [each for each in found if interface is not None and each.index == interface.index]
 
 
+def _record(call: Call, wanted: WantedAddress) -> Path:
+    """Return the file in which a start records the interface index and prefix length of the address that it adds."""
+    return call.state_directory / f"IPaddr2-{wanted.ip}@{Path(call.text('network_namespace')).name}.state"
+
+
+def _why_foreign(call: Call, wanted: WantedAddress, address: Address) -> str:
+    """Return the evidence that an address belongs to the machine, or "" if it is the resource's."""
+    if read_state(_record(call, wanted)) == f"{address.index} {address.prefix}":
+        return ""
+    if reason := why_permanent(address, use_files=not call.text("network_namespace")):
+        return reason
+    # An interface without an address has no route from which a start could derive nic or cidr_netmask.
+    matches_start = wanted.nic and address.prefix == (wanted.prefix or (32 if wanted.version == 4 else 128))
+    return f"the first address of {address.interface}" if address.first and not matches_start else ""
+
+
+def _reject_permanent(call: Call, wanted: WantedAddress, addresses: list[Address]) -> None:
+    """Fail with the exit code that prevents a start on every node, where the address would conflict with this node."""
+    for address in addresses:
+        if reason := _why_foreign(call, wanted, address):
+            fail(Exit.NOT_CONFIGURED, f"{wanted.ip} is this node's own address ({reason}). Choose an unused address")
+
+
+def _removable(call: Call, kernel: Kernel, wanted: WantedAddress) -> list[Address]:
+    return [each for each in _present(kernel, wanted) if not _why_foreign(call, wanted, each)]
+
+
 def _place(kernel: Kernel, wanted: WantedAddress) -> tuple[KernelInterface, int]:
     """Interface and prefix length for a start. Raises AgentError where they can't be found."""
     interface = kernel.interface(wanted.nic) if wanted.nic else None
@@ -282,7 +323,9 @@ def _start(call: Call) -> Exit:
         if elsewhere:
             fail(Exit.GENERIC, f"{wanted.ip} is on {elsewhere[0]} already, not on {interface.name}")
         station = arp.Station(interface.name, interface.index, interface.mac, wanted.ip)
-        if not _present(kernel, wanted):
+        present = _present(kernel, wanted)
+        _reject_permanent(call, wanted, present)
+        if not present:
             _add(call, kernel, wanted, interface, prefix, station)
         if not interface.up:
             kernel.set_up(interface)
@@ -308,6 +351,8 @@ def _add(
         holder = arp.holder(station, _COLLISION_WAIT_MS)
         if holder is not None:
             fail(Exit.GENERIC, f"{wanted.ip} is in use by {holder} on {interface.name}")
+    with contextlib.suppress(agent.AgentError):  # a full /run must not prevent a failover
+        write_state(_record(call, wanted), f"{interface.index} {prefix}")
     kernel.add(
         interface,
         wanted.ip,
@@ -350,11 +395,13 @@ def _wait_for_duplicate_detection(kernel: Kernel, wanted: WantedAddress) -> None
 def _stop(call: Call) -> Exit:
     wanted = _wanted(call)
     with _kernel(call) as kernel:
-        for address in _present(kernel, wanted):
+        for address in _removable(call, kernel, wanted):
             kernel.remove(address)
-        left = _present(kernel, wanted)
+        left = _removable(call, kernel, wanted)
     if left:
         fail(Exit.GENERIC, f"{wanted.ip} is still on {left[0].interface}")
+    with contextlib.suppress(OSError):
+        _record(call, wanted).unlink()
     if call.flag("flush_routes"):
         with contextlib.suppress(OSError):
             Path("/proc/sys/net/ipv4/route/flush").write_text("1", encoding="ascii")
@@ -367,6 +414,7 @@ def _monitor(call: Call) -> Exit:
         found = _present(kernel, wanted)
         if not found:
             return Exit.NOT_RUNNING
+        _reject_permanent(call, wanted, found)
         interface = kernel.interface(found[0].interface)
     if interface is None or not interface.up:
         fail(Exit.GENERIC, f"{wanted.ip} is on {found[0].interface}, which is down")
@@ -418,8 +466,8 @@ AGENT = Agent(
     ),
     handlers={
         "start": _refusals(_start),
-        "stop": _where_possible(_refusals(_stop), Exit.OK),
-        "monitor": _where_possible(_refusals(_monitor), Exit.NOT_RUNNING),
+        "stop": _refusals(_where_possible(_stop, Exit.OK)),
+        "monitor": _refusals(_where_possible(_monitor, Exit.NOT_RUNNING)),
     },
     validate=_validate,
     tolerant=True,

@@ -5,7 +5,7 @@ import sys
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.promotion import delete_score, set_score
-from ocf.state_file import read_state, state_path, write_state
+from ocf.state_file import Marker
 
 _PROMOTED = "promoted"
 _UNPROMOTED = "unpromoted"
@@ -14,11 +14,11 @@ _SCORES = {_PROMOTED: 10, _UNPROMOTED: 5}
 
 
 def _state(call: Call) -> str | None:
-    return read_state(state_path(call, "Stateful", "state"))
+    return Marker(call, "Stateful", "state").read()
 
 
 def _become(call: Call, role: str) -> Exit:
-    write_state(state_path(call, "Stateful", "state"), role)
+    Marker(call, "Stateful", "state").write(role)
     set_score(_SCORES[role])
     return Exit.OK
 
@@ -30,7 +30,7 @@ def _start(call: Call) -> Exit:
 
 
 def _stop(call: Call) -> Exit:
-    state_path(call, "Stateful", "state").unlink(missing_ok=True)
+    Marker(call, "Stateful", "state").remove()
     delete_score()
     return Exit.OK
 

@@ -85,6 +85,10 @@ class Call:
         self._environ = environ
         self.tolerant = tolerant
 
+    def strict(self) -> "Call":
+        """Return the same call without tolerance for invalid values, as a start would see it."""
+        return Call(self._parameters, self._environ)
+
     def text(self, name: str) -> str:
         """A parameter's value, its default when it is not set; empty when there is neither."""
         declared = self._parameters[name]

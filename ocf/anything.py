@@ -18,7 +18,7 @@ from ipc.digits import is_number
 from ocf import agent, processes
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.processes import Process
-from ocf.state_file import read_state, write_state
+from ocf.state_file import head_of, read_state, write_state
 
 _SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _ENDS_AT_ONCE_S = 0.3
@@ -103,10 +103,21 @@ def _check_node(call: Call) -> Exit:
     return Exit.OK
 
 
+def _require_free_pidfile(call: Call) -> None:
+    """Fail if the pid file belongs to something else. The start would overwrite it, and the stop would remove it."""
+    path, noted = _pidfile(call), _noted(call)
+    if not call.text("pidfile") or (noted is not None and processes.pid_in(path) == noted.pid):
+        return
+    text = (head_of(path) or "").strip("\0 \n")
+    if (text and not processes.pid_in(path)) or processes.writer_of(path) is not None:
+        fail(Exit.GENERIC, f"parameter pidfile: {path} belongs to another program. Choose an unused path")
+
+
 def _start(call: Call) -> Exit:
     if _running(call) is not None:
         return Exit.OK
     _check_node(call)
+    _require_free_pidfile(call)
     _end(call, None)  # what an ended process has left behind
     began = time.monotonic()
     child = _launch(call)

@@ -70,7 +70,7 @@ def _server(call: Call) -> Server:
         return StartCommand(_command(call, program), Path(found[1]))
 
     # SIGWINCH: no new requests, and the end after the last one
-    return Server("apache", program, plan, signal.SIGWINCH)
+    return Server("apache", program, plan, signal.SIGWINCH, "-f", _CONFIGURATIONS)
 
 
 def _check_files(call: Call, program: str) -> None:

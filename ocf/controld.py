@@ -4,6 +4,7 @@ Parameters are those of Pacemaker's agent of the same name. Source: dlm_controld
 """
 
 import os
+import re
 import shlex
 import shutil
 import signal
@@ -25,11 +26,20 @@ _SHARE = 0.9
 _NO = ("false", "no", "off", "n", "0")
 
 
-def _daemons(call: Call) -> list[Process]:
-    name = Path(call.text("daemon")).name
+def _is_control_daemon(program: str) -> bool:
+    """Return whether a program is dlm_controld or a variant. A stop signals every process of the configured name."""
+    return re.match(r"((dlm|gfs)_)?controld", Path(program).name) is not None
+
+
+def _processes_of(program: str) -> list[Process]:
+    name = Path(program).name
     pids = (int(each) for each in os.listdir("/proc") if each.isdecimal())
-    found = (processes.process(pid) for pid in pids if name and Path(processes.program_of(pid)).name == name)
+    found = (processes.process(pid) for pid in pids if Path(processes.program_of(pid)).name == name)
     return [each for each in found if each is not None]
+
+
+def _daemons(call: Call) -> list[Process]:
+    return _processes_of(call.text("daemon")) if _is_control_daemon(call.text("daemon")) else []
 
 
 def _lockspaces() -> str:
@@ -39,7 +49,7 @@ def _lockspaces() -> str:
 
 def _refuse_orphans() -> None:
     """Without their daemon lockspaces can neither be left nor recovered, and the other nodes wait for this one."""
-    if names := _lockspaces():
+    if (names := _lockspaces()) and not _processes_of("dlm_controld"):
         fail(Exit.GENERIC, f"the daemon is gone and has left lockspaces ({names}): only a reset of this node ends them")
 
 
@@ -59,6 +69,8 @@ def _start(call: Call) -> Exit:
         if shutil.which(call.text("daemon"), path=SYSTEM_PATH) is None:
             packages = "Debian: dlm-controld; RHEL: dlm; SUSE: libdlm"
             fail(Exit.NOT_INSTALLED, f"{call.text('daemon')} is not installed ({packages})")
+        if not _is_control_daemon(call.text("daemon")):
+            fail(Exit.NOT_CONFIGURED, f"parameter daemon: {call.text('daemon')} is not dlm_controld")
         _require_fencing(call)
         _prepare_kernel()
         run([call.text("daemon"), *shlex.split(call.text("args"))], f"{call.text('daemon')} does not start")

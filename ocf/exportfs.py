@@ -18,7 +18,9 @@ from typing import NamedTuple
 from ipc.digits import is_number
 from ocf import agent
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.mounts import unescape
 from ocf.state_file import read_state, write_state
+from ocf.system_files import rows
 
 _PROGRAM = "exportfs"
 _KERNEL = Path("/proc/fs/nfsd")
@@ -31,7 +33,6 @@ _RESERVE_S = 1.0
 
 
 ETAB = Path("/var/lib/nfs/etab")
-_OCTAL = re.compile(r"\\([0-7]{3})")
 
 
 class Export(NamedTuple):
@@ -41,18 +42,27 @@ class Export(NamedTuple):
     client: str
 
 
-def _exported() -> frozenset[Export]:
-    """What is exported; nothing where no NFS server was ever installed. Raises OSError when that can't be read."""
+def _exported() -> dict[Export, list[str]]:
+    """Return the active exports with their options. Raises OSError if the table exists but cannot be read."""
     try:
         lines = ETAB.read_text(encoding="utf-8", errors="surrogateescape").splitlines()
     except FileNotFoundError:
-        return frozenset()
-    found = set()
+        return {}
+    found = {}
     for line in lines:
         directory, _, rest = line.partition("\t")
-        # blanks and the like stand there in octal
-        found.add(Export(_OCTAL.sub(lambda octal: chr(int(octal[1], 8)), directory), rest.partition("(")[0]))
-    return frozenset(found)
+        client, _, options = rest.partition("(")
+        found[Export(unescape(directory), client)] = options.rstrip(")").split(",")
+    return found
+
+
+def _configured() -> list[Export]:
+    """Return the exports in /etc/exports and /etc/exports.d."""
+    return [
+        Export(os.path.realpath(unescape(directory.strip('"'))), client.partition("(")[0] or "*")
+        for directory, *clients in rows("/etc/exports", "/etc/exports.d/*.exports")
+        for client in clients or ["*"]
+    ]
 
 
 def _line_of(wanted: Export, table: Collection[Export]) -> Export | None:
@@ -99,6 +109,27 @@ def _noted(call: Call) -> list[Export]:
     return [Export(*line.split("\t", 1)) for line in lines if "\t" in line]
 
 
+def _permanent(call: Call) -> list[Export]:
+    """Return the requested exports that are active because /etc/exports lists them, not because of a start.
+
+    A start by this agent records the export. A start by the agent of resource-agents sets the resource's fsid.
+    """
+    table, noted = _exported(), _noted(call)
+    return [
+        export
+        for number, export in enumerate(_wanted(call))
+        if export not in noted
+        and (line := _line_of(export, table)) is not None
+        and f"fsid={_fsid(call, number).replace('root', '0')}" not in table[line]
+        and _line_of(export, _configured()) is not None
+    ]
+
+
+def _owned(call: Call) -> list[Export]:
+    permanent = _permanent(call)
+    return [export for export in _wanted(call) if export not in permanent]
+
+
 def _validate(call: Call) -> None:
     fsid, wanted = call.text("fsid"), _wanted(call)
     if "," in fsid or not fsid.strip():
@@ -130,15 +161,21 @@ def _exportfs(*arguments: str) -> str:
     return lines[-1] if lines else f"exit code {done.returncode}" if done.returncode else ""
 
 
+def _fsid(call: Call, number: int) -> str:
+    return str(int(call.text("fsid")) + number) if is_number(call.text("fsid")) else call.text("fsid")
+
+
 def _options(call: Call, number: int) -> str:
     """The export's options; the fsid is the parameter's, counted on for further directories."""
-    fsid = str(int(call.text("fsid")) + number) if is_number(call.text("fsid")) else call.text("fsid")
+    fsid = _fsid(call, number)
     others = _FSID.sub("", call.text("options")).strip(", ")
     return f"{others},fsid={fsid}" if others else f"fsid={fsid}"
 
 
 def _start(call: Call) -> Exit:
     _check_node(call)
+    for export in _permanent(call):
+        fail(Exit.GENERIC, f"/etc/exports already exports {export.directory} to {export.client}. Remove it there")
     wanted = _wanted(call)
     ours = dict.fromkeys([*_noted(call), *wanted])
     write_state(_state(call), "".join(f"{each.directory}\t{each.client}\n" for each in ours))
@@ -157,7 +194,7 @@ def _start(call: Call) -> Exit:
 
 def _stop(call: Call) -> Exit:
     begun = time.monotonic()
-    ours = list(dict.fromkeys([*_noted(call), *_wanted(call)]))
+    ours = list(dict.fromkeys([*_noted(call), *_owned(call)]))
     table = _exported()
     present = [each for each in ours if _line_of(each, table) is not None]
     for export in present:
@@ -189,7 +226,7 @@ def _let_go(call: Call, exports: Sequence[Export], deadline: float) -> None:
 
 
 def _monitor(call: Call) -> Exit:
-    wanted, table = _wanted(call) or _noted(call), _exported()
+    wanted, table = _owned(call) or _noted(call), _exported()
     missing = [each for each in wanted if _line_of(each, table) is None]
     if len(missing) == len(wanted):
         return Exit.NOT_RUNNING

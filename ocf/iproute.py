@@ -23,8 +23,9 @@ def ip(*words: str) -> "subprocess.CompletedProcess[str]":
         fail(Exit.NOT_INSTALLED, "the program ip is not installed (Debian, SUSE: iproute2; Fedora, RHEL: iproute)")
 
 
-def change(*words: str, harmless: tuple[str, ...] = ()) -> None:
-    """Raises AgentError with its complaint, unless that has one of the `harmless` texts."""
+def change(*words: str, harmless: tuple[str, ...] = ()) -> bool:
+    """Run ip and return whether it succeeded. Raise AgentError unless its error contains a `harmless` text."""
     done = ip(*words)
     if done.returncode and not any(text in done.stderr for text in harmless):
         fail(Exit.GENERIC, f"ip {' '.join(words)}: {done.stderr.strip().partition(chr(10))[0]}")
+    return done.returncode == 0

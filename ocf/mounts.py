@@ -47,13 +47,13 @@ def parse_mountinfo(text: str) -> list[Mount]:
                 Mount(
                     number=int(fields[0]),
                     parent=int(fields[1]),
-                    directory=_plain(fields[4]),
-                    source=_plain(rest[1]),
+                    directory=unescape(fields[4]),
+                    source=unescape(rest[1]),
                     fstype=rest[0],
-                    root=_plain(fields[3]),
+                    root=unescape(fields[3]),
                     major=int(major),
                     minor=int(minor),
-                    options=_plain(rest[2]) if len(rest) > 2 else "",
+                    options=unescape(rest[2]) if len(rest) > 2 else "",
                     passes_on=any(field.startswith(("shared:", "master:")) for field in fields[6:]),
                 )
             )
@@ -90,6 +90,6 @@ def is_within(path: str, directory: str) -> bool:
     return path == directory or path.startswith(directory.rstrip("/") + "/")
 
 
-def _plain(text: str) -> str:
+def unescape(text: str) -> str:
     """Undo the table's octal escapes (blank, tab, newline, backslash)."""
     return _ESCAPE.sub(lambda match: chr(int(match[1], 8)), text)

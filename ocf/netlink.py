@@ -41,7 +41,11 @@ _IFF_NOARP = 0x80
 _IFA_F_NODAD = 0x02
 _IFA_F_DADFAILED = 0x08
 _IFA_F_TENTATIVE = 0x40
+_IFA_F_PERMANENT = 0x80
 _IFA_F_NOPREFIXROUTE = 0x200
+_KERNEL_PROTOCOLS = (1, 2, 3)
+"""IFAPROT_KERNEL_LO, _RA and _LL of linux/if_addr.h. Kernels before 5.18 report no protocol."""
+_NO_NAMESPACE = (errno.ENOENT, errno.EINVAL)
 _FOREVER = 2**32 - 1
 _NAME_BYTES = 15
 """Only alternative names may be longer."""
@@ -59,6 +63,10 @@ class KernelRefused(OSError):
     """The kernel said no; `strerror` says why."""
 
 
+class NoSuchNamespace(KernelRefused):
+    """The name does not refer to a network namespace."""
+
+
 @dataclass(frozen=True, slots=True)
 class KernelInterface:
     """A network interface."""
@@ -72,6 +80,8 @@ class KernelInterface:
     resolves: bool
     """Whether neighbours are resolved on it by ARP or neighbour discovery."""
     has_link: bool = True
+    kind: str = ""
+    """The type of a virtual interface, such as macvlan."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,6 +97,10 @@ class Address:
     label: str
     tentative: bool
     duplicate: bool
+    automatic: bool = False
+    """The address expires, as with DHCP and SLAAC, or the kernel generated it."""
+    first: bool = False
+    """The interface has no older address of the same family and scope."""
 
 
 class _Message(Protocol):
@@ -161,10 +175,13 @@ class Kernel:
         """Open it, in the named network namespace if one is given. Raises KernelRefused."""
         try:
             if namespace:
-                netns.setns(namespace)
+                if not os.path.isfile(os.path.join(netns.NETNS_RUN_DIR, namespace)):
+                    raise OSError(errno.ENOENT, os.strerror(errno.ENOENT))
+                netns.setns(namespace, flags=0)  # the default flags create a missing namespace
             self._kernel = _Conversation()
         except OSError as error:
-            raise KernelRefused(error.errno, f"network namespace {namespace}: {error.strerror}") from error
+            refusal = NoSuchNamespace if namespace and error.errno in _NO_NAMESPACE else KernelRefused
+            raise refusal(error.errno, f"network namespace {namespace}: {error.strerror}") from error
         self._names: dict[int, str] = {}
 
     def __enter__(self) -> "Kernel":
@@ -182,11 +199,15 @@ class Kernel:
         found = []
         question = ifaddrmsg()
         question["family"] = family
-        for message in self._kernel.ask(_GET_ADDRESS, _DUMP, question):
+        messages = self._kernel.ask(_GET_ADDRESS, _DUMP, question)
+        # The kernel lists IPv4 addresses oldest first, and IPv6 addresses newest first.
+        newest_first = messages if family == socket.AF_INET6 else messages[::-1]
+        oldest = {(message["index"], message["scope"]): message for message in newest_first}
+        for message in messages:
             # on a point-to-point link IFA_ADDRESS is the peer's
             text = message.get_attr("IFA_LOCAL") or message.get_attr("IFA_ADDRESS")
             if text is not None and socket.inet_pton(family, text) == wanted:
-                found.append(self._address(message, text))
+                found.append(self._address(message, text, first=oldest[message["index"], message["scope"]] is message))
         return found
 
     def own_addresses(self) -> list[str]:
@@ -300,7 +321,7 @@ class Kernel:
             self._names = {link["index"]: str(link.get_attr("IFLA_IFNAME")) for link in links}
         return self._names.get(index, "")
 
-    def _address(self, message: _Message, ip: str) -> Address:
+    def _address(self, message: _Message, ip: str, *, first: bool) -> Address:
         flags = message.get_attr("IFA_FLAGS") or message["flags"]
         return Address(
             ip=ip,
@@ -311,11 +332,13 @@ class Kernel:
             label=message.get_attr("IFA_LABEL") or "",
             tentative=bool(flags & _IFA_F_TENTATIVE),
             duplicate=bool(flags & _IFA_F_DADFAILED),
+            automatic=not flags & _IFA_F_PERMANENT or message.get_attr("IFA_PROTO") in _KERNEL_PROTOCOLS,
+            first=first,
         )
 
     def _interface(self, link: _Message) -> KernelInterface:
         mac = bytes.fromhex((link.get_attr("IFLA_ADDRESS") or "").replace(":", ""))
-        flags = link["flags"]
+        flags, details = link["flags"], link.get_attr("IFLA_LINKINFO")
         return KernelInterface(
             name=link.get_attr("IFLA_IFNAME"),
             index=link["index"],
@@ -323,6 +346,7 @@ class Kernel:
             mac=mac if len(mac) == 6 else b"",
             resolves=len(mac) == 6 and not flags & (_IFF_LOOPBACK | _IFF_NOARP),
             has_link=bool(flags & _IFF_RUNNING),
+            kind=(details.get_attr("IFLA_INFO_KIND") or "") if details is not None else "",
         )
 
     def _routes(self, family: int) -> Iterator[tuple[int, int, bytes]]:

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from ocf import agent, nfs_clients
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
+from ocf.machine_mounts import boot_devices
 from ocf.mounts import mounted_at, read_mounts
 from ocf.nfs_clients import STATE
 from ocf.state_file import read_state, write_state
@@ -69,7 +70,19 @@ def _is_bound(call: Call) -> bool:
         return False
 
 
+def _cannot_have_started(call: Call) -> bool:
+    """Return whether the parameters are invalid and no start has left a trace. A running server is the machine's."""
+    try:
+        call.strict().check()
+        _validate(call)
+    except agent.AgentError:
+        return not _drop_in(_SERVER).exists() and not _is_covered()
+    return False
+
+
 def _monitor(call: Call) -> Exit:
+    if _cannot_have_started(call):
+        return Exit.NOT_RUNNING
     is_bound = _is_bound(call)
     if not _is_installed() or not (_serves() or (is_bound and _is_covered())):
         return Exit.NOT_RUNNING
@@ -87,9 +100,11 @@ def _monitor(call: Call) -> Exit:
 
 
 def _is_covered() -> bool:
-    """Whether something lies on the node's own state that is not a filesystem of its own, as fstab may have it."""
-    mounts = read_mounts()
-    top = mounted_at(mounts, os.path.realpath(STATE))
+    """Return whether a bind mount that does not come from /etc/fstab covers the node's own state directory."""
+    mounts, directory = read_mounts(), os.path.realpath(STATE)
+    if sum(each.directory == directory for each in mounts) <= len(boot_devices(directory)):
+        return False
+    top = mounted_at(mounts, directory)
     return top is not None and any(each.filesystem == top.filesystem and each is not top for each in mounts)
 
 
@@ -153,7 +168,7 @@ def _stop_units() -> None:
 
 
 def _stop(call: Call) -> Exit:
-    if not _is_installed():
+    if not _is_installed() or _cannot_have_started(call):
         return Exit.OK
     try:
         nfs_clients.keep()

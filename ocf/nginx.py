@@ -57,7 +57,7 @@ def _server(call: Call) -> Server:
         own = call.state_directory / f"nginx-{call.instance}.pid"
         return StartCommand([program, *_arguments(call, f"pid {own};")], own)
 
-    return Server("nginx", program, plan, signal.SIGQUIT)
+    return Server("nginx", program, plan, signal.SIGQUIT, "-c", ("/etc/nginx/nginx.conf",))
 
 
 def _check_files(call: Call, program: str) -> None:

@@ -16,7 +16,7 @@ from ocf import agent, icmp
 from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.cluster_tool import call_tool
 from ocf.icmp import Target
-from ocf.state_file import read_state, state_path, write_state
+from ocf.state_file import Marker
 
 _TOOL = "attrd_updater"
 _UNITS_S = {"us": 1e-6, "ms": 1e-3, "msec": 1e-3, "": 1.0, "s": 1.0, "sec": 1.0, "m": 60.0, "min": 60.0, "h": 3600.0,
@@ -129,12 +129,12 @@ def _update(call: Call) -> Exit:
 
 
 def _start(call: Call) -> Exit:
-    write_state(state_path(call, "ping", "pidfile"), "")
+    Marker(call, "ping", "pidfile").write()
     return _update(call)
 
 
 def _stop(call: Call) -> Exit:
-    state_path(call, "ping", "pidfile").unlink(missing_ok=True)
+    Marker(call, "ping", "pidfile").remove()
     name = call.text("name")
     if _ATTRIBUTE.fullmatch(name) and (wrong := call_tool(_TOOL, "--name", name, "--delete")):
         sys.stderr.write(f"{wrong}\n")  # it ends with the node's stay in the cluster at the latest
@@ -142,7 +142,7 @@ def _stop(call: Call) -> Exit:
 
 
 def _monitor(call: Call) -> Exit:
-    if read_state(state_path(call, "ping", "pidfile")) is None:
+    if Marker(call, "ping", "pidfile").read() is None:
         return Exit.NOT_RUNNING
     return Exit.OK if call.is_probe else _update(call)
 

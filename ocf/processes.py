@@ -15,6 +15,10 @@ from functools import cache
 from pathlib import Path
 
 from ipc.digits import is_number
+from ocf.state_file import head_of
+
+_CLOCK_TICK_S = 0.01
+"""File times lag behind the clock by up to one tick."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,10 +56,7 @@ def lives(known: Process) -> bool:
 
 def pid_in(path: Path) -> int:
     """The pid that a daemon wrote into its file; 0 when there is none."""
-    try:
-        words = path.read_text(encoding="ascii", errors="replace").split()
-    except OSError:
-        return 0
+    words = (head_of(path) or "").split()
     return int(words[0]) if words and is_number(words[0]) else 0
 
 
@@ -72,6 +73,15 @@ def successor_in(path: Path, noted: Process | None) -> Process | None:
     except OSError:
         return None
     return None if is_old else process(pid)
+
+
+def writer_of(path: Path) -> Process | None:
+    """Return the live process that a pid file names, unless it is younger than the file and has reused the number."""
+    found = successor_in(path, None)
+    if found is None:
+        return None
+    age_s = time.clock_gettime(time.CLOCK_BOOTTIME) - found.started / os.sysconf("SC_CLK_TCK")
+    return found if time.time() - age_s <= path.stat().st_mtime + _CLOCK_TICK_S else None
 
 
 def program_of(pid: int) -> str:

@@ -2,6 +2,7 @@
 
 import re
 import sys
+from itertools import pairwise
 from pathlib import Path
 
 from ocf import agent, iproute
@@ -9,7 +10,7 @@ from ocf.agent import Action, Agent, Call, Exit, Parameter, fail
 from ocf.state_file import read_state, write_state
 
 _PROTOCOL = "18"
-"""RTPROT_KEEPALIVED. By it a stop tells these routes from equal ones of the machine's own."""
+"""RTPROT_KEEPALIVED. It distinguishes the resource's routes and rules from similar entries of the machine."""
 _VERBS = ("add", "append", "prepend")
 _PREFERENCE = ("preference", "priority", "pref", "prio", "order")
 _IPV6 = re.compile(r"[0-9a-f.]*:[0-9a-f.]*:[0-9a-f:.]*(/\d+)?", re.IGNORECASE)
@@ -28,16 +29,19 @@ def _family(words: list[str]) -> tuple[str, list[str]]:
     return "-6" if any(map(_IPV6.fullmatch, words)) else "-4", words
 
 
+def _mark(words: list[str]) -> list[str]:
+    return [] if {"proto", "protocol"} & set(words) else ["protocol", _PROTOCOL]
+
+
 def _route(entry: list[str]) -> list[str]:
     verb, entry = (entry[0], entry[1:]) if entry[0] in _VERBS and entry[1:] else ("prepend", entry)
     family, words = _family(entry)
     hops = words.index("nexthop") if "nexthop" in words else len(words)
-    mark = [] if {"proto", "protocol"} & set(words) else ["protocol", _PROTOCOL]
-    return [family, "route", verb, *words[:hops], *mark, *words[hops:]]
+    return [family, "route", verb, *words[:hops], *_mark(words), *words[hops:]]
 
 
 def _commands(call: Call) -> list[list[str]]:
-    rules = [[family, "rule", "add", *words] for family, words in map(_family, _entries(call, "rules"))]
+    rules = [[family, "rule", "add", *words, *_mark(words)] for family, words in map(_family, _entries(call, "rules"))]
     return [*map(_route, _entries(call, "routes")), *rules]
 
 
@@ -51,20 +55,38 @@ def _validate(call: Call) -> None:
             fail(Exit.NOT_CONFIGURED, f"parameter rules: {' '.join(words)!r} needs a preference, as 'preference 100'")
 
 
+def _recorded(call: Call) -> list[list[str]]:
+    return [line.split() for line in (read_state(_state(call)) or "").splitlines()]
+
+
+def _record(call: Call, commands: list[list[str]]) -> None:
+    write_state(_state(call), "".join(f"{' '.join(command)}\n" for command in commands))
+
+
 def _add(call: Call) -> Exit:
+    """Add the missing entries. The state file lists the entries that a stop must remove."""
     for command in _commands(call):
-        iproute.change(*command, harmless=_THERE)
+        recorded = _recorded(call)
+        if command in recorded:
+            iproute.change(*command, harmless=_THERE)
+            continue
+        _record(call, [*recorded, command])  # first, in case the agent is killed
+        is_ours = False
+        try:
+            is_ours = iproute.change(*command, harmless=_THERE) or ("protocol", _PROTOCOL) in pairwise(command)
+        finally:
+            if not is_ours:
+                _record(call, recorded)
     return Exit.OK
 
 
 def _start(call: Call) -> Exit:
-    write_state(_state(call), "".join(f"{' '.join(command)}\n" for command in _commands(call)))
+    _record(call, _recorded(call))
     return _add(call)
 
 
 def _stop(call: Call) -> Exit:
-    for line in reversed((read_state(_state(call)) or "").splitlines()):
-        family, kind, _, *words = line.split()
+    for family, kind, _, *words in reversed(_recorded(call)):
         said = iproute.ip(family, kind, "delete", *words).stderr
         if any(text in said for text in _REFUSED):
             fail(Exit.PERMISSION, f"the {kind} {' '.join(words)} can't be removed: {said.strip()}")

@@ -18,16 +18,13 @@ from pathlib import Path
 
 from ocf import devices, patience
 from ocf.agent import Exit, fail
+from ocf.machine_mounts import is_mounted_at_boot, is_system_mount
 from ocf.mount_identity import WantedMount, is_surely_other
 from ocf.mount_sources import is_network
 from ocf.mount_users import BusyMounts, lives, parent_of, signal_all, users_of
 from ocf.mount_views import MountTable, all_views, describe, unmount_there
-from ocf.mounts import Mount, is_within, mounted_at, mounted_below
+from ocf.mounts import Mount, is_within, mounted_at, mounted_below, read_mounts
 
-_SYSTEM = frozenset(
-    {"/", "/bin", "/boot", "/dev", "/etc", "/lib", "/proc", "/run", "/sbin", "/sys", "/tmp", "/usr", "/var"}
-)
-"""A filesystem that is mounted here is the machine's, whoever mounts it a second time."""
 _ROUND_S = 1.0
 _POLL_S = 0.05
 _SERVER_ANSWERS_S = 5.0
@@ -75,13 +72,13 @@ def claim_of(directory: str, wanted: WantedMount, part: str | None) -> Claim | N
     top = mounted_at(ours, directory)
     if here:
         mount = top if top is not None and top in here else here[-1]
-        return Claim(directory, mount, _is_ours_alone(mount, wanted, ours))
+        return Claim(directory, mount, _is_ours_alone(mount, directory, wanted, ours))
     numbers = None if wanted.bind or part is None else devices.numbers_of(wanted.device, search=True)
     if not numbers:
         return None
     left = [each for view in views for each in view.mounts if numbers & (devices.numbers_shown(each) or frozenset())]
     for mount in left:
-        if is_within(mount.root, part or "/") and _is_ours_alone(mount, wanted, ours):
+        if is_within(mount.root, part or "/") and _is_ours_alone(mount, directory, wanted, ours):
             return Claim(directory, mount, whole=True)
     active = None if left else devices.active(numbers, wanted.fstype)
     return Claim(directory, _detached(active, directory, wanted.fstype), whole=True) if active else None
@@ -93,11 +90,12 @@ def _detached(device: str, directory: str, fstype: str) -> Mount:
     return Mount(-1, -1, directory, device, fstype, "/", os.major(number), os.minor(number), "", passes_on=False)
 
 
-def _is_ours_alone(mount: Mount, wanted: WantedMount, ours: Sequence[Mount]) -> bool:
+def _is_ours_alone(mount: Mount, directory: str, wanted: WantedMount, ours: Sequence[Mount]) -> bool:
     """Whether every mount of its filesystem is the resource's: it is on a disk, and not on one of the system's."""
     if wanted.bind or mount.fstype not in devices.disk_types():
         return False
-    return not any(each.filesystem == mount.filesystem and each.directory in _SYSTEM for each in ours)
+    elsewhere = [each for each in ours if each.filesystem == mount.filesystem and each.directory != directory]
+    return not any(is_system_mount(each) or is_mounted_at_boot(each) for each in elsewhere)
 
 
 class Unmounting:
@@ -115,6 +113,9 @@ class Unmounting:
 
     def run(self) -> None:
         """Unmount until nothing is left. Raises AgentError with what is in the way when the time is over."""
+        if self._wanted.bind and mounted_below(read_mounts(), self._claim.directory):
+            # Unmounting a shared copy would also unmount the original below the source directory.
+            patience.run(["mount", "-c", "--make-rslave", self._claim.directory], _SERVER_ANSWERS_S)
         while reason := self._attempt():
             busy = self._busy()
             users = users_of(busy)

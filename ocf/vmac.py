@@ -55,9 +55,12 @@ def _interface(name: str) -> KernelInterface | None:
 
 
 def _ours(call: Call) -> KernelInterface | None:
-    """An interface of the same name with another hardware address is somebody else's."""
+    """Return the interface if a start created it. A start changes its settings before bringing it up."""
     found = _interface(call.text("name"))
-    return found if found is not None and found.mac.hex(":") == _mac(call) else None
+    if found is None or found.kind != "macvlan" or found.mac.hex(":") != _mac(call):
+        return None
+    is_prepared = any(read_state(_setting(found.name, name)) == "1\n" for name in ("arp_ignore", "accept_local"))
+    return found if is_prepared or not found.up else None
 
 
 def _setting(interface: str, name: str) -> Path:

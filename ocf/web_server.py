@@ -50,6 +50,9 @@ class Server:
     """Asks the program, which reads its configuration for that. Raises AgentError when it can't."""
     graceful: signal.Signals
     """Lets it finish what it is doing, and end."""
+    configuration_option: str
+    default_configurations: Sequence[str]
+    """The files that the distribution's program may read if it is started without `configuration_option`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,13 +73,30 @@ def running(call: Call, server: Server) -> RunningServer | None:
         return noted
     ended = noted.main if noted is not None else None
     if noted is not None and (found := _look(noted.pidfile, noted.program, ended)) is not None:
-        return found  # somebody has restarted it
+        return None if _is_other_server(call, server, found) else found  # restarted outside the cluster
     if not server.program:
         return None
     try:
-        return _look(server.plan().pidfile, os.path.realpath(server.program), ended)
+        found = _look(server.plan().pidfile, os.path.realpath(server.program), ended)
     except AgentError:
         return None  # without its configuration, which may lie on a disk that is elsewhere, it can't have been started
+    return None if found is None or _is_other_server(call, server, found) else found
+
+
+def _is_other_server(call: Call, server: Server, found: RunningServer) -> bool:
+    """Return whether a process certainly uses another configuration file. Copied files often share a pid file."""
+    # nginx replaces its arguments by a single string, so the boundaries between them are lost.
+    command = (read_state(Path(f"/proc/{found.main.pid}/cmdline")) or "").replace("\0", " ")
+    named = re.findall(rf" {server.configuration_option} *(\S+)", command)[-1:]
+    defaults = server.default_configurations if found.program.startswith("/usr/sbin/") else ()
+    given = re.findall(rf"(?:^| ){server.configuration_option} *(\S+)", call.text("options"))
+    given += [call.text("configfile")] if call.text("configfile") else []
+    ours, theirs = _existing(given or defaults), _existing(named or defaults)
+    return bool(ours and theirs) and ours.isdisjoint(theirs)
+
+
+def _existing(files: Sequence[str]) -> set[str]:
+    return {os.path.realpath(file) for file in files if os.path.isabs(file) and os.path.isfile(file)}
 
 
 def start(call: Call, server: Server, check: Callable[[RunningServer], None]) -> Exit:
@@ -85,6 +105,9 @@ def start(call: Call, server: Server, check: Callable[[RunningServer], None]) ->
     found = running(call, server)
     if found is None:
         plan = server.plan()
+        other = _look(plan.pidfile, os.path.realpath(server.program))
+        if other is not None and _is_other_server(call, server, other) and processes.writer_of(plan.pidfile):
+            fail(Exit.GENERIC, f"another {server.kind} server uses the pid file {plan.pidfile}. Configure another one")
         _end_rest(call, server)
         plan.pidfile.parent.mkdir(parents=True, exist_ok=True)
         # left by a crash: Apache takes whatever has that number now for itself, and refuses to start

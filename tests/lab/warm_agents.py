@@ -6,6 +6,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 from tests.lab.agent_room import ROOT, Result, Room
 
@@ -70,10 +71,10 @@ class WarmAgents:
 
 
 @contextmanager
-def warm_agents(place: Room) -> Iterator[WarmAgents]:
-    """Start the process; it ends here."""
+def warm_agents(place: Room, source: Path = ROOT) -> Iterator[WarmAgents]:
+    """Run the agents of a source tree in a room until the context ends."""
     words = [*place.enter(), sys.executable, "-c", SERVER]
-    environ = {**os.environ, "PYTHONPATH": str(ROOT), "PYTHONDONTWRITEBYTECODE": "1"}
+    environ = {**os.environ, "PYTHONPATH": str(source), "PYTHONDONTWRITEBYTECODE": "1"}
     with subprocess.Popen(
         words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environ, cwd="/"
     ) as process:

@@ -95,8 +95,12 @@ def test_a_parameter_is_understood_by_its_former_name_too() -> None:
     assert codes == [Exit.OK, Exit.NOT_RUNNING, Exit.NOT_RUNNING]
 
 
-def test_what_the_system_refuses_is_the_reason_of_the_failure(tmp_path: Path) -> None:
-    (tmp_path / "state").mkdir()
+def test_what_the_system_refuses_is_the_reason_of_the_failure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(path: Path, **_: bool) -> None:
+        raise PermissionError(1, "Operation not permitted", str(path))
+
+    (tmp_path / "state").touch()
+    monkeypatch.setattr(Path, "unlink", refuse)
     for shipped in (Dummy.AGENT, Stateful.AGENT):
         said = call(shipped, "stop", {"state": str(tmp_path / "state")})
         assert said.code == Exit.GENERIC
