@@ -13,6 +13,8 @@ AgentAction = FenceAction | QueryAction
 
 DEFAULT_QUERY_TIMEOUT_MS = 20_000
 """For list, status and metadata, as for other agents' operations without a timeout."""
+MEANS_OFF = ("off", "poweroff", "disable")
+"""The names that fence agents use for switching a node off."""
 DEFAULT_RETRIES = 2
 """Attempts of one action on one device, the first included (Pacemaker's pcmk_*_retries)."""
 
@@ -27,6 +29,12 @@ class Chance(Protocol):
 def is_same_node(one: str, other: str) -> bool:
     """Whether two names mean the same node: people and devices spell them in any case."""
     return one.lower() == other.lower()
+
+
+def delay_items(text: str) -> list[tuple[str, str]]:
+    """Split a per-node pcmk_delay_base into pairs of node name and delay."""
+    items = (item.replace("=", ":", 1).partition(":") for item in text.replace(";", " ").replace(",", " ").split())
+    return [(node, delay) for node, _, delay in items]
 
 
 class Device(msgspec.Struct, frozen=True):
@@ -51,7 +59,17 @@ class Device(msgspec.Struct, frozen=True):
 
     def command(self, action: AgentAction) -> str:
         """The name by which the agent is asked for `action` (pcmk_off_action and so on)."""
-        return self.parameters.get(f"pcmk_{action}_action") or action
+        return self.configured_command(action) or action
+
+    def configured_command(self, action: AgentAction) -> str:
+        """Return the command that the configuration substitutes for `action`, or "" if there is none.
+
+        The deprecated parameter `action` applies to off and reboot, as in Pacemaker 2.1, but only if it switches the
+        node off. With a value such as `status`, fencing would succeed while the node keeps running.
+        """
+        deprecated = self.parameters.get("action", "")
+        applies = action in ("off", "reboot") and deprecated.lower() in MEANS_OFF
+        return self.parameters.get(f"pcmk_{action}_action") or (deprecated if applies else "")
 
     def timeout_ms(self, action: AgentAction, default_ms: int) -> int:
         """How long one run of `action` may take (pcmk_off_timeout and so on)."""
@@ -83,8 +101,7 @@ class Device(msgspec.Struct, frozen=True):
             return parse_interval_ms(text) if text else 0
         except ValueFormatError:
             pass
-        for item in text.replace(";", " ").replace(",", " ").split():
-            node, _, delay = item.replace("=", ":", 1).partition(":")
+        for node, delay in delay_items(text):
             if is_same_node(node, target):
                 return interval_ms_or(delay)
         return 0

@@ -1,13 +1,15 @@
 """Which nodes a device can fence, and under which names it knows them."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Mapping
+from typing import NamedTuple
 
 from stonith.device import Device, HostCheck, is_same_node
 from stonith.metadata import FenceAgentMetadata
 
 _SEPARATORS = re.compile(r"[\s,;]+")
-_MAP_SEPARATORS = re.compile(r"[\s;]+")
+_MAP_ITEM = re.compile(r"(?:\\.|[^\s;])+")
+_ESCAPED = re.compile(r"\\([\s;:=,\\])")
 _STATES = frozenset({"on", "off", "unknown"})
 _CHECKS: dict[str, HostCheck] = {
     "static-list": "static-list",
@@ -22,18 +24,37 @@ def parse_host_list(text: str) -> tuple[str, ...]:
     return tuple(name for name in _SEPARATORS.split(text) if name)
 
 
-def parse_host_map(text: str) -> dict[str, str]:
-    """`node1:1;node2:2,3` as a map from the cluster's name of a node to the device's (pcmk_host_map).
+class HostMapItem(NamedTuple):
+    """One item of pcmk_host_map. `node` and `plug` are empty if `text` is malformed."""
 
-    Items are separated by semicolons or white space, the two names by a colon or an equals sign; an item without
-    either says nothing.
+    text: str
+    node: str = ""
+    plug: str = ""
+
+
+def host_map_items(text: str) -> Iterator[HostMapItem]:
+    """Split pcmk_host_map at semicolons and white space, and each item at its first colon or equals sign.
+
+    A backslash escapes a separator or another backslash. Any other backslash is part of the name.
     """
-    found: dict[str, str] = {}
-    for item in _MAP_SEPARATORS.split(text):
-        match = re.match(r"([^:=]+)[:=](.+)", item)
-        if match is not None:
-            found[match[1]] = match[2]
-    return found
+    for item in _MAP_ITEM.findall(text):
+        match = re.fullmatch(r"([^:=]+)[:=](.+)", item)
+        yield HostMapItem(item, match[1], _ESCAPED.sub(r"\1", match[2])) if match else HostMapItem(item)
+
+
+def has_literal_backslash(item: str) -> bool:
+    """Return whether an item of pcmk_host_map contains a backslash that escapes nothing."""
+    return "\\" in _ESCAPED.sub("", item)
+
+
+def parse_host_map(text: str) -> dict[str, str]:
+    """Return the device's name for each node in a pcmk_host_map, such as `node1:1;node2:2,3`."""
+    return {item.node: item.plug for item in host_map_items(text) if item.plug}
+
+
+def format_host_map(plugs: Mapping[str, str]) -> str:
+    """Return the pcmk_host_map that `parse_host_map` reads as `plugs`."""
+    return ";".join(node + ":" + re.sub(r"[\s;\\]", r"\\\g<0>", plug) for node, plug in plugs.items())
 
 
 def parse_list_output(output: str) -> tuple[str, ...]:

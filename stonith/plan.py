@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from stonith.device import Device, FenceAction, TopologyLevel
+from stonith.device import MEANS_OFF, Device, FenceAction, TopologyLevel
 from stonith.metadata import FenceAgentMetadata
 
 
@@ -17,8 +17,6 @@ class DeviceStep(msgspec.Struct, frozen=True):
 
 
 Alternative = tuple[DeviceStep, ...]
-_MEANS_OFF = ("off", "poweroff", "disable")
-"""What agents call switching off, where pcmk_reboot_action names it."""
 
 
 def alternatives(
@@ -69,7 +67,7 @@ def _sequence(devices: list[Device], action: FenceAction, metadata: Mapping[str,
 
 
 def _can_reboot(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> bool:
-    return metadata[device.agent].supports("reboot") or "pcmk_reboot_action" in device.parameters
+    return metadata[device.agent].supports("reboot") or bool(device.configured_command("reboot"))
 
 
 def _comes_back(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> bool:
@@ -79,6 +77,6 @@ def _comes_back(device: Device, metadata: Mapping[str, FenceAgentMetadata]) -> b
     of fencing then. Where `on` is unfencing the victim would have its disks back while its services start elsewhere.
     """
     known = metadata[device.agent]
-    if known.on_is_unfencing or device.command("reboot").lower() in _MEANS_OFF:
+    if known.on_is_unfencing or device.command("reboot").lower() in MEANS_OFF:
         return False
     return known.supports("on") and _can_reboot(device, metadata)

@@ -15,6 +15,7 @@ from manage.language.words import quote
 from stonith.checkup import Checkup
 from stonith.device import Device, is_same_node
 from stonith.events import AgentRan, DevicesChanged
+from stonith.hosts import format_host_map
 from stonith.messages import DeviceAnswer
 
 USUAL = ("ip", "username", "password")
@@ -110,11 +111,7 @@ def devices(agent: str, metadata: AgentMetadata, nodes: Sequence[str], given: Gi
     plugs = {node: given.own.get(node, {}).get(PLUG, "") or node for node in nodes}
     if not {"pcmk_host_map", "pcmk_host_list"} & set(common):
         named = any(plug != node for node, plug in plugs.items())
-        common |= (
-            {"pcmk_host_map": ";".join(f"{node}:{plug}" for node, plug in plugs.items())}
-            if named
-            else {"pcmk_host_list": " ".join(nodes)}
-        )
+        common |= {"pcmk_host_map": format_host_map(plugs)} if named else {"pcmk_host_list": " ".join(nodes)}
     return [Device("fencing", agent, common)]
 
 

@@ -12,6 +12,7 @@ from manage.ground.errors import did_you_mean
 from stonith.device import Device, TopologyLevel, is_same_node
 from stonith.events import DevicesChanged
 from stonith.hosts import in_static_list, parse_host_list, static_names
+from stonith.parameter_warnings import parameter_warnings
 from stonith.topology import UnreadableLevel, levels_for, pattern_problem
 
 _NO_FENCING = "it confirms what it was asked for and switches nothing: a node that runs would be taken for dead"
@@ -25,9 +26,12 @@ TWO_NODES = 2
 def check_fencing(document: Document) -> Iterable[Report]:
     """Return warnings about devices, then about levels, then about nodes."""
     options = cluster_options(document)
+    fencing = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
+    for device in fencing.devices:
+        for text in parameter_warnings(device):
+            yield Report("fencing.parameter", "warning", text, "primitive", device.id)
     if not options.stonith_enabled:
         return
-    fencing = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
     members = [node.uname for node in nodes(document) if node.kind == "member"]
     names = fenceable_nodes(document) if members else []
     own = _by_watchdog(fencing, members)
