@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from msgspec import Struct
 
 from cib.checking.without_effect import without_effect
@@ -9,12 +11,19 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.tree.xml import Element
 from cib.values.reports import Report
+from ipc.on_demand import on_demand
 from manage.backend import Backend
+from manage.configuration.addresses_check import check_addresses
 from manage.configuration.agents_check import as_warnings, check_agents
 from manage.configuration.plan import interruptions, plan_of
 from manage.configuration.removed_while_running import let_go
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
+
+if TYPE_CHECKING:
+    from manage.configuration import node_addresses
+else:
+    node_addresses = on_demand("manage.configuration.node_addresses")
 
 
 def problems(copy: WorkingCopy, since_base: bool = False, agents: list[Report] | None = None) -> list[Report]:
@@ -46,6 +55,8 @@ def agents_reports(copy: WorkingCopy, backend: Backend, *, relaxed: bool = False
     So it is for a file, too: it may be meant for other machines than this one.
     """
     reports = check_agents(copy, backend.client() if backend.live else None)
+    if backend.live:
+        reports += check_addresses(copy, lambda: node_addresses.known_to_cluster(backend.client()))
     return reports if backend.live and not relaxed else as_warnings(reports)
 
 

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import ipaddress
 import re
 from collections.abc import Sequence
-from contextlib import suppress
 
 from cib.configuration import cluster_options, resources
+from manage.configuration.addresses_check import virtual_ips
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.text_files import is_xml
 from manage.importing.keepalived import notify
@@ -79,12 +78,7 @@ def _add(service: Service, placement: Placement, servers: VirtualServers, object
 
 
 def _refuse_known_addresses(found: Sequence[Service], copy: WorkingCopy) -> None:
-    known: dict[str, str] = {}
-    for resource in resources(copy.document):
-        if resource.type in ("IPaddr", "IPaddr2", "IPv6addr"):
-            with suppress(ValueError):
-                written = resource.parameters.get("ip") or resource.parameters.get("ipv6addr", "")
-                known[str(ipaddress.ip_address(written))] = resource.id
+    known = virtual_ips(copy.cib)
     twice = [
         (address.place, f"the resource {known[address.ip]} has {address.ip} already: was this imported before?")
         for service in found

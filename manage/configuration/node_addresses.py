@@ -1,0 +1,60 @@
+"""Collect the permanent IP addresses of the cluster's nodes."""
+
+from __future__ import annotations
+
+import io
+import os
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import msgspec
+
+from crmd.client import Client, ClientError, names_server
+from manage.actions.other_nodes import AT_ONCE, NoWay, through_cluster
+from ocf.configured_addresses import canonical, link_addresses
+from ocf.machine_addresses import permanent_addresses
+
+_QUERY_S = 5.0
+
+
+def known_locally() -> dict[str, str]:
+    """Describe this node's permanent addresses, and the link addresses in its ha.cf and corosync.conf."""
+    if names_server():
+        return {}  # this machine is only a client
+    found = dict.fromkeys(link_addresses(), "a node's address on a cluster link")
+    with suppress(OSError):  # a sandbox may deny netlink
+        found |= _describe(os.uname().nodename, permanent_addresses())
+    return found
+
+
+def known_to_cluster(client: Client) -> dict[str, str]:
+    """Describe the link addresses of all nodes, and the permanent addresses of each member that can be queried."""
+    found = known_locally()
+    try:
+        status = client.messaging()
+    except ClientError:
+        return found
+    others = [name for name in status.view.names if name != status.node] if status.view else []
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        for addresses in pool.map(_query, others):
+            found |= addresses
+    for link in status.links:
+        found |= {
+            canonical(ip): f"the address of {node} on the cluster link '{link.name}'" for node, ip in link.addresses
+        }
+    return found
+
+
+def _query(node: str) -> dict[str, str]:
+    """Return nothing for a member that runs an older version or accepts no commands from this user."""
+    output = io.BytesIO()
+    try:
+        through_cluster(node, [sys.executable, "-I", "-m", "ocf.machine_addresses"], _QUERY_S, b"", output)
+        return _describe(node, msgspec.json.decode(output.getvalue(), type=dict[str, str]))
+    except (NoWay, msgspec.DecodeError):
+        return {}
+
+
+def _describe(node: str, evidence: dict[str, str]) -> dict[str, str]:
+    return {ip: f"a permanent address of {node} ({reason})" for ip, reason in evidence.items()}
