@@ -198,7 +198,9 @@ def test_web_server_with_another_configuration_is_kept(write, monkeypatch, tmp_p
 @pytest.mark.parametrize(("options", "claimed"), [("defaults", False), ("noauto", True)])
 def test_boot_mount_of_the_same_disk_is_kept(write, monkeypatch, options, claimed):
     write("/etc/fstab", f"disk /home ext4 {options}")
-    view = Mock(mounts=parse_mountinfo("8 1 8:1 / /home rw - ext4 disk rw\n9 1 8:1 / /data rw - ext4 disk rw"))
+    view = Mock(
+        is_ours=True, mounts=parse_mountinfo("8 1 8:1 / /home rw - ext4 disk rw\n9 1 8:1 / /data rw - ext4 disk rw")
+    )
     monkeypatch.setattr(unmounting, "all_views", lambda: [view])
     monkeypatch.setattr("ocf.devices.disk_types", lambda: {"ext4"})
     claim = unmounting.claim_of("/data", WantedMount("disk", "ext4", bind=False), "/")
