@@ -5,7 +5,7 @@ import pytest
 from crmd.dc.remote.states import State
 from crmd.messages import Fence
 from lab.simulator.scenario import connection, primitive
-from lab.simulator.stage import Stage
+from lab.simulator.stage import DEVICE, Stage
 from tests.simulation.remote_stage import assert_undisturbed, cluster, constrain, location, orders, remote_nodes
 from tests.simulation.test_remote_nodes import MEMBERS, REMOTES, cib, fenced
 
@@ -40,7 +40,8 @@ def test_a_failed_fencing_request_leaves_dependents_running_and_delays_no_unrela
     stage.ask("a", Fence(1, "b", "off"))
     stage.process_dies("c", "mail")
     stage.run_until(lambda: stage.started("mail") == 2, 3000)
-    stage.run(12_000)
+    stage.run_until(lambda: stage.told("fence.done"))
+    stage.run(2000)
 
     assert (stage.where("web"), stage.started("web")) == (["c"], 1)
 
@@ -71,8 +72,8 @@ def test_the_connection_moves_directly_to_a_member_that_reaches_the_node():
 
 
 def test_fencing_waits_for_a_member_that_may_survive_its_own_fencing():
-    stage = cluster(location("r1", "a", "-INFINITY"))
-    stage.fence_ms, stage.fence_ok = 8000, False
+    stage = cluster(location("r1", "a", "-INFINITY"), location(DEVICE, "a", 100))
+    stage.fence_ms, stage.fence_ok = 3000, False
 
     stage.ask("a", Fence(1, "c", "off"))
     stage.cut_links("r1", "b")
