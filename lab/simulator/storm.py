@@ -60,8 +60,6 @@ class StormCluster(SimulatedCluster):
 
     def make_messaging(self, machine: SimulatedMachine) -> SimulatedSupervisor:
         """One that notes what is covered."""
-        if self.scenario.corosync is not None:
-            return super().make_messaging(machine)
         return CountingMessaging(machine, self._messages)
 
     def noted(self, process: SimulatedProcess, note: Note) -> None:

@@ -68,6 +68,8 @@ class CombinedCluster(StormCluster):
         self._settle("the first start")
         if self.features.join:
             self.serve("join")
+        if (self.features.bundle or self.features.promotable) and rng.random() < 0.5:
+            self.serve("switchover")  # otherwise the primary is almost always the first instance
         for _ in range(rng.randint(1, 4)):
             self.serve()
         self.world.run(max(self.world.now, FAULTS_BEGIN_MS))
@@ -103,14 +105,17 @@ class CombinedCluster(StormCluster):
             procedure.text, instances, nodes - set(self.machines) if is_fault else nodes, procedure.promise
         )
         self._refusals.clear()
+        boots = {name: machine.boots for name, machine in self.all_machines.items()}
         for step in procedure.steps:
             step()
             if procedure.loses or is_fault:
                 self.world.run(self.world.now + 12_000)
             self._wait_for(self._is_idle, RECOVERY_MS)
-        if self._refusals:
+        if self._refusals and not procedure.loses:  # a fencing is judged by its effect: it may end the DC that replies
             self.invariants.rest.fail(7, f"a healthy cluster refused '{procedure.text}': {self._refusals[0]}")
         self._settle(procedure.text)
+        if procedure.loses and self.all_machines[procedure.loses].boots == boots[procedure.loses]:
+            self.invariants.rest.fail(7, f"'{procedure.text}' did not reset the node: {self._refusals}")
         self.invariants.interruption.release()
         self.world.reached[f"request {kind}"] += 1
 
@@ -152,6 +157,7 @@ class CombinedCluster(StormCluster):
                 table[self._newcomer.name] = self._newcomer
             else:
                 del table[self._newcomer.name]
+        self.invariants.membership.size = len(self.machines)
 
     def _is_idle(self) -> bool:
         for machine in self.machines.values():
@@ -210,6 +216,10 @@ class CombinedCluster(StormCluster):
 
 class CombinedOnCorosync(CombinedCluster, CorosyncCluster):
     """A combined seed on the simulated Corosync."""
+
+    def make_messaging(self, machine: SimulatedMachine) -> GroupProcess:
+        """Return the messaging layer for Corosync."""
+        return CorosyncCluster.make_messaging(self, machine)
 
     def _reloaded(self, machine: SimulatedMachine) -> object:
         assert isinstance(machine.messaging, GroupProcess)

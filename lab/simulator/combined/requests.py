@@ -29,6 +29,8 @@ if TYPE_CHECKING:
     from cib.document import Document
     from lab.simulator.combined.cluster import CombinedCluster
 
+    Step = Callable[[], object]
+
 SPARES_REMOTE_NODES = 18
 
 
@@ -37,7 +39,7 @@ class Procedure:
     """A request, with the commands that undo it where the cluster could not otherwise run everything."""
 
     text: str
-    steps: Sequence[Callable[[], object]]
+    steps: Sequence[Step]
     interrupts: Collection[Instance] = ()
     """The instances that must stop. Their dependents may stop as well."""
     loses: str = ""
@@ -82,7 +84,7 @@ class Requests:
     def refresh(self) -> Procedure:
         """`crm resource refresh`, then a cleanup of the history that its probes leave."""
         name, node = self._any_resource(), self._rng.choice(("", self._any_host()))
-        steps = [partial(self._clients.refresh, name, node), self._clients.cleanup]
+        steps: list[Step] = [partial(self._clients.refresh, name, node), self._clients.cleanup]
         return Procedure(f"refresh {name or 'all'} on {node or 'all nodes'}, cleanup", steps)
 
     def reload(self) -> Procedure:
@@ -99,7 +101,7 @@ class Requests:
     def restart_in_maintenance(self) -> Procedure:
         """Restart the cluster software of one node under its running services."""
         machine, maintenance = self._cluster.all_machines[self._any_host()], self._clients.set_maintenance
-        steps = [partial(maintenance, on=True), machine.stop_messaging, machine.start_messaging]
+        steps: list[Step] = [partial(maintenance, on=True), machine.stop_messaging, machine.start_messaging]
         return Procedure(f"restart {machine.name} in maintenance", [*steps, partial(maintenance, on=False)])
 
     def move_connection(self) -> Procedure:
@@ -221,10 +223,10 @@ class Requests:
         ]
         return Procedure(f"rename {old} to {new}", [self._apply(*requests)], self._named(*parts))
 
-    def _apply(self, *requests: Request) -> Callable[[], object]:
+    def _apply(self, *requests: Request) -> Step:
         return partial(self._clients.apply, *requests)
 
-    def _score(self, node: str, name: str, score: int) -> Callable[[], object]:
+    def _score(self, node: str, name: str, score: int) -> Step:
         return partial(self._clients.set_attribute, node, promotion_score_name(name), str(score))
 
     def _named(self, *names: str) -> list[Instance]:

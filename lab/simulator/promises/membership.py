@@ -20,6 +20,8 @@ class MembershipWatch(Watch):
 
     def __init__(self, world: World, scenario: Scenario) -> None:
         super().__init__(world, scenario)
+        self.size = len(scenario.nodes)
+        """The length of the node list, which grows when a member joins."""
         self._views: dict[ViewId, View] = {}
         self._view_of: dict[str, View] = {}
         self._newest: dict[str, int] = {}
@@ -96,7 +98,7 @@ class MembershipWatch(Watch):
             self.fail(2, f"{life.name} takes {view} for a majority")
         if quorum.config_writes and not self.is_majority(view):
             self.world.reached["halves that could write"] += 1
-            if 2 * len(view.members) < len(self.scenario.nodes) or self._wrote.isdisjoint(view.members):
+            if 2 * len(view.members) < self.size or self._wrote.isdisjoint(view.members):
                 self.fail(4, f"{life.name} may change the configuration in {view}, which took over from no majority")
         if quorum.config_writes:
             self._wrote.add(life)
@@ -115,4 +117,4 @@ class MembershipWatch(Watch):
 
     def is_majority(self, view: View) -> bool:
         """Whether a view has more than half of all nodes; counted here, not taken from the cores."""
-        return 2 * len(view.members) > len(self.scenario.nodes)
+        return 2 * len(view.members) > self.size
