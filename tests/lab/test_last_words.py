@@ -1,5 +1,8 @@
 """A node whose heartbeat died alone, where nothing fences: the others start nothing that it has not stopped."""
 
+import os
+import signal
+
 import pytest
 
 from tests.lab.conftest import KEYS, RESOURCES, ClusterMaker, ha_cf
@@ -25,6 +28,31 @@ def test_services_move_when_they_are_stopped_and_not_when_deadtime_is_over(make_
     log = cluster.lab["node1"].file("/var/log/ha-log")
     cluster.lab.wait_for("last words are ready", lambda: "last_will.ready" in log.read_text(errors="replace"))
     cluster.lab["node1"].kill_daemon("heartbeat")
+    cluster.wait(
+        "everything runs on node2",
+        lambda seen: all(seen.placements.get(name) == "node2" for name in RESOURCES),
+        on="node2",
+    )
+    assert "Nothing runs on node1 any more" in cluster.lab["node2"].file("/var/log/ha-log").read_text(errors="replace")
+
+
+@pytest.mark.long(seconds=40, watches=("heartbeat/last_words.py", "heartbeat/daemon/after_exit.py"))
+@pytest.mark.both_engines(seconds=45)
+def test_after_exit_stops_the_services_and_informs_the_peer(make_cluster: ClusterMaker) -> None:
+    cluster = make_cluster(2, fencing=False, start=False)
+    cluster.lab.write_cluster_files(ha_cf(cluster.names, extra="stop-grace 20\n"), KEYS)
+    cluster.lab.start()
+    cluster.wait_running(on="node2")
+    node = cluster.lab["node1"]
+    speakers = [pid for pid, command in node.processes() if any(word.endswith("last_words.py") for word in command)]
+    daemons = [*speakers, *(node.daemon_pids(name)[0] for name in ("heartbeat", "lrmd", "crmd"))]
+    for number in (signal.SIGSTOP, signal.SIGKILL):
+        for pid in daemons:
+            os.kill(pid, number)
+    cluster.lab.wait_for("heartbeat has ended", lambda: not node.daemon_pids("heartbeat"))
+
+    node.run(["heartbeat", "after-exit"])
+
     cluster.wait(
         "everything runs on node2",
         lambda seen: all(seen.placements.get(name) == "node2" for name in RESOURCES),

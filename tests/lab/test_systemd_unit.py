@@ -53,7 +53,7 @@ def test_a_heartbeat_that_died_is_started_again_by_hand_when_everything_was_stop
     main = machine.run("systemctl", "show", "heartbeat", "-p", "MainPID", "--value").stdout.strip()
     machine.run("kill", "-9", main)
     wait_for("the resource is stopped", lambda: "one stop-end" in machine.journal())
-    assert machine.run("systemctl", "is-active", "heartbeat").stdout == "failed\n"
+    wait_for("the unit has failed", lambda: machine.run("systemctl", "is-active", "heartbeat").stdout == "failed\n")
     assert machine.run("systemctl", "start", "heartbeat").returncode == 0
     wait_for("the resource runs again", lambda: machine.journal().count("one start-end") == 2)
 

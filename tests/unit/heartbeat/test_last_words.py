@@ -108,6 +108,15 @@ def test_a_node_that_is_back_in_a_view_speaks_for_itself() -> None:
     assert not emptying.nodes
 
 
+def test_a_failed_stop_is_reported_to_the_controller_and_to_its_successor() -> None:
+    bench = Bench()
+    bench.in_view()
+    assert told(bench.receive(word("failed"))) == [NodesEmptying((), ("b",))]
+    (welcome,) = told(bench.give(ChildAttached("crmd", 12)))
+    assert isinstance(welcome, Welcome)
+    assert welcome.stop_failed == ("b",)
+
+
 def test_a_failed_stop_is_remembered_until_the_node_is_down_or_back() -> None:
     emptying = Emptying()
     emptying.heard(word("failed"), NOW)
