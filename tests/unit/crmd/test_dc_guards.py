@@ -1,11 +1,12 @@
 """The DC acts only on confirmed stops, confirmed fencing and membership that all members have recorded."""
 
-from cib.typed.status_view import node_states
+from cib.configuration import node_id
+from cib.typed.status_view import node_states, resource_history
 from crmd.messages import UpdateAttribute
 from crmd.peer_messages import NO_TERM, ForwardAnswer, JoinRequest, Offer, Order, Term, decode, encode
 from heartbeat.messages import Transmit
 from lab.simulator.stage import Stage
-from tests.unit.crmd.stack import STACK, cib, dummy, everything_runs_once, group, three
+from tests.unit.crmd.stack import STACK, cib, dummy, everything_runs_once, group, running_cluster, three
 
 
 def intercept(cluster, kind, *, deliver=True):
@@ -128,3 +129,14 @@ def test_order_is_logged_under_its_own_transition():
     order = [each for each in orders if (each.operation.resource, each.operation.action) == ("c", "start")][-1]
     note = [note for _, _, note in cluster.notes if note.event == "order" and note.text.startswith("c_start")][-1]
     assert note.fields["transition"] == int(order.operation.transition_key.split(":")[1]) < order.stamp.transition
+
+
+def test_every_start_and_stop_is_recorded_in_the_cib():
+    cluster = running_cluster("n1", cib=cib(dummy("a")))
+    for value, operation in [("on", "stop"), ("off", "start")] * 7:
+        cluster.ask("n1", UpdateAttribute(1, "n1", "standby", value, "forever"))
+        cluster.run(1000)
+
+        document = cluster.controller("n1").document
+        history = resource_history(document, node_id(document, "n1"), "a")
+        assert [each.operation for each in history if not each.interval_ms] == [operation]
