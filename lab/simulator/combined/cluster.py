@@ -88,6 +88,7 @@ class CombinedCluster(StormCluster):
     def boot_later(self, machine: SimulatedMachine, delay_ms: int) -> None:
         """Boot sooner in a dense storm, where most faults would otherwise meet machines that are off."""
         super().boot_later(machine, delay_ms // self._boot_speedup)
+        super().boot_later(machine, delay_ms)  # a blackout cuts the power only shortly before this time
 
     # -- requests --------------------------------------------------------------------------------------------------
 
