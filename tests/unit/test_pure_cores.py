@@ -30,7 +30,7 @@ SHELLS = {
     "heartbeat": {
         "__main__", "arbiter_command", "by_systemd", "checks", "client", "command", "config.authkeys", "config.ha_cf",
         "config.engine", "corosync.library", "corosync.handles", "corosync.last_words", "corosync.running",
-        "corosync.ring_files", "corosync.service", "network.other_engine",
+        "corosync.ring_files", "corosync.service", "cluster_queries", "network.other_engine",
         "crypto.key_box", "daemon", "last_words", "lock_file", "network.interfaces", "network.link_buffers",
         "network.link_changes", "network.link_probes", "network.link_sender", "network.link_watch", "network.links",
         "network.ping_rounds", "network.pings", "network.streams", "realtime", "supervision.children",

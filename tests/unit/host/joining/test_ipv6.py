@@ -91,5 +91,6 @@ def test_a_version_that_knows_only_ipv4_is_told_why_it_cannot_join(tmp_path: Pat
     monkeypatch.setattr(cluster_side, "read_copy", lambda _backend: None)
     side = cluster_side.ClusterSide(NodeDirectories(*[tmp_path] * 4))
     monkeypatch.setattr(side, "links", lambda: [offer("fd00::1")])
+    monkeypatch.setattr(side, "settled_members", dict)
     with pytest.raises(Failure, match="the cluster has a link of IPv6, and the version on n2 knows only IPv4"):
         side.welcome(Machine("n2", "0.1.0", 0, ()), b"")
