@@ -82,7 +82,7 @@ def test_a_member_of_the_last_release_is_asked_and_told_with_the_others(tmp_path
     if reason := available():
         pytest.skip(f"the lab can't run here: {reason}")
     try:
-        commands = released.make(tmp_path, released.RELEASES[-1])
+        commands = released.make(tmp_path, released.EARLY_RELEASES[-1])
     except released.NotInHistory as error:
         pytest.skip(f"the released version is not in this checkout's history: {error}")
     with Lab.create(NAMES[:3]) as lab:

@@ -114,7 +114,7 @@ def test_names_ping_addresses_and_the_arbiter_are_of_ipv6() -> None:
 @pytest.mark.long(seconds=20, watches=(*WATCHES, "heartbeat/checks.py"))
 def test_the_last_ipv4_link_goes_only_after_the_last_released_member(tmp_path: Path) -> None:
     try:
-        commands = released.make(tmp_path, released.RELEASES[-1])
+        commands = released.make(tmp_path, released.EARLY_RELEASES[-1])
     except released.NotInHistory as error:
         pytest.skip(f"the released version is not in this checkout's history: {error}")
     only_ipv6 = f"{TIMES}ucast6 {INTERFACE} new\nucast6 {INTERFACE} old\nnode new old\n"

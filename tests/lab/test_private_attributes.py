@@ -109,7 +109,7 @@ def test_tools_and_agents_have_them_on_all_nodes_and_in_no_cib(tmp_path: Path) -
 
 
 @pytest.mark.long(seconds=45, watches=WATCHES)
-@pytest.mark.parametrize("commit", released.RELEASES, ids=lambda commit: commit[:8])
+@pytest.mark.parametrize("commit", released.EARLY_RELEASES, ids=lambda commit: commit[:8])
 def test_they_are_in_the_cib_just_as_long_as_a_released_member_is_there(tmp_path: Path, commit: str) -> None:
     try:
         commands = released.make(tmp_path, commit)

@@ -15,6 +15,7 @@ from crmsh.tools.membership_words import put_words
 from lab.namespaces.journal import double_starts, read
 from lab.namespaces.lab import Lab, available, boottime
 from lab.namespaces.settled import ALARMS
+from tests.lab import released
 from tests.lab.conftest import KEYS, RESOURCES, cib, ha_cf
 
 pytestmark = pytest.mark.lab
@@ -120,7 +121,14 @@ def fenced(mixed: Mixed, node: str) -> bool:
     return node in [name for *_, name in mixed.lab.fencings]
 
 
-def test_a_released_node_and_one_of_today_are_one_cluster(mixed: Mixed) -> None:
+@pytest.mark.parametrize(
+    "commit",
+    [released.RELEASED, pytest.param(released.RELEASES[-1], marks=pytest.mark.long(seconds=45, watches=("crmd/",)))],
+    ids=lambda commit: commit[:7],
+)
+def test_a_released_node_and_one_of_today_are_one_cluster(mixed: Mixed, commit: str, tmp_path: Path) -> None:
+    if commit != released.RELEASED:
+        mixed.lab[OLD].commands = released.make(tmp_path, commit)
     with told(mixed):
         mixed.start(OLD)
         mixed.wait_for("the released node runs everything alone", dc=OLD, online=(OLD,))

@@ -9,8 +9,12 @@ import pytest
 
 from tests.lab.released import ROOT
 
-CONTRACTS = {"729425f": "docs/design/0001-contracts.md", "42f28545": "docs/design/contracts.md"}
-NEWEST = "42f28545"
+CONTRACTS = {
+    "729425f": "docs/design/0001-contracts.md",
+    "42f28545": "docs/design/contracts.md",
+    "aa54cb90": "docs/design/contracts.md",
+}
+OLDEST = "729425f"
 OF_VALUES = ("messages", "packets", "wire", "graph", "supervision")
 FOR_AGENTS = ("ocf.agent", "ocf.page_check", "ocf.processes", "ocf.promotion", "ocf.state_file")
 """What docs/user/agents.md offers to those who write one."""
@@ -23,12 +27,12 @@ def released(commit, path):
 
 
 def offered(commit, page):
-    """Module and name: what the page names, and all classes of the newest one's modules of values."""
+    """Module and name: what the page names, and all classes of the later releases' modules of values."""
     for dotted in sorted({*re.findall(r"`(?:python -m )?([a-z]+(?:\.\w+)+)", page), *ALSO}):
         module, _, name = dotted.rpartition(".")
         if (text := released(commit, f"{dotted.replace('.', '/')}.py")) is not None:
             yield dotted, "__name__"
-            whole = commit == NEWEST and dotted.endswith((*OF_VALUES, *FOR_AGENTS))
+            whole = commit != OLDEST and dotted.endswith((*OF_VALUES, *FOR_AGENTS))
             kinds = (ast.ClassDef, ast.FunctionDef) if dotted in FOR_AGENTS else ast.ClassDef
             defined = (each.name for each in ast.parse(text).body if whole and isinstance(each, kinds))
             yield from ((dotted, each) for each in defined if not each.startswith("_"))
