@@ -14,6 +14,7 @@ from cib.values.reports import Report, Severity
 from cib.values.scalars import INFINITY, is_false, score_or
 from ipc.version import NAME
 from manage.configuration.fencing_check import check_fencing
+from manage.configuration.migration_check import check_migration
 from manage.configuration.nesting import Nesting
 from manage.configuration.on_corosync import what_needs_corosync
 from manage.configuration.precedence import check_in_vain
@@ -37,6 +38,7 @@ def verify(document: Document) -> list[Report]:
     if not any(report.severity == "error" for report in reports):
         reports += [*check(document), *check_void(document), *check_fencing(document), *check_in_vain(document)]
         reports += check_engine(document)
+        reports += check_migration(document)
     return sorted(reports, key=lambda report: report.severity != "error")
 
 
