@@ -39,7 +39,7 @@ def read_status(cluster: Cluster) -> None:
             cluster.maintenance_possible = True
     while _history_pass(cluster, everything=False):
         pass
-    for node in cluster.nodes if cluster.state.as_run else ():
+    for node in sorted(cluster.nodes, key=_nesting) if cluster.state.as_run else ():
         if node.is_remote_kind and not node.history_unpacked and _is_accounted_for(node):
             _history_pass(cluster, everything=False, also=node)
     _history_pass(cluster, everything=cluster.options.fencing_enabled)
@@ -61,6 +61,14 @@ def _history_pass(cluster: Cluster, everything: bool, also: Node | None = None) 
         progress = True
         _read_node_history(cluster, node, status)
     return progress
+
+
+def _nesting(node: Node) -> tuple[bool, bool]:
+    """Return a sort key that puts remote nodes before guest nodes, and guest nodes before containers.
+
+    A guest or container that is read before its host would appear to have a stopped launcher, and be recovered.
+    """
+    return node.is_guest, bool(node.status_attributes.get("host"))
 
 
 def _is_accounted_for(node: Node) -> bool:

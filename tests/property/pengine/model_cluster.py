@@ -50,6 +50,9 @@ class ModelCluster:
     def where(self, resource: str) -> list[str]:
         return sorted(node for name, node in self.facts.active if name == resource)
 
+    def has_unrecorded_resources(self) -> bool:
+        return bool(self.facts.active - self._histories.keys())
+
     def refresh(self, matches: Callable[[str, str], bool]) -> None:
         """Erase the history of the matching resources and nodes."""
         self._histories = {key: each for key, each in self._histories.items() if not matches(*key)}

@@ -150,6 +150,13 @@ def test_nothing_migrates_into_a_guest_node_that_restarts() -> None:
     assert done.index("stop vm g1") < done.index("stop guest n1") < done.index("start vm g1")
 
 
+@pytest.mark.parametrize("nested", ["guest", "kvs"])
+def test_a_refresh_of_a_connection_does_not_recover_the_guests_on_its_node(nested: str) -> None:
+    cluster = running(REMOTES + VM + (GUEST if nested == "guest" else bundle("kvs", 1)), vm="g1", **{nested: "r1"})
+    cluster.refresh(lambda name, _: name == "r1")
+    assert interruptions(settle(cluster)) == []
+
+
 def test_a_container_on_a_guest_node_is_probed_after_a_refresh() -> None:
     cluster = running(GUEST)
     cluster.configuration += f"\n{bundle('kvs', 1)}"
