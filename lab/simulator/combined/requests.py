@@ -20,6 +20,7 @@ from lab.simulator.combined.layout import BUNDLE, CLONE, GROUP, MIGRANT, RENAMED
 from lab.simulator.promises.interruption import PROMISE, Instance
 from lab.simulator.promises.resources import promotion_of
 from lab.simulator.scenario import GUEST, LAUNCHER, MOVABLE, movable
+from lab.simulator.tempo import Tempo
 from lrmd.messages import inner_name
 
 if TYPE_CHECKING:
@@ -123,6 +124,9 @@ class Requests:
                 moves.append((remote.name, rng.choice(others)))
 
         def move() -> None:
+            if len(moves) > 1:  # over slow links the steps of the moves interleave
+                self._cluster.tempo.link = (20, 60)
+                world.after(2_000, partial(setattr, self._cluster.tempo, "link", Tempo().link))
             spread_ms = rng.choice((100, 100, 1_000))
             for name, node in moves:
                 world.after(rng.randint(0, spread_ms), partial(self._clients.prefer, name, node))
