@@ -193,6 +193,9 @@ class Requests:
         else:
             request = Request("modify", "resources", xml=f'<nvpair id="{CLONE}-clone-max" value="{size}"/>'.encode())
             ended = [each for each in self._named(name) if (each[0], promotion_of(name)) not in self._instances]
+        if size == 2:  # the new instance is to be promoted if its host has a better score than the primary's
+            best = max(self._score_of(node, name) for node in layout.hosts(self._scenario))
+            ended = [each for each in self._named(promotion_of(name)) if self._score_of(each[0], name) < best]
         return Procedure(f"run {size} instances of {name}", [self._apply(request)], ended)
 
     def rename(self) -> Procedure:
@@ -232,6 +235,10 @@ class Requests:
 
     def _score(self, node: str, name: str, score: int) -> Step:
         return partial(self._clients.set_attribute, node, promotion_score_name(name), str(score))
+
+    def _score_of(self, node: str, name: str) -> int:
+        path = f"configuration/nodes/node[@uname='{node}']/*/nvpair[@name='{promotion_score_name(name)}']"
+        return next((int(pair.get("value", "")) for pair in self._cib.root.iterfind(path)), 0)
 
     def _named(self, *names: str) -> list[Instance]:
         return [(node, name) for node, name in self._instances if name in names or inner_name(name)[0] in names]
