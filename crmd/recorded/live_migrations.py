@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from cib import status
 from cib.requests import Request
 from cib.typed.status_view import HistoryEntryView
+from crmd.recorded.connection_results import CONNECTION
 from crmd.recorded.orders import META, TransitionKey
 from lrmd.actions import is_probe
 from lrmd.messages import Finished, OcfExit, OperationStatus
@@ -56,8 +57,18 @@ def ended_by(cib: Histories, node: str, result: Finished) -> list[Request]:
         requests += _stopped(cib, node, [each for each in here if each.call_id < result.call_id])
     key = TransitionKey.parse(operation.transition_key)
     if key is not None and key.transition and (stopped or is_probe(operation) or operation.action == _ARRIVAL):
-        requests += _answered(cib, node, operation.resource)
+        is_plain = operation.agent == CONNECTION or not _may_be_target(here)
+        requests += _answered(cib, node, operation.resource, cib.node_names() if is_plain else _hosts(cib))
     return requests
+
+
+def _may_be_target(history: Sequence[HistoryEntryView]) -> bool:
+    """Return whether the next operation on a node can be a check for a migrated resource.
+
+    This spares an ordinary stop the search through hundreds of remote nodes. If that leaves a migration in doubt, the
+    scheduler checks the node again, and its history then says that the resource is stopped.
+    """
+    return any(each.migrate_source or _says_stopped(each) for each in history)
 
 
 def _stopped(cib: Histories, node: str, before: list[HistoryEntryView]) -> list[Request]:
@@ -73,10 +84,10 @@ def _stopped(cib: Histories, node: str, before: list[HistoryEntryView]) -> list[
     return requests
 
 
-def _answered(cib: Histories, target: str, resource: str) -> list[Request]:
+def _answered(cib: Histories, target: str, resource: str, sources: Sequence[str]) -> list[Request]:
     """A node says what it has of a resource: that ends the departures to it after which their sources have gone on."""
     requests: list[Request] = []
-    for source in _hosts(cib):
+    for source in sources:
         there = cib.history(source, resource) if source != target else ()
         requests += [
             _end_departure(cib, source, entry)
