@@ -20,7 +20,7 @@ pytestmark = pytest.mark.lab
 WATCHES = (
     "lrmd/containers/",
     "pengine/run/bundles.py",
-    "crmd/dc/containers.py",
+    "crmd/dc/remote/",
     "crmsh/caller/in_bundle.py",
     "crmd/serving/machine_rights.py",
 )

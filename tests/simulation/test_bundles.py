@@ -79,7 +79,7 @@ def moves(source, target, loss, orders):
     return not is_last
 
 
-@pytest.mark.long(seconds=3, watches=("crmd/dc/routes.py", "crmd/dc/containers.py"))
+@pytest.mark.long(seconds=3, watches=("crmd/dc/remote/",))
 @pytest.mark.parametrize("loss", LOSSES)
 @pytest.mark.parametrize(("source", "target"), [("b", "c"), ("r1", "c"), ("c", "r1")])
 def test_it_arrives_and_nobody_else_is_fenced(source, target, loss):
