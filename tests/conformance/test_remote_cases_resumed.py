@@ -15,7 +15,10 @@ from tests.conformance.test_remote_cases_carried_out import ALWAYS, CASES, other
 
 _JOIN = "a guest that has booted joins without a history, and the decision after that takes another node of equal score"
 _BACK = "the fenced machine comes back, and resources without stickiness are spread anew"
+_PRIMARY = "a constraint on a host moves the bundle's primary; the case itself calls Pacemaker's result incorrect"
 OTHERWISE = {
+    "bundle-promoted-location-3": ({"base"}, _PRIMARY),
+    "bundle-promoted-location-4": ({"base"}, _PRIMARY),
     "whitebox-move": ({"A"}, _JOIN),
     "whitebox-ms-ordering-move": ({"lxc-ms"}, _JOIN),
     "remote-fence-before-reconnect": ({"fake2", "fake3", "fake4", "fake5"}, _BACK),
