@@ -10,7 +10,7 @@ from pengine.placement.instances import distribute_instances, sort_by_number, so
 from pengine.placement.node_choice import find_guests, find_usable_nodes
 from pengine.placement.primitive_assignment import assign_primitive, print_scores_below
 from pengine.placement.promotion import add_promotion_scores, choose_promoted, make_unpromoted
-from pengine.placement.replica_roles import postpone_relocated_replicas
+from pengine.placement.replica_roles import last_host, postpone_relocated_replicas
 from pengine.placement.unassignment import assign_nowhere
 from pengine.placement.utilization import sort_resources
 from pengine.run.leaving_instances import Departure
@@ -138,12 +138,20 @@ def _primitive_internal(cluster: Cluster, resource: Resource) -> None:
             if resource.is_connection and not in_bundle:
                 _ban_remote_nodes(cluster, resource.launcher, "container")
             score = _BUNDLE_CONNECTION if resource.is_connection and in_bundle else INFINITY
-            add_colocation(
-                cluster,
-                Colocation("#resource-with-container", resource, resource.launcher, score, explicit=False),
-            )
+            colocation = Colocation("#resource-with-container", resource, resource.launcher, score, explicit=False)
+            add_colocation(cluster, colocation)
+            if in_bundle and resource.is_connection and _prefers_remote_host(cluster, resource.launcher):
+                # The connection is banned from remote nodes, and would pull a stopped container away from them.
+                resource.launcher.with_this.remove(colocation)
     if resource.is_connection or resource.is_fence_device:
         _ban_remote_nodes(cluster, resource, "remote")
+
+
+def _prefers_remote_host(cluster: Cluster, container: Resource) -> bool:
+    """Return whether a container has a positive score on a remote node, or left its data on one."""
+    previous, scores = last_host(cluster, container), container.placement.allowed.scores
+    remotes = (node for node in cluster.nodes if node.kind == "remote")
+    return cluster.state.as_run and any(node is previous or scores[node.index] > 0 for node in remotes)
 
 
 def _tie_to_container(cluster: Cluster, bundle: Resource, child: Resource) -> None:

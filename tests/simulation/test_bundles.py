@@ -4,8 +4,9 @@ from itertools import count
 
 import pytest
 
+from cib.requests import Request
 from cib.values.attribute_names import promotion_score_name
-from crmd.messages import CleanupResource, UpdateAttribute
+from crmd.messages import ApplyCib, CleanupResource, UpdateAttribute
 from lab.simulator.bundles import scores
 from lab.simulator.scenario import connection, primitive
 from lab.simulator.stage import DEVICE, Stage
@@ -170,3 +171,22 @@ def test_a_refresh_of_a_bundle_changes_nothing(home, fencing):
 
     assert promoted_for(stage, 5000) == {(home,)}
     assert [each for each in stage.told("order")[orders:] if "_monitor_" not in each] == []
+
+
+def test_a_container_starts_directly_on_its_remote_host_and_returns_there():
+    stage = Stage(*MEMBERS, cib=CIB % "r1", remotes=("r1",))
+    stage.boot(*MEMBERS, "r1")
+    stage.run(10)
+    stage.install(*MEMBERS)
+    stage.run_until(lambda: promoted(stage) == ["r1"])
+    assert stage.started(CONTAINER) == 1
+
+    stage.settle()
+    stop = b'<rsc_location id="stop" rsc="base"><rule id="all" score="-INFINITY">'
+    stop += b'<expression id="any" attribute="#uname" operation="defined"/></rule></rsc_location>'
+    stage.ask("a", ApplyCib(1, (Request("create", section="constraints", xml=stop),)))
+    stage.run_until(lambda: not stage.where(CONTAINER))
+    stage.ask("a", ApplyCib(2, tuple(Request("delete", xpath=f"//*[@id='{name}']") for name in ("home", "stop"))))
+    stage.run_until(lambda: promoted(stage))
+
+    assert (promoted(stage), stage.started(CONTAINER)) == (["r1"], 2)
