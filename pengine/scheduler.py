@@ -23,6 +23,7 @@ from pengine.graph import Graph
 from pengine.placement.assignment import add_internal_colocations, assign_resources
 from pengine.placement.colocations import unpack_colocation
 from pengine.placement.locations import apply_node_criteria, unpack_location
+from pengine.placement.surplus_instances import choose_surplus_instances
 from pengine.placement.tickets import unpack_ticket
 from pengine.resting.resources import find_resting, may_rest
 from pengine.run.constraint_targets import index_history_names
@@ -125,6 +126,7 @@ def decide(cluster: Cluster, *, complete: bool = False) -> None:
     apply_node_health(cluster)
     _unpack_constraints(cluster)
     apply_node_criteria(cluster)
+    choose_surplus_instances(cluster)
     add_internal_colocations(cluster)
     # Most orderings are those that resources have by their nature; where some may rest, they are made for the others.
     later = not complete and may_rest(cluster)

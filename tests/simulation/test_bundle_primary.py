@@ -233,7 +233,7 @@ def test_a_move_to_the_spare_host_starts_a_standby_there_and_then_promotes_it(pr
 
 
 @pytest.mark.parametrize("refresh", [False, True])
-def test_a_surplus_primary_is_demoted_before_another_replica_is_promoted(refresh):
+def test_a_surplus_primary_ends_before_another_replica_is_promoted(refresh):
     site = Site(bundle() + primitive("vip"), WITH_PRIMARY)
     site.make_primary("base-1")
     first, second, _ = site.hosts()
@@ -245,7 +245,8 @@ def test_a_surplus_primary_is_demoted_before_another_replica_is_promoted(refresh
     site.always(lambda: len(site.primaries()) < 2, 28_000)
 
     assert site.primaries() == site.where("vip") == [first]
-    assert site.operations[0] == ("stop", "vip", second)
+    if not refresh:  # after a refresh the role is unknown, and the instance ends with its container
+        assert site.operations[:2] == [("stop", "vip", second), ("demote", "db@base-1", second)]
     assert site.active() == ["base-ip-192.0.2.1", "base-podman-0", "db@base-0", "vip"]
     assert [each for each in site.told("result.failed") if "_monitor_0" not in each] == []
 
@@ -264,6 +265,30 @@ def test_removing_a_standby_leaves_the_primary_alone(slow):
 
     assert site.operations == [("stop", name, second) for name in ("db@base-1", "base-podman-1", "base-ip-192.0.2.2")]
     assert b'lrm_resource id="base-podman-1"' not in site.controller("a").document.to_bytes()
+
+
+@pytest.mark.parametrize("host", ["a", "c"])
+@pytest.mark.parametrize("promotable", ["true", "false"])
+def test_lowering_clone_max_keeps_the_instance_that_is_in_use(promotable, host):
+    def resources(count):
+        return (
+            f'<clone id="base"><meta_attributes id="meta"><nvpair id="max" name="clone-max" value="{count}"/>'
+            f'<nvpair id="promotable" name="promotable" value="{promotable}"/></meta_attributes>'
+            f"{primitive('store')}</clone>{primitive('vip')}"
+        )
+
+    dependent = (
+        f'<rsc_location id="home" rsc="vip" node="{host}" score="1"/>'
+        '<rsc_colocation id="with" rsc="vip" with-rsc="base" score="INFINITY"/>'
+    )
+    site = Site(resources(3), location(host, 10) if promotable == "true" else dependent, fencing=False)
+
+    site.replace("resources", resources(1))
+    site.run(1000)
+
+    assert sorted(each for each in site.operations if each[1] == "store") == [
+        ("stop", "store", other) for other in HOSTS if other != host
+    ]
 
 
 PLACE = '<instance_attributes id="ia"><nvpair id="place" name="place" value="/data"/></instance_attributes>'

@@ -1,0 +1,38 @@
+"""Chooses which instances of an anonymous clone stop when more are active than `clone-max` allows.
+
+Pacemaker stops the instances whose history it reads last, which may include the primary.
+"""
+
+from __future__ import annotations
+
+from pengine.placement.colocations import with_this_colocations
+from pengine.placement.node_choice import role_of
+from pengine.run.working import Cluster, Resource
+from pengine.vocabulary import CLONE, PROMOTED
+
+
+def choose_surplus_instances(cluster: Cluster) -> None:
+    """Mark the least important active instances as removed. This applies only to documents read `as_run`."""
+    for clone in cluster.resources if cluster.state.as_run else ():
+        if clone.kind != CLONE or not clone.anonymous():
+            continue
+        active = [each for each in clone.children if each.managed and len(each.found.running_on) == 1]
+        surplus = sum(instance.removed for instance in active)
+        if not surplus or len({instance.found.running_on[0] for instance in active}) < len(active):
+            continue
+        for position, instance in enumerate(sorted(active, key=_importance)):
+            for part in (instance, *instance.children):
+                part.removed = position < surplus
+
+
+def _importance(instance: Resource) -> tuple[bool, ...]:
+    """Rank an instance by whether it can stay, is promoted, and has a dependent resource on its node."""
+    node, parts = instance.found.running_on[0], (instance, *instance.children)
+    can_stay = node.available() and instance.placement.allowed.scores[node.index] >= 0
+    dependents = (each.dependent for each in with_this_colocations(instance.top()) if each.score > 0)
+    return (
+        can_stay and not any(part.found.failed for part in parts),
+        role_of(instance, True) == PROMOTED,
+        any(node in dependent.found.running_on for dependent in dependents),
+        not instance.removed,
+    )
