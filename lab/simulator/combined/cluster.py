@@ -64,6 +64,7 @@ class CombinedCluster(StormCluster):
         if self.features.join:
             self._newcomer.disk.write_first_cib(empty_document().to_compact_bytes())
             self._list_newcomer(listed=False)
+        self.invariants.interruption.protect("the first start", (), list(self.all_machines))
         self.power_on()
         self._settle("the first start")
         if self.features.join:
