@@ -1,6 +1,7 @@
 """A promotable bundle has at most one primary, and that primary has the data."""
 
 from copy import deepcopy
+from itertools import product
 
 import pytest
 
@@ -293,7 +294,7 @@ def test_lowering_clone_max_keeps_the_instance_that_is_in_use(promotable, host):
 
 PLACE = '<instance_attributes id="ia"><nvpair id="place" name="place" value="/data"/></instance_attributes>'
 REPLACEMENTS = {
-    "renamed-bundle": (bundle(), bundle(name="other")),
+    "renamed-bundle": (bundle(network=""), bundle(name="other", network="")),
     "renamed-inner-primitive": (bundle(), bundle(inside="other")),
     "both-renamed": (bundle(), bundle(name="other", inside="new")),
     "renamed-primitive": (primitive("db", PLACE), primitive("other", PLACE)),
@@ -307,7 +308,7 @@ def test_a_replacement_starts_after_the_removed_resource_has_stopped(change):
     before, after = REPLACEMENTS[change]
     site = Site(before)
     old, new = set(site.active()), set(Site(after).active())
-    site.results.update({(host, name, "stop"): (-1, 1000) for host in HOSTS for name in old})
+    site.results.update(dict.fromkeys(product(HOSTS, old, ("demote", "stop")), (-1, 1000)))
 
     def is_exclusive():
         services = {name for name in site.active() if "-podman-" not in name and "-ip-" not in name}
