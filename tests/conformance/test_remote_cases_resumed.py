@@ -22,6 +22,10 @@ OTHERWISE = {
     "whitebox-move": ({"A"}, _JOIN),
     "whitebox-ms-ordering-move": ({"lxc-ms"}, _JOIN),
     "remote-fence-before-reconnect": ({"fake2", "fake3", "fake4", "fake5"}, _BACK),
+    "remote-fence-unclean2": (
+        {"", "fake", "rhel7-alt4"},
+        "a member in standby connects to the remote node and stops its resources, so the node is not fenced",
+    ),
     "year-2038": ({"ip-172.17.1.14"}, _BACK),
     "remote-orphaned": (
         {""},
