@@ -96,6 +96,12 @@ def leaves_unwatched(graph: Graph) -> bool:
     return any({"demote", "promote"} <= each and "monitor" not in each for each in tasks.values())
 
 
+def probes_promotable(graph: Graph) -> bool:
+    """Return whether a graph probes a promotable instance. A node's promotion score may count only after that probe."""
+    actions = (action for synapse in graph.synapses for action in synapse.actions)
+    return any(each.task == "monitor" and not interval_ms(each) and meta(each, "promoted_max") for each in actions)
+
+
 def migration_nodes(action: Action) -> tuple[str, ...]:
     """The nodes for which a running migration counts against migration-limit; empty for other actions."""
     if action.kind != RSC_OP or action.task not in ("migrate_to", "migrate_from") or action.node_name is None:
