@@ -1,4 +1,4 @@
-"""Debian's Corosync as the engine of a lab: what ha.cf says of nodes and times becomes each node's corosync.conf.
+"""Debian's Corosync as the engine of a lab: each node gets the corosync.conf that `crm cluster init` and `join` write.
 
 `heartbeat start` starts it, as on a machine without systemd. Its files, shared memory and sockets are the node's own.
 """
@@ -9,16 +9,38 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from heartbeat.config import ha_cf_values
+from heartbeat.config.corosync_conf import parse, with_value, without_value
 from heartbeat.config.engine import ENGINES
 from heartbeat.config.ha_cf_directives import OF_THE_RING
 from heartbeat.corosync.running import CONFIGURATION
+from heartbeat.corosync.timeouts import with_token
 from heartbeat.messages import Engine
+from host.corosync import node_list
 from lab.namespaces.node import LabError, Node
 
 ENGINE_VARIABLE = "PACEKEEPER_LAB_ENGINE"
 """The engine of each lab that is made without naming one."""
 LOG = "/var/log/corosync-lab.log"
-TOKEN_MS = 1000
+OVERRIDES = {
+    # The root cgroup belongs to the machine that runs the lab.
+    "system.move_to_root_cgroup": "no",
+    # A ring that waits for a quorum device spins. With real-time scheduling, two nodes would starve the machine.
+    "system.sched_rr": "no",
+    # Replaces real-time scheduling, so that busy tests do not make Corosync lose its token.
+    "system.priority": "max",
+    # Lab nodes have no syslog daemon.
+    "logging.to_syslog": "no",
+    # Failed tests print this log, which must not depend on a directory of the distribution.
+    "logging.logfile": LOG,
+}
+"""How every lab differs from a real cluster. Individual tests override only these further values:
+
+- `totem.token`, through `deadtime` in their ha.cf or `CorosyncOptions`. A test that runs on both engines pauses nodes
+  for times that are relative to its deadtime.
+- `FAST_DEVICE`, and the settings that are the subject of the test.
+"""
+FAST_DEVICE = "timeout: 3000\nsync_timeout: 9000"
+"""For the two-node failure table, whose many rows would each wait up to 30 s for the quorum device."""
 
 _AUTHKEY = b"the key of the lab's Corosync\n" * 9
 
@@ -28,10 +50,10 @@ class CorosyncOptions:
     """What corosync.conf is to say; lines are without their section."""
 
     token_ms: int | None = None
-    """None: the deadtime of ha.cf, or TOKEN_MS."""
+    """None: the deadtime of ha.cf, or the default if ha.cf has none."""
     quorum: str | None = None
     """None: `two_node: 1` for two nodes."""
-    totem: str = "crypto_cipher: aes256\ncrypto_hash: sha256"
+    totem: str = ""
 
 
 def usual_engine() -> Engine:
@@ -52,7 +74,7 @@ def lay(node: Node, ha_cf: str, nodes: Mapping[str, Node], options: CorosyncOpti
     """Write Corosync's files for those of `nodes` that ha.cf names, or for all. Returns the ha.cf for them."""
     lines = [(line, line.split() or [""]) for line in ha_cf.splitlines()]
     named = [name for _, words in lines if words[0] == "node" for name in words[1:]]
-    deadtime = next((ha_cf_values.duration(words[1], 1) for _, words in lines if words[0] == "deadtime"), TOKEN_MS)
+    deadtime = next((ha_cf_values.duration(words[1], 1) for _, words in lines if words[0] == "deadtime"), None)
     write_conf(node, corosync_conf(nodes, named or list(nodes), options.token_ms or deadtime, options))
     kept = [line for line, words in lines if words[0] not in (*OF_THE_RING, "engine")]
     return "\n".join(["engine corosync", *kept, ""])
@@ -67,25 +89,18 @@ def write_conf(node: Node, text: str) -> None:
     path.with_name("authkey").chmod(0o400)
 
 
-def corosync_conf(nodes: Mapping[str, Node], names: Sequence[str], token_ms: int, options: CorosyncOptions) -> str:
+def corosync_conf(
+    nodes: Mapping[str, Node], names: Sequence[str], token_ms: int | None, options: CorosyncOptions
+) -> str:
     """A node's id is its place among `nodes`, from 1."""
-    entries = (
-        _section("node", f"name: {name}\nnodeid: {number}\nring0_addr: {node.address}")
-        for number, (name, node) in enumerate(nodes.items(), 1)
-        if name in names
-    )
-    quorum = options.quorum if options.quorum is not None else "two_node: 1" if len(names) == 2 else ""
-    sections = {
-        "totem": f"version: 2\ncluster_name: lab\ntoken: {token_ms}\ntoken_coefficient: 0\n{options.totem}",
-        # That cgroup would be the machine's. And a ring that waits for a quorum device spins: in the real-time class
-        # two of them leave no processor to anybody.
-        "system": "move_to_root_cgroup: no\nsched_rr: no\npriority: max",
-        "logging": f"to_logfile: yes\nlogfile: {LOG}\nto_syslog: no\ntimestamp: hires",
-        "quorum": f"provider: corosync_votequorum\n{quorum}",
-        "nodelist": "".join(entries),
-    }
-    return "".join(_section(name, lines) for name, lines in sections.items())
-
-
-def _section(name: str, lines: str) -> str:
-    return f"{name} {{\n" + "".join(f"    {line}\n" for line in lines.splitlines()) + "}\n"
+    (first_id, first), *others = ((number, name) for number, name in enumerate(nodes, 1) if name in names)
+    text = node_list.new_conf("lab", first, [nodes[first].address])
+    text = with_value(text, "nodelist.node.nodeid", str(first_id))
+    for number, name in others:
+        text = node_list.with_node(text, name, {0: nodes[name].address}, number)
+    if options.quorum is not None:
+        text = without_value(text, "quorum.two_node")
+    chosen = parse(f"totem {{\n{options.totem}\n}}\nquorum {{\n{options.quorum or ''}\n}}\n")
+    for path, value in (*OVERRIDES.items(), *chosen.paths()):
+        text = with_value(text, path, value)
+    return with_token(text, token_ms) if token_ms else text

@@ -127,7 +127,7 @@ def test_corosyncs_links_times_and_nodes_are_followed(make):
         third = "name: n3\nnodeid: 3\nring0_addr: 172.16.20.99\nring1_addr: fd00::3"
         edit(node, "nodelist {", f"nodelist {{\nnode {{\n{third}\n}}")
     one.run(["/usr/sbin/corosync-cfgtool", "-R"])
-    lab.wait_for("it is taken", lambda: "Corosync goes on with n3, node1, node2, lost after 4400 ms" in log(two))
+    lab.wait_for("it is taken", lambda: "Corosync goes on with n3, node1, node2, lost after 5830 ms" in log(two))
     assert status(one).view == before.view
 
 

@@ -21,7 +21,7 @@ BOTH = ("node1", "node2")
 TOKEN_MS = 2000
 QUIET_S = 8
 """What was not done in this time is not going to be: longer than token, consensus and the device's times."""
-_SOONER = "model: net\n        timeout: 3000\n        sync_timeout: 9000"
+_SOONER = f"model: net\n{corosync.FAST_DEVICE}"
 
 
 class Pair:
