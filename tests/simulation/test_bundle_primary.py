@@ -292,6 +292,26 @@ def test_lowering_clone_max_keeps_the_instance_that_is_in_use(promotable, host):
     ]
 
 
+def test_the_promotion_score_of_a_returning_node_takes_effect_after_its_probe():
+    site = Site(
+        '<clone id="base"><meta_attributes id="meta"><nvpair id="max" name="clone-max" value="1"/>'
+        f'<nvpair id="promotable" name="promotable" value="true"/></meta_attributes>{primitive("store")}</clone>'
+    )
+    for host, score in (("b", "10"), ("c", "100")):
+        site.ask("a", UpdateAttribute(1, host, "master-store", score, "forever"))
+    site.run(1000)
+    site.crash_and_view("c")
+    site.run(3000)
+    assert site.primaries() == ["b"]
+
+    site.boot("c")
+    site.run(10)
+    site.install(*HOSTS)
+    site.run(3000)
+
+    assert site.primaries() == ["c"]
+
+
 PLACE = '<instance_attributes id="ia"><nvpair id="place" name="place" value="/data"/></instance_attributes>'
 REPLACEMENTS = {
     "renamed-bundle": (bundle(network=""), bundle(name="other", network="")),
