@@ -46,7 +46,16 @@ from crmd.peer_messages import (
 from crmd.recorded import remote_states
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.clearing import forget_last_failure, forget_resource
-from crmd.recorded.orders import RSC_OP, TransitionKey, is_cancel, is_delete, leaves_unwatched, meta, operation_of
+from crmd.recorded.orders import (
+    RSC_OP,
+    TransitionKey,
+    is_cancel,
+    is_delete,
+    leaves_unwatched,
+    meta,
+    operation_of,
+    probes_promotable,
+)
 from crmd.recorded.remote_states import Container
 from crmd.timers import Timer, Whose
 from ipc.units import Milliseconds
@@ -596,4 +605,9 @@ def _needs_follow_up(graph: Graph) -> bool:
 
     Examples are missing monitors, probes on a guest that has come up, and the start of a relocated replica.
     """
-    return leaves_unwatched(graph) or changes_connections(graph) or activates_in_container(graph)
+    return (
+        leaves_unwatched(graph)
+        or changes_connections(graph)
+        or activates_in_container(graph)
+        or probes_promotable(graph)
+    )
