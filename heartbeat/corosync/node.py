@@ -455,7 +455,9 @@ class CorosyncNode(MessagingLayer[JoinGroup | LeaveGroup | Multicast]):
     def _awaited(self, now: Milliseconds) -> tuple[str, ...]:
         """Nodes whose Corosync came into the ring within initdead, and that have not been in the view since.
         While this node starts also those that it has not met: a rack that gets its power back is not in step."""
-        if any(peer.quorate for peer in self._views.peers.values()):
+        # A quorate peer outside this view must not end the wait: this view would gain quorum and fence that peer.
+        members = self.view.members if self.view is not None else ()
+        if any(peer.quorate and peer.sender in members for peer in self._views.peers.values()):
             return ()
         awaited = {node for node, at in self._came_at.items() if now < at + self._initdead_ms}
         if self._start_ends_at is not None and now < self._start_ends_at:

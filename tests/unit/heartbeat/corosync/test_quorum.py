@@ -115,3 +115,17 @@ def test_a_half_needs_a_newer_cib_after_its_peer_went_on_unnoticed():
     reunited = group["n2"].core.view.number
     group.ring(2)
     assert [group["n2"].core.quorum.allows_writes(view) for view in (before, reunited)] == [False, True]
+
+
+def test_a_view_does_not_gain_quorum_from_peers_that_are_already_in_the_next_view():
+    group = Group(running=(2,))
+    group.ring(2)
+    ring = group.ring(1, 2, 3, quorate=None)
+    group.votequorum(ring, quorate=True, at=(1, 3))
+    for number in (1, 3):
+        group.start(number, flush=False)
+    group.run(TOKEN_MS)
+    assert (group["n1"].names, group["n1"].core.quorum.quorate) == ("n1 n2 n3", True)
+    assert (group["n2"].names, group["n2"].core.quorum.quorate) == ("n2", False)
+    group.votequorum(ring, quorate=True, at=(2,))
+    assert (group["n2"].names, group["n2"].core.quorum.quorate) == ("n1 n2 n3", True)
