@@ -15,7 +15,7 @@ The numbers are those of docs/design/simulator.md, "The promises".
 - `executor`: 13
 - `views`: 14
 - `transitions`: 15
-- `remotes`: 17 and 18
+- `remotes`: 17
 - `group`: 19
-- `interruption`: 22
+- `interruption`: 18 and 22
 """
