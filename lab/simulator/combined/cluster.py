@@ -112,7 +112,8 @@ class CombinedCluster(StormCluster):
             step()
             if procedure.loses or is_fault:
                 self.world.run(self.world.now + 12_000)
-            self._wait_for(self._is_idle, RECOVERY_MS)
+            if self._wait_for(self._is_idle, RECOVERY_MS) and not is_fault and kind != "restart_in_maintenance":
+                self._check_monitors(procedure.text)
         if self._refusals and not procedure.loses:  # a fencing is judged by its effect: it may end the DC that replies
             self.invariants.rest.fail(7, f"a healthy cluster refused '{procedure.text}': {self._refusals[0]}")
         self._settle(procedure.text)
@@ -120,6 +121,13 @@ class CombinedCluster(StormCluster):
             self.invariants.rest.fail(7, f"'{procedure.text}' did not reset the node: {self._refusals}")
         self.invariants.interruption.release()
         self.world.reached[f"request {kind}"] += 1
+
+    def _check_monitors(self, after: str) -> None:
+        """Check that an idle cluster monitors every active service."""
+        for node, name in self.instances():
+            record = self.all_machines[node].disk.run.resources.get(name)
+            if name in self.scenario.services and not (record and record.recurring):
+                self.invariants.rest.fail(6, f"{name} on {node} is not monitored after: {after}")
 
     def answered(self, _node: str, _client: int, reply: ClientReply) -> None:
         """Keep refusals: a request that was refused has tested nothing."""
