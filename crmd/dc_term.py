@@ -381,7 +381,7 @@ class DcTerm:
         elif kind == GATE_TIMER:
             dc.unheard(state, now)
         elif kind == FETCH_TIMER:
-            dc.fetch_failed("it did not come in time")
+            dc.fetch_timed_out(now)
         elif kind == RETRY_TIMER:
             dc.retry()
         elif kind == WITHHELD_TIMER:

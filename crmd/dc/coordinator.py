@@ -128,6 +128,7 @@ class Coordinator:
         self._cib = cib
         self._agreed = False
         self._fetching = ""
+        self._fetch_attempt = 1
         self._unfetched: set[str] = set()
         self._answered: set[str] = set()
         self._dirty = Due.NOT
@@ -321,6 +322,7 @@ class Coordinator:
             and entry.request is not None
             and entry.member.name not in self._unfetched
         ]
+        self._answered = {entry.member.name for entry in candidates}  # only histories that are compared count
         chosen = chosen_member(candidates, self._me.name)
         if chosen.member.name == self._me.name:
             self._agreed = True
@@ -328,7 +330,7 @@ class Coordinator:
         self._fetching = chosen.member.name
         self._outbox.note("info", "join.fetch", f"the CIB of {self._fetching} is the newest", node=self._fetching)
         self._outbox.say(self._fetching, FetchCib(self.term))
-        self._outbox.timer(FETCH_TIMER, now + self._settings.join_bound_ms)
+        self._outbox.timer(FETCH_TIMER, now + self._settings.join_bound_ms * self._fetch_attempt)
         return False
 
     def cib_here(self, sender: str, message: CibHere) -> None:
@@ -354,6 +356,17 @@ class Coordinator:
                 self._outbox.put(AskOwnTable())
             else:
                 self.join.offer(entry.member.name, now)
+
+    def fetch_timed_out(self, now: Milliseconds) -> None:
+        """Have the member with the chosen CIB join again, and allow more time for the next attempt.
+
+        That CIB may hold acknowledged changes, so it is passed over only if the member does not join.
+        """
+        if name := self._fetching:
+            self.fetch_failed("it did not come in time")
+            self._unfetched.discard(name)
+            self._fetch_attempt += 1
+            self.join.offer(name, now)
 
     def fetch_failed(self, why: str) -> None:
         """The chosen CIB did not come, or was of no use: choose among the others."""
