@@ -209,6 +209,9 @@ def test_an_interface_that_is_taken_away_and_made_anew_is_used_again(cabled: Cab
     wait_for("both links", lambda: len(cabled.links(1)) == 2 and all(cabled.links(1).values()))
     wait_for("a view of both", lambda: cabled.view(2) == ("node1", "node2"))
     for cable, name in ((0, "mcast eth0 225.0.100.1"), (1, "bcast eth1")):
+        # A link counts as alive for a deadtime. Without this wait, the next cable could go before this one is back.
+        cabled.cut(f"eth{cable}")
+        wait_for("a dead link", lambda name=name: cabled.links(1).get(name) == cabled.links(2).get(name) == ())
         cabled.replace(cable)
         wait_for("both links", lambda name=name: cabled.links(1)[name] == ("node2",))  # type: ignore[misc]
         wait_for("both links", lambda name=name: cabled.links(2)[name] == ("node1",))  # type: ignore[misc]

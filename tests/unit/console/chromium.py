@@ -186,7 +186,10 @@ class Window:
 
     def says(self, text: str) -> bool:
         """Whether that can be seen now."""
-        return bool(self.tell(f"document.body.innerText.replace(/\\s+/g, ' ').includes({json.dumps(text)})"))
+        return bool(self.tell(_is_visible(text)))
+
+    def wait_until_visible(self, text: str) -> None:
+        self.wait_until(_is_visible(text))
 
     def wait(self, duration_ms: int) -> None:
         """Let time pass for the page, at once."""
@@ -292,3 +295,7 @@ def window(home: Path) -> Iterator[Window]:
     """A browser of its own with one page."""
     with chromium(home) as browser:
         yield browser.window()
+
+
+def _is_visible(text: str) -> str:
+    return f"document.body?.innerText.replace(/\\s+/g, ' ').includes({json.dumps(text)})"

@@ -41,7 +41,7 @@ def test_what_another_node_sees_is_told_with_its_name_and_followed(
     console.do(console.here.controller.hang_up)
     window.wait_for("The cluster on n1 does not answer.")
     window.wait_for("Seen by n2 at")
-    assert window.says("web runs nowhere, and job waits for it")
+    window.wait_until_visible("web runs nowhere, and job waits for it")
     other.sees(WELL)
     window.wait_until("document.querySelector('#seen .sentence')?.textContent.includes('All is well')")
     window.open(f"{console.address}/elsewhere")
