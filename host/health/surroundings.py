@@ -74,14 +74,14 @@ def about_surroundings(backend: Backend, told: Sequence[Finding]) -> list[Findin
     with ThreadPoolExecutor(AT_ONCE) as pool:
         sights = dict(zip(members, pool.map(_ask, members), strict=True))
     texts = {each.text for each in told}
-    nodes: dict[Finding, list[str]] = {}
+    nodes: dict[bytes, tuple[Finding, list[str]]] = {}
     for member, seen in sights.items():
         for sight in seen:
             if sight.finding is not None and sight.finding.text.removeprefix(_ON) not in texts:
-                nodes.setdefault(sight.finding, []).append(member)
+                nodes.setdefault(msgspec.json.encode(sight.finding), (sight.finding, []))[1].append(member)
     found = [
         msgspec.structs.replace(finding, text=finding.text.replace("{}", listed(names), 1))
-        for finding, names in nodes.items()
+        for finding, names in nodes.values()
     ]
     return [*found, *_astray(sights)]
 

@@ -1,23 +1,48 @@
-"""What puts something right, for people and for programs."""
+"""Advice that resolves or investigates a problem, as text and as typed fields."""
 
 from __future__ import annotations
+
+import shlex
 
 from msgspec import Struct
 
 
 class Remedy(Struct, frozen=True):
-    """A command that puts something right: a shell prints the text, a page can have a button for it."""
+    """One piece of advice. The shell prints `text`; the console uses the other fields and may offer a button."""
 
     action: str
-    """The command without what it is given, as `crm resource manage`; empty where no command does it."""
+    """The command without its arguments, such as `crm resource manage`. Empty if no command applies."""
     arguments: tuple[str, ...]
     text: str
-    """For people: a clause that names the command."""
+    """The complete advice, for display only."""
+    instruction: str = ""
+    """An imperative sentence without the command and without a full stop."""
+    risk: str = ""
+    """Complete sentences that describe how following the advice can damage data or interrupt a service."""
+    on: str = ""
+    """The node on which the command must be run. Empty if any member will do."""
+
+    @property
+    def command(self) -> str:
+        """The complete command, quoted for a shell. Empty if no command applies."""
+        return shlex.join([*self.action.split(), *self.arguments])
+
+    def after(self, problem: str) -> str:
+        """Return the description of a problem, followed by this advice."""
+        return f"{problem.removesuffix('.')}{'.' if self.instruction else ':'} {self.text}"
 
     def __str__(self) -> str:
         return self.text
 
 
+def advise(instruction: str, action: str = "", *arguments: str, on: str = "", risk: str = "") -> Remedy:
+    """Return advice that reads `Warning: RISK INSTRUCTION: run 'COMMAND' on NODE`."""
+    text = f"Warning: {risk} {instruction}" if risk else instruction
+    if action:
+        text += f": run '{Remedy(action, arguments, '').command}'{f' on {on}' if on else ''}"
+    return Remedy(action, arguments, text, instruction, risk, on)
+
+
 def remedy(action: str, *arguments: str, text: str = "{}") -> Remedy:
-    """A remedy whose text has the whole command, in quotes, in the place of {}."""
+    """Return a clause for use inside a sentence, with the quoted command in place of {}. Findings use `advise`."""
     return Remedy(action, arguments, text.replace("{}", f"'{' '.join((action, *arguments))}'"))

@@ -1,6 +1,8 @@
-"""One sentence about the state of a cluster, for people and for programs."""
+"""One result of a health check."""
 
 from __future__ import annotations
+
+from collections.abc import Mapping
 
 from msgspec import Struct
 
@@ -10,34 +12,77 @@ from manage.status.service_words import clock
 from pengine.local_zone import zone_here
 
 WRONG, RISK, UNSEEN, WELL = "wrong", "risk", "?", "well"
+"""The check failed, warns, was not run, or passed."""
+LEVELS = (WRONG, RISK, UNSEEN, WELL)
+"""All levels, the most severe first."""
 REMEMBERED_S = 24 * 3600
-"""So long it is told that a node was fenced, or a daemon died: whoever comes in the morning is to hear of it."""
+"""How long a past event, such as a fencing or the crash of a daemon, is reported."""
+
+Fact = str | int | bool | tuple[str, ...]
 
 
 class Finding(Struct, frozen=True):
-    """One sentence: `wrong` needs somebody now, `risk` before the next failure; `?` was not looked at.
+    """One result of a health check. Create it with `Finding.of`.
 
-    `remedy`: what to do, if known.
+    `text`, `summary` and `cause` are for display only. Logic uses `code`, `resources`, `node` and `facts`.
     """
 
     level: str
     text: str
+    """The summary, followed by the cause."""
     remedy: Remedy | None = None
     last: int = 0
-    """When it happened for the last time, in seconds since the epoch; 0: not known, or it is so now."""
+    """The time of the last occurrence, in seconds since the epoch. 0 if it is unknown, or for a current state."""
     resources: tuple[str, ...] = ()
+    """The affected resources, beginning with the one that causes the problem."""
     node: str = ""
-    """What it is about, where it is about any: the one that has the cause comes first."""
     is_mending: bool = False
-    """It is wrong, and the cluster is at work on it: nobody is needed yet."""
+    """Whether the cluster is recovering without help."""
     well_at: int = 0
-    """Of what is well: when it was seen so, in seconds since the epoch; 0: just now, or that is not known."""
+    """The time of the oldest monitor result that a passed check relies on, or 0."""
     deed: str = ""
-    """The change of the configuration that it comes of, in the words of `change_words`; empty: of none."""
+    """The configuration change that caused the finding, as `change_words` names it, if any."""
+    code: str = ""
+    """A stable identifier of the form CHECK.RESULT, such as `nodes.standby`."""
+    summary: str = ""
+    cause: str = ""
+    facts: dict[str, Fact] = {}
+    """Further values. The keys depend on the code."""
+    checked_at: int = 0
+    """When the evidence was collected, in seconds since the epoch. 0 if it is the current cluster state."""
+
+    @classmethod
+    def of(
+        cls,
+        level: str,
+        code: str,
+        summary: str,
+        cause: str = "",
+        *,
+        remedy: Remedy | None = None,
+        resources: tuple[str, ...] = (),
+        node: str = "",
+        facts: Mapping[str, Fact] | None = None,
+        last: int = 0,
+        is_mending: bool = False,
+        deed: str = "",
+    ) -> Finding:
+        """Return a finding whose text is `SUMMARY: CAUSE`."""
+        text = f"{summary}: {cause}" if cause else summary
+        return cls(
+            level, text, remedy, last, resources, node, is_mending, 0, deed, code, summary, cause, dict(facts or {})
+        )
+
+    @property
+    def check(self) -> str:
+        """The name of the check that produced the finding."""
+        return self.code.partition(".")[0]
 
     def line(self, now: int) -> str:
-        """For people."""
-        since = f", last {in_words(max(0, now - self.last))} ago" if self.last else ""
+        """Return the finding as one line for the shell."""
+        text = self.text
         if self.well_at:
-            since = f", as last seen at {clock(self.well_at, now, zone_here())} or later"
-        return f"{self.level:<5}  {self.text}{since}{f': {self.remedy}' if self.remedy is not None else ''}"
+            text += f", as last seen at {clock(self.well_at, now, zone_here())} or later"
+        elif self.last:
+            text += f", last {in_words(max(0, now - self.last))} ago"
+        return f"{self.level:<5}  {self.remedy.after(text) if self.remedy is not None else text}"
