@@ -25,6 +25,13 @@ class ServicePart(Struct, frozen=True, array_like=True):
     """It must not run twice."""
     interval_ms: int
     """Between two looks at it; 0: it is not watched."""
+    containers: tuple[str, ...] = ()
+    """For a bundle without a primitive, whose id is `name`: its containers. Any one of them serves the part."""
+
+    @property
+    def primitives(self) -> tuple[str, ...]:
+        """The names under which the operations of this part are recorded."""
+        return self.containers or (self.name,)
 
 
 class Service(Struct, frozen=True):
