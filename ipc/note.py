@@ -31,5 +31,6 @@ def _quoted(value: str | int | bool) -> str:
     text = str(value).lower() if isinstance(value, bool) else str(value)
     if not text.isprintable():
         text = "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)
-    text = text.replace('"', "'")
+    # Double quotes become single quotes. An apostrophe between them must not end a quoted secret for the masking.
+    text = "'".join(part.replace("'", "`") if index % 2 else part for index, part in enumerate(text.split('"')))
     return f'"{text}"' if " " in text or "]" in text or not text else text

@@ -566,8 +566,8 @@ class Coordinator:
         self._notes, self._plans = (notes, plans) if busy else ((*notes, *plans), ())
         number = self.execution.number
         if actions:
-            text = f"transition {number}: {actions} actions{self.execution.left_out}"
-            self._outbox.note("notice", "transition.begins", text, transition=number)
+            text = f"transition {number}: {actions} {'action' if actions == 1 else 'actions'}{self.execution.left_out}"
+            self._outbox.note("notice", "transition.begins", text, transition=number, actions=actions)
             self._outbox.put(KeepInput(number, "input"))
         if busy:
             self._outbox.put(Happened(FsaInput.GRAPH))

@@ -30,6 +30,7 @@ from crmd.dc.resets import Resets
 from crmd.dc.result_verdict import FailureOffsets, Judgement, in_words, is_unanswered_probe, judge
 from crmd.dc.results import ResultIntake
 from crmd.dc.transition import Completed, Fire, Progress, Transition, TransitionEffect
+from crmd.dc.transition_log import action_fields, transition_ended
 from crmd.outbox import Outbox, take
 from crmd.peer_messages import (
     LEFT_RUNNING,
@@ -350,14 +351,7 @@ class Execution:
         ended = (each for each in (*self._older, self._transition) if each and each.number == effect.transition)
         if any(_needs_follow_up(each.graph) for each in ended):
             self._recompute = Due.NOW
-        outcome = f"aborted: {effect.aborted}" if effect.aborted else "complete"
-        self._outbox.note(
-            "notice",
-            "transition.over",
-            f"transition {effect.transition} is over ({outcome}), {effect.unfinished} actions not done",
-            transition=effect.transition,
-            unfinished=effect.unfinished,
-        )
+        self._outbox.put(transition_ended(effect))
 
     # doing
 
@@ -390,7 +384,14 @@ class Execution:
         """An earlier transition may go on beside the newest one: the key says whose the action is."""
         parsed = TransitionKey.parse(key)
         number = self.number if parsed is None else parsed.transition
-        self._outbox.note("notice", "order", f"{action.task_key} on {node}", transition=number, action=action.id)
+        self._outbox.note(
+            "notice",
+            "order",
+            f"{action.task_key} on {node}",
+            transition=number,
+            action=action.id,
+            **action_fields(action),
+        )
 
     def _fire_event(self, action: Action, key: str, stamp: OrderStamp, now: Milliseconds) -> None:
         node = action.node_name or ""
@@ -419,7 +420,9 @@ class Execution:
                 self._failed(action, key, f"the task {action.task} is not known", now)
 
     def _failed(self, action: Action, key: str, why: str, now: Milliseconds) -> None:
-        self._outbox.note("warning", "transition.action_failed", f"{action.task_key} cannot be done: {why}")
+        self._outbox.note(
+            "warning", "transition.action_failed", f"{action.task_key} cannot be done: {why}", **action_fields(action)
+        )
         self.repetition.failed(action, why)
         parsed = TransitionKey.parse(key)
         transition = self._transition_of(parsed.transition) if parsed is not None else None
@@ -434,7 +437,11 @@ class Execution:
         if transition is None or action is None:
             return
         self._outbox.note(
-            "error", "action.lost", f"no result of {action.task_key} on {action.node_name}: it counts as failed"
+            "error",
+            "action.lost",
+            f"no result of {action.task_key} on {action.node_name}: it counts as failed",
+            **action_fields(action),
+            reason="did not return a result in time",
         )
         if action.resource is not None and not is_cancel(action) and not is_delete(action):
             self._record_lost(action.node_name or "", operation_of(action, transition.key(action)))
@@ -511,6 +518,10 @@ class Execution:
             f"{what} {in_words(result)}{follows}",
             node=node,
             resource=operation.resource,
+            operation=operation.action,
+            interval_ms=operation.interval_ms,
+            rc=int(result.exit_code),
+            reason=f"{in_words(result)}{follows}",
         )
         own = judgement.action is not None and transition is not None
         if judgement.action is not None and transition is not None:

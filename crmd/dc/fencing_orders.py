@@ -115,10 +115,12 @@ class FencingOrders:
         by = self._resets.by_another(target, self._me) if kind != "on" else ""
         self._requests[self._last] = _Fencing(target, kind, transition, action.id, elsewhere=bool(by))
         if by:
-            self._outbox.note("info", "fence.elsewhere", f"{by} is at the fencing of {target} already", target=target)
+            text = f"{by} is already fencing {target}"
+            self._outbox.note("notice", "fence.elsewhere", text, target=target, transition=transition, action=kind)
             return
         delay_s = meta(action, "priority_fencing_delay", "0")
-        self._outbox.note("info", "fence.ordered", f"fencing {target} ({kind})", target=target, transition=transition)
+        text = f"fencing {target} ({kind})"
+        self._outbox.note("notice", "fence.ordered", text, target=target, transition=transition, action=kind)
         delay_ms = int(delay_s) * 1000 if is_number(delay_s) else 0
         self._outbox.put(
             FenceTarget(self._last, target, kind, self._transitions.stonith_timeout_ms, delay_ms, action.reason)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 import shlex
+from typing import NamedTuple
 
 from cib.requests import Request
 from crmd.asker import Asker, one_line
@@ -46,6 +47,7 @@ from ipc.note import Level, Note
 CHANGED, REFUSED, FAILED, ASKED = "tool.changed", "tool.refused", "tool.failed", "tool.asked"
 REFUSALS = (exit_codes.INSUFFICIENT_PRIVILEGES, exit_codes.NO_PERMISSION)
 ELEMENTS_TOLD = 5
+_TEXT_MAX = 500
 _ELEMENT = re.compile(rb"<([A-Za-z_][\w.-]*)(?:[^<>]*?\sid=(?:\"([^\"<>]*)\"|'([^'<>]*)'))?")
 _PATCHED = re.compile(rb"<change\s[^<>]*>")
 _ATTRIBUTE = re.compile(rb"\s(operation|path)=(?:\"([^\"<>]*)\"|'([^'<>]*)')")
@@ -54,13 +56,42 @@ LOOKED_AT = 64 * 1024
 _SECRET = re.compile("passw|secret|key|token|credential", re.IGNORECASE)
 
 
-def deed(request: ClientRequest) -> str:
-    """Say what a request would do, as `fence node2 (off)`; empty for one that only asks."""
+class CibChange(NamedTuple):
+    """One change to the CIB, without its values, which may be secrets."""
+
+    operation: str
+    element: str
+    id: str = ""
+
+
+class Deed(NamedTuple):
+    """The effect of a request. `text` is empty for a query."""
+
+    text: str
+    changes: tuple[CibChange, ...] = ()
+
+    @property
+    def fields(self) -> dict[str, str | int | bool]:
+        """Return the log fields that describe the completed request."""
+        if not self.changes:
+            return {"request": one_line(self.text, _TEXT_MAX)}
+        changes = one_line(",".join(map(":".join, self.changes[:ELEMENTS_TOLD])), _TEXT_MAX)
+        more = len(self.changes) - ELEMENTS_TOLD
+        return {"changes": changes, "more": more} if more > 0 else {"changes": changes}
+
+
+def deed(request: ClientRequest) -> Deed:
+    """Describe what a request would do, such as `fence node2 (off)`."""
+    if not isinstance(request, ApplyCib):
+        return Deed(_description(request))
+    changes = tuple(change for one in request.requests if one.op != "query" for change in _changes(one))
+    shown = ", ".join(" ".join(change).rstrip() for change in changes[:ELEMENTS_TOLD])
+    more = f", and {len(changes) - ELEMENTS_TOLD} more" if len(changes) > ELEMENTS_TOLD else ""
+    return Deed(f"change the CIB: {shown}{more}" if changes else "", changes)
+
+
+def _description(request: ClientRequest) -> str:
     match request:
-        case ApplyCib(requests=requests):
-            changes = [change for one in requests if one.op != "query" for change in _changes(one)]
-            more = f", and {len(changes) - ELEMENTS_TOLD} more" if len(changes) > ELEMENTS_TOLD else ""
-            return f"change the CIB: {', '.join(changes[:ELEMENTS_TOLD])}{more}" if changes else ""
         case UpdateAttribute():
             return _attribute(request)
         case CleanupResource():
@@ -106,29 +137,30 @@ def _files(change: FileChange | None) -> str:
             return "read them again"
 
 
-def _changes(request: Request) -> list[str]:
-    """Values are left out: they may be secrets."""
+def _changes(request: Request) -> list[CibChange]:
     xml = request.xml[:LOOKED_AT]
     if request.op == "patch":
         return [told for match in _PATCHED.finditer(xml) if (told := _patched(match[0], xml[match.end() :]))]
-    element = _name(xml)
-    return [f"{request.op} {element or request.section or ('by XPath' if request.xpath else 'all')}"]
+    tag, name = _name(xml)
+    return [CibChange(request.op, tag or request.section or ("by XPath" if request.xpath else "all"), name)]
 
 
-def _patched(change: bytes, after: bytes) -> str:
+def _patched(change: bytes, after: bytes) -> CibChange | None:
     """One change of a patch; the version of the document is none that anybody made."""
     told = {name: (quoted or other).decode(errors="replace") for name, quoted, other in _ATTRIBUTE.findall(change)}
     operation, path = told.get(b"operation", ""), told.get(b"path", "")
     if operation == "create":
-        return f"create {_name(after) or path}"
-    return f"{operation} {path.rpartition('/')[2]}" if path != "/cib" else ""
+        tag, name = _name(after)
+        return CibChange(operation, tag or path, name)
+    tag, _, name = path.rpartition("/")[2].partition("[@id='")
+    return CibChange(operation, tag, name.removesuffix("']")) if path != "/cib" else None
 
 
-def _name(xml: bytes) -> str:
+def _name(xml: bytes) -> tuple[str, str]:
     """Tag and id of the first element."""
     element = _ELEMENT.search(xml)
     tag, quoted, other = ((part or b"").decode(errors="replace") for part in element.groups()) if element else ("",) * 3
-    return f"{tag} {quoted or other}".rstrip()
+    return tag, quoted or other
 
 
 def _attribute(request: UpdateAttribute) -> str:
@@ -140,35 +172,37 @@ def _attribute(request: UpdateAttribute) -> str:
     return f"set {what} to {value}{until}"
 
 
-def begun(request: ClientRequest, what: str, asker: Asker, node: str) -> Note | None:
+def begun(request: ClientRequest, what: Deed, asker: Asker, node: str) -> Note | None:
     """Told at once of what may take this very node down."""
     if not isinstance(request, Fence | ConfirmFenced | RunCommand):
         return None
-    return _note("notice", ASKED, f"{asker.told(node)} asks to {what}", asker)
+    return _note("notice", ASKED, f"{asker.told(node)} asks to {what.text}", asker)
 
 
-def ended(what: str, reply: ClientReply, asker: Asker, node: str, *, lasting: bool) -> Note | None:
+def ended(what: Deed, reply: ClientReply, asker: Asker, node: str, *, lasting: bool) -> Note | None:
     """What became of it; `lasting`: not only an attribute until the next start."""
     match reply:
         case Failed(rc=rc, text=text) if rc in REFUSALS:
-            return refused(what or "read", text, asker, node)
-        case _ if not what:
+            return refused(what.text or "read", text, asker, node)
+        case _ if not what.text:
             return None
         case Failed(text=text):
-            return _note("info", FAILED, f"{asker.told(node)} could not {what}: {text}", asker)
+            return _note("info", FAILED, f"{asker.told(node)} could not {what.text}: {text}", asker)
         case Done(changed=False) | Output():
             return None
         case CibApplied(version=version, kept_on=kept_on):
             level: Level = "notice" if kept_on else "info"
-            told = _note(level, CHANGED, f"done for {asker.told(node)}: {what}", asker)
-            return Note(told.level, told.event, told.text, told.fields | {"version": ".".join(map(str, version))})
+            fields = what.fields | {"version": ".".join(map(str, version))}
+            return _note(level, CHANGED, f"done for {asker.told(node)}: {what.text}", asker, **fields)
         case _:
-            return _note("notice" if lasting else "info", CHANGED, f"done for {asker.told(node)}: {what}", asker)
+            level = "notice" if lasting else "info"
+            return _note(level, CHANGED, f"done for {asker.told(node)}: {what.text}", asker, **what.fields)
 
 
 def refused(what: str, why: str, asker: Asker, node: str) -> Note:
     """Somebody may not do that."""
-    return _note("notice", REFUSED, f"{asker.told(node)} may not {what}: {why}", asker)
+    text = f"{asker.told(node)} may not {what}: {why}"
+    return _note("notice", REFUSED, text, asker, request=one_line(what, _TEXT_MAX), reason=one_line(why, _TEXT_MAX))
 
 
 def is_lasting(request: ClientRequest) -> bool:
@@ -176,5 +210,5 @@ def is_lasting(request: ClientRequest) -> bool:
     return not isinstance(request, UpdateAttribute) or request.lifetime == "forever"
 
 
-def _note(level: Level, event: str, text: str, asker: Asker) -> Note:
-    return Note(level, event, one_line(text, 500), asker.fields)
+def _note(level: Level, event: str, text: str, asker: Asker, /, **fields: str | int | bool) -> Note:
+    return Note(level, event, one_line(text, _TEXT_MAX), asker.fields | fields)

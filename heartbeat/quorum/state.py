@@ -302,7 +302,12 @@ class QuorumState:
         if self._view is None:
             return []
         text = f"The view is {'quorate' if result.quorate else 'not quorate'} now"
-        note = Note("notice", "quorum.changed", text, {"votes": result.votes, "expected": result.expected})
+        note = Note(
+            "notice",
+            "quorum.changed",
+            text,
+            {"votes": result.votes, "expected": result.expected, "quorate": result.quorate},
+        )
         notes = [note] if result.quorate != quorate_before or not result.why else []
         reason = [_told(result)] if result.why else []
         return [*notes, *reason, ToController(QuorumChanged(result)), *self._wait_alone(now)]

@@ -126,7 +126,7 @@ class Detector:
             self._lost[old.name] = (old, now)
             if not peer.heartbeat.is_goodbye:
                 text = f"{old.name} began a new life before its silence was noticed; the old one is lost"
-                effects.append(Note("notice", "peer.restarted", text, {"peer": old.name, "old": old.generation}))
+                effects.append(Note("warning", "peer.restarted", text, {"peer": old.name, "old": old.generation}))
         return [*effects, *self._appear(heartbeat, now)]
 
     def _renew(self, peer: _Peer, heartbeat: Heartbeat, now: Milliseconds) -> tuple[bool, list[DetectorEffect]]:
@@ -172,7 +172,7 @@ class Detector:
             return True, [Note("info", "peer.gone", f"{name} is gone, as it said", {"peer": name})]
         text = f"{name} is lost: nothing was heard from it for {silent_ms} ms"
         return True, [
-            Note("notice", "peer.lost", text, {"peer": name, "last_heard_at": peer.heard_at, "silent_ms": silent_ms})
+            Note("warning", "peer.lost", text, {"peer": name, "last_heard_at": peer.heard_at, "silent_ms": silent_ms})
         ]
 
     def suspect(self, member: Member, reason: str, now: Milliseconds) -> list[DetectorEffect]:

@@ -75,6 +75,5 @@ def note_installed(installed: Installed) -> Note:
     if installed.lost:
         fields["lost"] = ",".join(installed.lost)
     why = "".join(f"; {told}" for node in installed.lost if (told := unheard(node, installed.deaf)))
-    return Note(
-        "notice", "view.installed", f"View {view.number} of {len(view.members)} nodes is installed{why}", fields
-    )
+    size = "1 node" if len(view.members) == 1 else f"{len(view.members)} nodes"
+    return Note("notice", "view.installed", f"Membership changed: {size} (view {view.number}){why}", fields)

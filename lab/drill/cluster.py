@@ -154,7 +154,7 @@ class DrilledCluster(SimulatedCluster):
         """A core says what it decided."""
         if note.event in _STIRRING and self._counted(note.event, process.machine.name) <= REPEATED_MAX:
             self.stirred_at = self.world.now
-        if note.event not in _TOLD or (note.event == "quorum.changed" and "not quorate" not in note.text):
+        if note.event not in _TOLD or (note.event == "quorum.changed" and note.fields["quorate"]):
             return
         text = f"{process.machine.name}: {note.text}"
         if note.event == "quorum.changed":

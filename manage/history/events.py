@@ -15,8 +15,8 @@ _MEMBERSHIP = (
     "fence.asked", "fence.done", "fence.confirmed", "order.leave", "node.leaving", "node.stopping", "node.exit",
     "remote.joined", "remote.found",
 )  # fmt: skip
-_QUIET_ORDER = re.compile(r"\S+_(?:monitor|notify)_\d+ ")
-"""Probes and the start of recurring monitors: they change nothing."""
+_QUIET_TASKS = ("monitor", "notify")
+"""Operations that do not change the state of a resource."""
 _TASKS = "start|stop|monitor|promote|demote|notify|migrate_to|migrate_from|reload|reload-agent|delete|cancel"
 
 
@@ -24,7 +24,7 @@ def is_event(entry: LogEntry) -> bool:
     """Whether something changed, or went wrong."""
     if entry.level in _TROUBLE or entry.event in _MEMBERSHIP:
         return True
-    return entry.event == "order" and _QUIET_ORDER.match(entry.text) is None
+    return entry.event == "order" and entry.fields.get("operation") not in _QUIET_TASKS
 
 
 def is_notable(entry: LogEntry) -> bool:
@@ -63,9 +63,9 @@ def tags_of(entries: Iterable[LogEntry]) -> list[str]:
     """Words for what went on: what was started, stopped, fenced, lost; `error` and `warning` where there were any."""
     found: dict[str, None] = {}
     for entry in entries:
-        order = re.match(rf"(\S+)_({_TASKS})_\d+ on (\S+)", entry.text) if entry.event == "order" else None
-        if order is not None and order[2] not in ("monitor", "notify"):
-            found[f"{order[2]}:{order[1]}"] = None
+        order = entry.operation if entry.event == "order" else None
+        if order is not None and order.task not in _QUIET_TASKS:
+            found[f"{order.task}:{order.resource}"] = None
         elif entry.event == "fence.done":
             found[f"fence:{entry.fields.get('target', '')}"] = None
         elif entry.event == "peer.lost":

@@ -13,6 +13,8 @@ from typing import Literal
 from msgspec import Struct, field
 
 from cib.values.dates import fixed_zone
+from ipc.digits import is_number
+from manage.history.legacy_log import with_legacy_fields
 from manage.history.times import MONTHS
 
 Level = Literal["debug", "info", "notice", "warning", "error", "critical"]
@@ -37,6 +39,15 @@ _LEVELS: dict[str, Level] = {
 }  # fmt: skip
 
 
+class LoggedOperation(Struct, frozen=True):
+    """The resource operation that a log event refers to."""
+
+    resource: str
+    task: str
+    interval_ms: int
+    node: str
+
+
 class LogEntry(Struct, frozen=True):
     """What was logged at one moment. `line` is all of it as it stands in the file, further lines included."""
 
@@ -49,6 +60,17 @@ class LogEntry(Struct, frozen=True):
     event: str = ""
     """The daemons' stable name for what happened, such as `view.installed`; empty in the lines of others."""
     fields: dict[str, str] = field(default_factory=dict)
+
+    def number(self, name: str) -> int:
+        """Return a numeric field, or 0 if it is missing or damaged."""
+        value = self.fields.get(name, "")
+        return int(value) if is_number(value) else 0
+
+    @property
+    def operation(self) -> LoggedOperation | None:
+        """Return the resource operation that the fields identify, if any."""
+        resource, task, node = (self.fields.get(name) for name in ("resource", "operation", "node"))
+        return LoggedOperation(resource, task, self.number("interval_ms"), node) if resource and task and node else None
 
 
 class LineClock:
@@ -105,7 +127,7 @@ def read_entry(at: float, node: str, line: str) -> LogEntry:
     note = _NOTE.match(rest)
     if note is not None:
         text, event, fields = _take_apart(rest[note.end() :].rstrip())
-        return LogEntry(at, node, line, _LEVELS[note[3]], text, note[2], event, fields)
+        return LogEntry(at, node, line, _LEVELS[note[3]], text, note[2], event, with_legacy_fields(event, text, fields))
     said = _LEVEL_WORD.search(rest[:200])
     level = _LEVELS[said[1].lower()] if said is not None else "info"
     return LogEntry(at, node, line, level, rest.strip(), (start[1] or "") if start is not None else "")
@@ -121,4 +143,6 @@ def _take_apart(said: str) -> tuple[str, str, dict[str, str]]:
         tail = _TAIL.fullmatch(said, place)
         if tail is not None:
             return said[:place], tail[1], {name: value.strip('"') for name, value in _FIELD.findall(tail[2])}
+        if said.count('"', place) % 2:
+            place = max(said.rfind('"', 0, place), 0)  # Skip the rest of a quoted value.
     return said, "", {}

@@ -2,45 +2,24 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable
 from functools import partial
 
-from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ipc.digits import is_number
-from manage.ground.packing import plain_name
 from manage.history.log_entry import LogEntry
 from manage.history.timeline import Happening, Kind, without_repetition
-from manage.history.transition_words import FAILURES, ORDER, Orders, listed
+from manage.history.transition_words import FAILURES, listed
+from manage.history.transitions import LoggedRun
 
 TEXT_MAX = 300
 """Characters of a sentence that somebody else wrote; the log has all."""
 OPEN_MAX = 50
 """Among so many of the last transitions the one is looked for that a failure belongs to."""
 _SERIOUS = {"warning": "risk", "error": "wrong", "critical": "wrong"}
-_DEED = re.compile(r"(?:done for )?\S+ \(.*?\)(?: may not|:)? (?P<deed>.*)", re.DOTALL)
-_OUTCOME = re.compile(r"\((?P<outcome>.*)\), \d+ actions? not done", re.DOTALL)
-_ON_THE_CIB = "change the CIB: "
 _DONE = {"create": "new:", "modify": "changed", "replace": "replaced", "delete": "removed", "move": "moved"}
-_PART = re.compile(
-    rf"(?<![^ ])(?P<did>{'|'.join(_DONE)}) (?P<tag>[\w-]+)(?:\[@id='(?P<id>[^']*)'\]| (?P<name>[^\s,:]+))?"
-)
-_RESULT = re.compile(r"Result of \S+ operation for (?P<resource>\S+) on (?P<node>[^\s:]+): ")
 
 Told = Callable[[LogEntry], Happening | None]
-
-
-class _Run(Struct):
-    """A transition that is under way."""
-
-    began: float
-    orders: Orders = field(default_factory=Orders)
-    over: float | None = None
-    outcome: str = ""
-    undone: int = 0
-    kept: str = ""
 
 
 class Telling:
@@ -48,9 +27,9 @@ class Telling:
 
     def __init__(self, node: str) -> None:
         self._node = node
-        self._runs: dict[str, _Run] = {}
+        self._runs: dict[str, LoggedRun] = {}
         """By the number of the DC's transition; it begins again with each DC."""
-        self._all_runs: list[_Run] = []
+        self._all_runs: list[LoggedRun] = []
         self._others: list[Happening] = []
         self._members: frozenset[str] | None = None
 
@@ -58,7 +37,7 @@ class Telling:
         """One more."""
         number = entry.fields.get("transition", "")
         if entry.event == "transition.begins":
-            self._runs[number] = _Run(entry.at)
+            self._runs[number] = LoggedRun(entry.number("transition"), entry.at)
             self._all_runs.append(self._runs[number])
         elif number in self._runs:
             self.end(entry)
@@ -71,21 +50,10 @@ class Telling:
     def end(self, entry: LogEntry) -> None:
         """What belongs to a transition that was taken before; all else counts for nothing."""
         if entry.event in FAILURES:
-            any(each.orders.take_failure(entry.text) for each in reversed(self._all_runs[-OPEN_MAX:]) if not each.over)
+            any(each.orders.take_failure(entry) for each in reversed(self._all_runs[-OPEN_MAX:]) if not each.over)
         run = self._runs.get(entry.fields.get("transition", ""))
-        if run is None:
-            return
-        if entry.event == "fence.ordered" and not entry.text.endswith("(on)"):
-            run.orders.fenced.append(entry.fields.get("target", "a node"))
-        elif entry.event == "order":
-            run.orders.take(entry.text)
-        elif entry.event == "pengine.input":
-            run.kept = plain_name(entry.fields.get("file", ""))
-        elif entry.event == "transition.over" and run.over is None:
-            found = _OUTCOME.search(entry.text)
-            undone = entry.fields.get("unfinished", "")
-            run.over, run.outcome = entry.at, found["outcome"] if found is not None else "complete"
-            run.undone = int(undone) if is_number(undone) else 0
+        if run is not None:
+            run.take(entry)
 
     @property
     def is_waiting(self) -> bool:
@@ -97,17 +65,12 @@ class Telling:
         runs = [self._transition(run) for run in self._all_runs]
         return without_repetition(sorted((*self._others, *runs), key=lambda one: one.at))
 
-    def _transition(self, run: _Run) -> Happening:
-        outcome = run.outcome or "its end is not in the log"
-        if run.orders.failures and run.outcome:
-            outcome = "failed"
-        if run.undone:
-            outcome += f", {run.undone} {'actions were' if run.undone > 1 else 'action was'} not done"
+    def _transition(self, run: LoggedRun) -> Happening:
         return Happening(
-            run.began, "transition", run.orders.words() or "Nothing but monitors and clean-up",
-            "risk" if run.undone or run.orders.failures else "", (self._node,), run.over, outcome=outcome,
-            transition=f"{self._node}:{run.kept}" if run.kept else "", resources=run.orders.resources,
-            nodes=run.orders.nodes,
+            run.began, "transition", run.orders.words() or "No resource was started or stopped",
+            "risk" if run.undone or run.orders.failures else "", (self._node,), run.over, outcome=run.result,
+            transition=f"{self._node}:{run.input_name}" if run.input_name else "",
+            resources=run.orders.resources, nodes=run.orders.nodes,
         )  # fmt: skip
 
     def _view(self, entry: LogEntry) -> None:
@@ -135,18 +98,14 @@ def _happening(entry: LogEntry) -> Happening | None:
     level = _SERIOUS.get(entry.level)
     if level is None:
         return None
-    result = _RESULT.match(entry.text)  # as Pacemaker tells it
-    if result is not None:
-        found = _as_written("failure", level, entry)
-        return replace(found, resources=(result["resource"],), nodes=(result["node"],))
-    if not entry.event.startswith("result.") and entry.event not in _FAILURES:
+    is_pacemaker_result = not entry.event and "resource" in entry.fields
+    if not (is_pacemaker_result or entry.event.startswith("result.") or entry.event in _FAILURES):
         return _as_written("trouble", level, entry)
-    return _as_written("failure", level, replace(entry, text=ORDER.sub(_in_words, entry.text)))
-
-
-def _in_words(operation: re.Match[str]) -> str:
-    """`web_monitor_10000 on n1` as people say it."""
-    return f"{operation['task']} of {operation['resource']} on {operation['node']}"
+    if (failed := entry.operation) is not None and "reason" in entry.fields:
+        entry = replace(
+            entry, text=f"{failed.task.capitalize()} of {failed.resource} on {failed.node} {entry.fields['reason']}"
+        )
+    return _as_written("failure", level, entry)
 
 
 def _plain(kind: Kind, level: str = "") -> Told:
@@ -189,11 +148,10 @@ def _fenced(entry: LogEntry) -> Happening:
 
 def _changed(entry: LogEntry) -> Happening | None:
     """Who did what with which program."""
-    deed, fields = _DEED.match(entry.text), entry.fields
-    text = deed["deed"] if deed is not None else entry.text
-    is_refused = entry.event == "tool.refused"
-    if text.startswith(_ON_THE_CIB) and not is_refused:
-        text = _PART.sub(_in_past, text.removeprefix(_ON_THE_CIB))
+    fields, is_refused = entry.fields, entry.event == "tool.refused"
+    text = _cib_changes(entry) if "changes" in fields else fields.get("request", entry.text)
+    if "reason" in fields:
+        text += f": {fields['reason']}"
     version = ".".join(fields.get("version", "").split(".")[:2])
     return Happening(
         entry.at, "change", _shortened(f"Refused: {text}" if is_refused else text[:1].upper() + text[1:]),
@@ -202,10 +160,11 @@ def _changed(entry: LogEntry) -> Happening | None:
     )  # fmt: skip
 
 
-def _in_past(part: re.Match[str]) -> str:
-    """`delete primitive[@id='web']` as people say it."""
-    name = f" {part['name'] or part['id']}" if part["name"] or part["id"] else ""
-    return f"{_DONE[part['did']]} {part['tag']}{name}"
+def _cib_changes(entry: LogEntry) -> str:
+    """Describe the `changes` field, whose items have the form `delete:primitive:web`."""
+    items = (change.split(":", 2) for change in _names(entry, "changes"))
+    text = ", ".join(" ".join((_DONE.get(operation, operation), *element)).rstrip() for operation, *element in items)
+    return f"{text}, and {more} more" if (more := entry.number("more")) else text
 
 
 def _ordered(entry: LogEntry) -> Happening | None:

@@ -5,15 +5,12 @@ What has failed is called an attempt.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
+
+from manage.history.log_entry import LogEntry
 
 NAMED_MAX = 4
 """So many resources are named; more are counted."""
-ORDER = re.compile(
-    r"(?P<resource>\S+)_(?P<task>start|stop|promote|demote|migrate_to|migrate_from|monitor|notify|reload|reload-agent"
-    r"|delete|cancel)_(?P<interval>\d+) on (?P<node>\S+)"
-)
 _WHY_MAX = 200
 FAILURES = ("result.failed", "result.unexpected", "action.lost")
 """Events of the log."""
@@ -32,27 +29,28 @@ class Orders:
         self._probed: dict[str, None] = {}
         self._failed: dict[str, str] = {}
         """By resource, in words."""
-        self.fenced: list[str] = []
-        """The nodes whose fencing was ordered."""
+        self._fenced: dict[str, None] = {}
+        self._unfenced: dict[str, None] = {}
 
-    def take(self, text: str) -> None:
-        """One line about an order; others count for nothing."""
-        found = ORDER.match(text)
-        if found is None:
-            return
-        if found["task"] not in _QUIET:
-            self._tasks.setdefault(found["resource"], []).append((found["task"], found["node"]))
-        elif found["task"] == "monitor" and found["interval"] == "0":
-            self._probed[found["node"]] = None
+    def take(self, entry: LogEntry) -> None:
+        """Record a resource operation or a fencing order. Ignore other events."""
+        if entry.event in ("fence.ordered", "fence.elsewhere"):
+            targets = self._unfenced if entry.fields.get("action") == "on" else self._fenced
+            targets[entry.fields.get("target", "a node")] = None
+        elif entry.event == "order" and (order := entry.operation) is not None:
+            if order.task not in _QUIET:
+                self._tasks.setdefault(order.resource, []).append((order.task, order.node))
+            elif order.task == "monitor" and not order.interval_ms:
+                self._probed[order.node] = None
 
-    def take_failure(self, text: str) -> bool:
-        """One line about a result that was not expected; returns whether it is that of one of these orders."""
-        found = ORDER.search(text)
-        if found is None or (found["task"], found["node"]) not in self._tasks.get(found["resource"], ()):
+    def take_failure(self, entry: LogEntry) -> bool:
+        """Record a failed operation, and return whether this transition ordered it."""
+        failed = entry.operation
+        if failed is None or (failed.task, failed.node) not in self._tasks.get(failed.resource, ()):
             return False
-        why = text[found.end() :].strip(" :").partition("\n")[0][:_WHY_MAX]
-        task = found["task"].partition("_")[0]
-        self._failed.setdefault(found["resource"], f"Tried to {task} {found['resource']} on {found['node']}: {why}")
+        why = entry.fields.get("reason", "")[:_WHY_MAX]
+        task = failed.task.partition("_")[0]
+        self._failed.setdefault(failed.resource, f"Tried to {task} {failed.resource} on {failed.node}: {why}")
         return True
 
     @property
@@ -68,7 +66,8 @@ class Orders:
     @property
     def nodes(self) -> tuple[str, ...]:
         """Where something was done."""
-        return tuple(dict.fromkeys(node for tasks in self._tasks.values() for _, node in tasks))
+        hosts = (node for tasks in self._tasks.values() for _, node in tasks)
+        return tuple(dict.fromkeys((*self._fenced, *self._unfenced, *hosts)))
 
     def words(self) -> str:
         """All of it in short sentences; empty where nothing was ordered but what only looks."""
@@ -76,7 +75,8 @@ class Orders:
         for resource, tasks in self._tasks.items():
             if resource not in self._failed:
                 together.setdefault(_fate(tasks), []).append(resource)
-        fenced = [f"Waited for the fencing of {listed(self.fenced)}"] if self.fenced else []
+        fenced = [f"Waited for the fencing of {listed(self._fenced)}"] if self._fenced else []
+        fenced += [f"Waited for the unfencing of {listed(self._unfenced)}"] if self._unfenced else []
         done = (_clause(fate, names) for fate, names in together.items())
         said = ". ".join((*fenced, *done, *self.failures[:NAMED_MAX]))
         if not said and self._probed:

@@ -21,10 +21,31 @@ class LoggedRun(Struct):
     began: float
     over: float | None = None
     outcome: str = ""
-    """`complete`, or `aborted: ` and why."""
+    """`complete`, `incomplete` or `aborted`; empty until the transition ends."""
     undone: int = 0
     """How many of its actions were never done."""
     orders: Orders = field(default_factory=Orders)
+    abort_reason: str = ""
+    input_name: str = ""
+
+    def take(self, entry: LogEntry) -> None:
+        """Record a log event that carries the number of this transition."""
+        if entry.event == "pengine.input":
+            self.input_name = plain_name(entry.fields.get("file", ""))
+        elif entry.event == "transition.over" and self.over is None:
+            self.over, self.undone = entry.at, entry.number("unfinished")
+            self.outcome, self.abort_reason = entry.fields.get("outcome", ""), entry.fields.get("reason", "")
+        else:
+            self.orders.take(entry)
+
+    @property
+    def result(self) -> str:
+        """Describe how the transition ended."""
+        if self.over is None:
+            return "its end is not in the log"
+        outcome = f"{self.outcome}: {self.abort_reason}" if self.abort_reason else self.outcome
+        left = f", {self.undone} {'actions were' if self.undone > 1 else 'action was'} not done" if self.undone else ""
+        return f"{'failed' if self.orders.failures else outcome}{left}"
 
 
 class PastTransition(Struct, frozen=True):
@@ -40,16 +61,14 @@ class PastTransition(Struct, frozen=True):
             return "not in the log"
         if self.run.over is None:
             return "not over, or its end is not in the log"
-        undone, failures = self.run.undone, self.run.orders.failures
-        left = f", but {undone} {'actions were' if undone > 1 else 'action was'} not done" if undone else ""
-        return f"{in_words(self.run.over - self.run.began)}, {'failed' if failures else self.run.outcome}{left}"
+        return f"{in_words(self.run.over - self.run.began)}, {self.run.result}"
 
     def told(self, plans: str) -> str:
         """Its plans; where they did not all come true they are called so, after what has failed."""
         failures = self.run.orders.failures if self.run is not None else []
         if not failures and (self.run is None or not self.run.undone):
             return plans
-        return "; ".join((*(f"t{each[1:]}" for each in failures[:NAMED_MAX]), f"the plan was: {plans}"))
+        return "; ".join((*(each[:1].lower() + each[1:] for each in failures[:NAMED_MAX]), f"the plan was: {plans}"))
 
 
 def runs_in(entries: Iterable[LogEntry]) -> dict[tuple[str, str], LoggedRun]:
@@ -60,23 +79,17 @@ def runs_in(entries: Iterable[LogEntry]) -> dict[tuple[str, str], LoggedRun]:
     for entry in entries:
         if entry.event in FAILURES:
             runs = (run for (node, _), run in reversed(unfinished.items()) if node == entry.node)
-            any(run.orders.take_failure(entry.text) for run in runs)
+            any(run.orders.take_failure(entry) for run in runs)
         number = entry.fields.get("transition", "")
         if not is_number(number):
             continue
         key = entry.node, number
         if entry.event == "transition.begins":
             running[key] = unfinished[key] = LoggedRun(int(number), entry.at)
-        elif (run := running.get(key)) is None:
-            continue
-        elif entry.event == "order":
-            run.orders.take(entry.text)
-        elif entry.event == "transition.over":
-            unfinished.pop(key, None)
-            run.over = entry.at
-            run.outcome = entry.text.partition("(")[2].rpartition("),")[0] or "complete"
-            undone = entry.fields.get("unfinished", "")
-            run.undone = int(undone) if is_number(undone) else 0
-        elif entry.event == "pengine.input":
-            found[entry.node, plain_name(entry.fields.get("file", ""))] = run
+        elif (run := running.get(key)) is not None:
+            run.take(entry)
+            if run.over is not None:
+                unfinished.pop(key, None)
+            if run.input_name:
+                found[entry.node, run.input_name] = run
     return found

@@ -20,13 +20,12 @@ from manage.history.events import about_nodes, is_event
 from manage.history.log_entry import LogEntry
 from manage.history.log_files import entries_between
 from manage.history.source import INPUTS, LOG_NAMES, ZONE_FILE
-from manage.history.transition_words import FAILURES, ORDER
+from manage.history.transition_words import FAILURES
 from pengine.local_zone import local_zone
 
 DESCRIPTION = "description.txt"
 """Without it crmsh takes a directory for no report."""
 _OWN_TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.\d+)? \S+ ")
-_ACTIONS = re.compile(r"(\d+) action")
 _DC_VERSION = re.compile(rb'(<nvpair (?=[^>]*name="dc-version")[^>]*value=")')
 _CONTROLLER = "pacemaker-controld"
 """crmsh 5 wants this name before a transition; 4.4 wants `crmd`, which our line has."""
@@ -80,21 +79,20 @@ class _Wording:
                 self._inputs[entry.fields.get("transition", "")] = f"{INPUTS}/{entry.fields.get('file', '')}"
 
     def of(self, entry: LogEntry) -> Iterator[str]:
-        number, order = entry.fields.get("transition", ""), ORDER.search(entry.text)
+        number, order = entry.fields.get("transition", ""), entry.operation
         if entry.event == "transition.begins" and number in self._inputs:
-            counted = _ACTIONS.search(entry.text)
-            self._actions[number] = int(counted[1]) if counted else 0
+            self._actions[number] = entry.number("actions")
             yield f"{_CONTROLLER} Processing graph {number} derived from {self._inputs[number]}"
         elif entry.event == "transition.over" and number in self._actions:
-            undone = int(entry.fields.get("unfinished", 0))
+            undone = entry.number("unfinished")
             counts = f"Complete={max(self._actions.pop(number) - undone, 0)}, Incomplete={undone}"
-            end = "Complete" if "(complete)" in entry.text else "Stopped"
+            end = "Stopped" if entry.fields.get("outcome") == "aborted" else "Complete"
             yield f"{_CONTROLLER} Transition {number} ({counts}, Source={self._inputs[number]}): {end}"
         elif order is not None and (entry.event == "order" or entry.event in FAILURES):
             if is_event(entry):
-                yield f"({base_name(order['resource'])})[{order['task']}]"
+                yield f"({base_name(order.resource)})[{order.task}]"
         elif entry.event == "quorum.changed":
-            yield f"crmd quorum {'lost' if 'not quorate' in entry.text else 'acquired'}"
+            yield f"crmd quorum {'acquired' if entry.fields.get('quorate') == 'true' else 'lost'}"
         else:
             yield from (f"memb: {name}" for name, is_about in self._is_about.items() if is_about(entry))
         if entry.level in _LEVELS:

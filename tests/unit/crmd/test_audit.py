@@ -89,7 +89,7 @@ def test_an_attribute_that_was_so_already_is_not() -> None:
 
 
 def test_what_may_take_this_node_down_is_told_before() -> None:
-    note = begun(Fence(1, "n1", "off"), "fence n1 (off)", ANNA, "n1")
+    note = begun(Fence(1, "n1", "off"), deed(Fence(1, "n1", "off")), ANNA, "n1")
     assert note is not None
     assert note.text == "crm.1234 (anna on n1) asks to fence n1 (off)"
     assert begun(MOVE, deed(MOVE), ANNA, "n1") is None
@@ -103,8 +103,8 @@ def test_a_patch_is_told_by_what_it_changes() -> None:
         b'<rsc_location id="cli-prefer-a" rsc="a"/></change>'
         b'<change operation="delete" path="/cib/configuration/resources/primitive[@id=\'b\']"/></diff>'
     )
-    assert deed(ApplyCib(1, (Request("patch", xml=patch),))) == (
-        "change the CIB: create rsc_location cli-prefer-a, delete primitive[@id='b']"
+    assert deed(ApplyCib(1, (Request("patch", xml=patch),))).text == (
+        "change the CIB: create rsc_location cli-prefer-a, delete primitive b"
     )
 
 

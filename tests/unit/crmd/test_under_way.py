@@ -59,7 +59,7 @@ def test_a_start_that_takes_long_is_told_with_its_beginning_and_gives_way_to_its
 def test_what_is_quick_is_never_told() -> None:
     cluster = two()
 
-    written = [note for note in cluster.told("transition.over") if "complete" in note]
+    written = [note for note in cluster.told("transition.over") if "is complete" in note]
     assert written
     assert under_way(cluster) == []
 

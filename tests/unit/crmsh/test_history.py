@@ -248,4 +248,4 @@ def test_every_command_has_an_example_that_names_it() -> None:
 def test_a_transition_that_left_something_undone_is_not_called_complete(cib: Path, report: Path) -> None:
     part(report, "gamma").decided(200, BETA_IS_BACK, undone=3)
     out = run(cib, f"history source {report}", "history setnodes gamma", "history transitions").out
-    assert "2 s, complete, but 3 actions were not done: " in out
+    assert "2 s, incomplete, 3 actions were not done: " in out

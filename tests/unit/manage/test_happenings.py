@@ -10,11 +10,11 @@ import pytest
 
 from crmd.asker import Asker
 from crmd.messages import Done, Failed
-from crmd.serving.audit import ended
+from crmd.serving.audit import Deed, ended
 from ipc.exit_codes import NO_PERMISSION
 from ipc.note import Note, render
 from manage.history.kept_file import KeptFile, kept_at
-from manage.history.log_entry import LogEntry
+from manage.history.log_entry import LogEntry, read_entry
 from manage.history.log_files import with_rotated
 from manage.history.log_window import newest
 from manage.history.narration import tell
@@ -38,20 +38,20 @@ UTC = local_zone("UTC")
         ("a_b_start_0 on n1|c_start_0 on n1|d_start_0 on n1|e_start_0 on n1|f_start_0 on n1",
          "Started a_b, c, d, e and 1 more on n1"),
         ("web_monitor_0 on n1|web_monitor_0 on n2", "Looked what runs on n1 and n2"),
+        ("db_pre_notify_start_0 on n1|db_start_0 on n2", "Started db on n2"),
         ("web_monitor_10000 on n1|nonsense", ""),
     ],
 )  # fmt: skip
 def test_orders_are_told_as_deeds(orders: str, words: str) -> None:
     told = Orders()
     for order in orders.split("|"):
-        told.take(order)
+        told.take(entry(0, Note("notice", "order", order)))
     assert told.words() == words
 
 
 def entry(second: float, note: Note, node: str = "n1") -> LogEntry:
     """A note as it is read from a log."""
-    fields = {name: str(value) for name, value in note.fields.items()}
-    return LogEntry(BEGAN + second, node, render(note), note.level, note.text, "crmd", note.event, fields)
+    return read_entry(BEGAN + second, node, f"{node} crmd[1] {render(note)}")
 
 
 def test_a_transition_ends_where_its_end_is_though_that_comes_later() -> None:
@@ -85,11 +85,13 @@ FENCED = {"target": "n2", "action": "off", "device": "ipmi", "by": "n1"}
 @pytest.mark.parametrize(
     ("note", "kind", "text", "level", "user"),
     [
-        (ended("clean up failures of web on all nodes", Done(0), BOB, "n1", lasting=True),
+        (ended(Deed("clean up failures of web on all nodes"), Done(0), BOB, "n1", lasting=True),
          "change", "Clean up failures of web on all nodes", "", "bob"),
-        (ended("change the CIB: create primitive web, delete rsc_order[@id='o']", Done(0), BOB, "n1", lasting=True),
+        (Note("notice", "tool.changed", "done for crm.7 (bob on n1): change the CIB: create primitive web, "
+              "delete rsc_order[@id='o']", {"user": "bob"}),
          "change", "New: primitive web, removed rsc_order o", "", "bob"),
-        (ended("change the CIB: create primitive web", Failed(0, NO_PERMISSION, "the lists"), BOB, "n1", lasting=True),
+        (ended(Deed("change the CIB: create primitive web"), Failed(0, NO_PERMISSION, "the lists"), BOB, "n1",
+               lasting=True),
          "change", "Refused: change the CIB: create primitive web: the lists", "risk", "bob"),
         (Note("notice", "fence.done", "n2 was fenced", FENCED), "fencing", "n2 was fenced by ipmi from n1", "risk", ""),
         (Note("error", "fence.done", "n2 could not be fenced: why", {**FENCED, "device": "", "by": ""}),

@@ -11,8 +11,6 @@ from ipc.note import Note
 from ipc.system_log import SystemLog
 from manage.agents.metadata import parse_metadata
 from manage.configuration.verify import verify_cib
-from manage.history.log_entry import LogEntry
-from manage.history.narration import tell
 from pengine.explain.obstacles import left_alone
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
@@ -67,25 +65,6 @@ def test_a_device_is_not_called_useless_because_those_who_would_use_it_have_rest
 )
 def test_an_agent_may_call_its_monitor_costly(inside, is_costly):
     assert parse_metadata(f"<resource-agent>{inside}</resource-agent>".encode()).has_costly_monitor == is_costly
-
-
-def test_history_calls_an_attempt_an_attempt():
-    one = {"transition": "7"}
-    lines = [
-        ("transition.begins", "transition 7: 4 actions", one),
-        ("fence.ordered", "fencing n3 (reboot)", {**one, "target": "n3"}),
-        ("order", "db_start_0 on n1", one),
-        ("order", "web_start_0 on n2", one),
-        ("result.failed", "web_start_0 on n2 can't open index.html", {}),
-        ("transition.over", "transition 7 is over (aborted), 0 actions not done", one),
-    ]
-    entries = [
-        LogEntry(at=n, node="n1", process="crmd", level="warning", text=text, event=event, fields=fields, line="")
-        for n, (event, text, fields) in enumerate(lines)
-    ]
-    (run,) = (each for each in tell("n1", entries, list) if each.kind == "transition")
-    assert run.text == "Waited for the fencing of n3. Started db on n1. Tried to start web on n2: can't open index.html"
-    assert (run.outcome, run.level) == ("failed", "risk")
 
 
 def test_a_line_of_the_system_log_names_process_event_and_node(tmp_path):
