@@ -259,6 +259,10 @@ class QuorumState:
         text = f"The arbiter {name} does not answer: without it both nodes go on when they do not hear each other"
         return [Note("warning", "arbiter.silent", text, {"arbiter": name})]
 
+    def is_arbiter_silent(self, now: Milliseconds) -> bool:
+        """Return whether an arbiter is configured and does not answer."""
+        return self._vote.configured and self._vote.is_silent(now)
+
     def status(self, now: Milliseconds) -> tuple[tuple[str, str], ...]:
         """What `heartbeat status` tells of the arbiter."""
         if not self._vote.configured:
