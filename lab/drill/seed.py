@@ -205,14 +205,15 @@ class _Course:
     # -- what is true ----------------------------------------------------------------------------------------------
 
     def _judged(self) -> Iterator[Service]:
-        return (each for each in self._services if self._model.unjudged.isdisjoint(part.name for part in each.parts))
+        unjudged = self._model.unjudged
+        return (each for each in self._services if all(unjudged.isdisjoint(part.primitives) for part in each.parts))
 
     def _places(self, part: ServicePart) -> list[str]:
         return [
             machine.name
             for machine in self._cluster.all_machines.values()
             for resource, state in machine.resources.active.items()
-            if resource.startswith(part.name) and configured_name(resource) == part.name
+            if resource.startswith(part.primitives) and configured_name(resource) in part.primitives
             if state == "started"
             and not machine.paused
             and (not part.promoted or resource in machine.resources.promoted)
