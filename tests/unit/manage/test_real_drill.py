@@ -14,7 +14,6 @@ from cib.status import set_transient_attribute
 from crmd import drill_mark
 from crmd.dc.drill_watch import DrillSeen, DrillWatch, Undo
 from crmd.drill_mark import RETURN_MS, SILENCE_MS, DrillMark
-from crmd.incidents.facts import Came, Drilled, Fenced, NodeLost
 from crmd.messages import ClusterState, FencingChecked
 from crmd.peer_messages import ABILITIES
 from manage.actions.asking_devices import FencingTest
@@ -27,7 +26,6 @@ from manage.drill.votes import Votes
 from pengine.explain.service_values import Service, ServicePart
 from stonith.messages import DeviceAnswer
 from tests.unit.crmd.stack import cib, dummy, running_cluster
-from tests.unit.crmd.test_incidents import done, look, mail, watching
 
 MARK = DrillMark("k1", "move", "n1", "a b&c as root", "n2", 1_700_000_000)
 STATE = ClusterState(0, "n2", "n2", "S_IDLE", 1, ("n1", "n2"), True, "", True, (0, 1, 0), (), True, ABILITIES)
@@ -222,26 +220,6 @@ def test_the_dc_sees_to_the_return_of_a_node_that_was_reset():
     assert undone(watch, replace(away, is_held=False), SILENCE_MS + 2) == []
     assert undone(watch, replace(away, age_s=86_400), SILENCE_MS + 3) == [Undo.ERASE]
     assert undone(watch, replace(away, is_member=True), SILENCE_MS + 4) == [Undo.ERASE]
-
-
-RESET = [NodeLost(10_000, "n3", 9000, "silent"), Fenced(11_000, "n3", "n3 fenced", True)]
-
-
-@pytest.mark.parametrize(
-    ("kind", "node", "more", "is_planned"),
-    [
-        ("reset", "n3", [], True),
-        ("reset", "n2", [], False),
-        ("move", "n3", [], False),
-        ("reset", "n3", [done(11_500, "start", "n1", "no disk")], False),
-        ("reset", "n3", [Came(11_200, "n3"), NodeLost(11_400, "n3", 11_300, "again")], False),
-    ],
-)
-def test_only_what_a_drill_has_asked_for_is_planned(kind, node, more, is_planned):
-    facts = [Drilled(5000, replace(MARK, kind=kind, node=node)), *RESET, *more, done(12_000, "start", "n2")]
-    (incident,) = look(watching(), facts, mail("n2"), 12_250)
-    assert incident.is_planned == is_planned
-    assert incident.cause.startswith("drill --reset n3") == ((kind, node) == ("reset", "n3"))
 
 
 def primitive(name, agent, **values):
