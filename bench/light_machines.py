@@ -17,7 +17,7 @@ from crmd.daemon.event_loop import boottime_ms
 from crmd.daemon.link_stream import LinkStream
 from crmd.events import ExecutorConnected, FromExecutor, ToExecutor
 from crmd.remote_access.machines import machine_context
-from crmd.remote_messages import Secrets, ToolBytes, Trust
+from crmd.remote_messages import Inspect, Secrets, ToolBytes, Trust
 from ipc.directories import NodeDirectories
 from lrmd.messages import (
     Accepted,
@@ -98,7 +98,7 @@ class LightMachine:
         stream.begin(partial(self._heard, link), lambda _reason: self._handle(MemberGone(link)))
 
     def _heard(self, link: int, message: Heard) -> None:
-        if not isinstance(message, ToolBytes | Secrets | Trust):
+        if not isinstance(message, ToolBytes | Secrets | Trust | Inspect):
             self._handle(FromMember(link, message))
 
     def _handle(self, event: Event) -> None:

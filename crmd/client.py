@@ -265,9 +265,9 @@ class Client:
             except ClientError as error:  # with a code that says that it has run
                 raise ClientError(exit_codes.TRY_AGAIN, error.text, error.details) from error
 
-    def look_around(self, node: str) -> Output:
+    def look_around(self, node: str, topic: str = "surroundings", question: bytes = b"") -> Output:
         """Have a member look for what its monitors can't see; only for root."""
-        return self._ask(lambda n: LookAround(n, node), Output)
+        return self._ask(lambda n: LookAround(n, node, topic, question), Output)
 
     def incidents(self, node: str, since_ms: int) -> bytes:
         """What a member has kept of incidents that were not over by a time; see `ReadIncidents`."""

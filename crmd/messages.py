@@ -227,6 +227,10 @@ class LookAround(msgspec.Struct, frozen=True, tag=True):
 
     id: int
     node: str
+    topic: str = "surroundings"
+    """Selects a program of `crmd.daemon.inspector`."""
+    question: bytes = b""
+    """The program's standard input."""
 
 
 class ReadIncidents(msgspec.Struct, frozen=True, tag=True):

@@ -1,7 +1,7 @@
 """What a member and a remote machine tell each other over a link, which the member makes.
 
-A link delivers in order, or ends. Its first message is `Knock`, `Claim` or `Trust`. Orders and results are those of
-members (`crmd.peer_messages`): the member that holds the connection only passes them on.
+A link delivers in order, or ends. Its first message is `Knock`, `Claim`, `Trust` or `Inspect`. Orders and results are
+those of members (`crmd.peer_messages`): the member that holds the connection only passes them on.
 """
 
 from __future__ import annotations
@@ -19,6 +19,8 @@ _OWN_STOP_MS = 20_000
 """What a machine has for its own stops where nothing fences, unless `stop-grace` is longer."""
 REPLACED_MS = 10_000
 """After this time the messaging layer kills a controller that hangs."""
+INSPECTION_S = 30
+INSPECTION_BYTES_MAX = 256 * 1024
 
 
 def silence_ms(deadtime_ms: int) -> int:
@@ -145,6 +147,24 @@ class Trusted(msgspec.Struct, frozen=True, tag=True):
 
     trouble: str = ""
     """Why it was not done."""
+
+
+class Inspect(msgspec.Struct, frozen=True, tag=True):
+    """Run a read-only program of `crmd.daemon.inspector`. Answered with Inspected.
+
+    It is sent on a separate link, because an earlier version closes a link on which it receives this message.
+    """
+
+    topic: str
+    question: bytes = b""
+
+
+class Inspected(msgspec.Struct, frozen=True, tag=True):
+    """The exit code and output of an inspection. The link ends after it."""
+
+    code: int
+    out: bytes = b""
+    err: bytes = b""
 
 
 MemberToMachine = Knock | Claim | Beat | TellState | Ordered | Release

@@ -16,13 +16,14 @@ from pathlib import Path
 from typing import Any, assert_never
 
 from crmd.daemon.event_loop import boottime_ms
+from crmd.daemon.inspector import Inspector
 from crmd.daemon.link_stream import LinkStream
 from crmd.daemon.tools_process import ToolsProcess
 from crmd.events import FromExecutor, ToExecutor
 from crmd.log import NoteLog
 from crmd.remote_access.files import UnusableFile
 from crmd.remote_access.machines import machine_context
-from crmd.remote_messages import Secrets, ToolBytes, Trust, Trusted
+from crmd.remote_messages import Inspect, Secrets, ToolBytes, Trust, Trusted
 from crmd.serving.open_files import is_shortage
 from heartbeat.by_systemd import notify
 from heartbeat.lock_file import is_locked, take_lock
@@ -81,6 +82,8 @@ class RemoteDaemon:
         self._executor = ExecutorProcess(directories, directories.log / LOG, self._post, log.note)
         self._listener = MemberListener(context, self._linked, log.note)
         self._relay = ToolRelay()
+        self._inspector = Inspector()
+        self._inspections: dict[int, asyncio.Task[None]] = {}
         self._tools = ToolsProcess(log.note)
         self._secrets = BroughtSecrets(directories, log.note)
         self._defect: asyncio.Future[int] = self._loop.create_future()
@@ -192,12 +195,22 @@ class RemoteDaemon:
         if isinstance(message, Trust):
             self._links[link].send(self._trust(message))
             self._gone(link)
+        elif isinstance(message, Inspect):
+            if link not in self._inspections:
+                self._inspections[link] = asyncio.create_task(self._inspect(link, message))
         elif not isinstance(message, ToolBytes | Secrets):
             self._post(FromMember(link, message))
         elif link == self._owner and isinstance(message, ToolBytes):
             self._relay.answered(message)
         elif link == self._owner and isinstance(message, Secrets):
             self._secrets.brought(message)
+
+    async def _inspect(self, link: int, request: Inspect) -> None:
+        result = await self._inspector.run(request.topic, request.question)
+        del self._inspections[link]
+        if link in self._links:
+            self._links[link].send(result)
+        self._end_unless_owner(link)
 
     def _trust(self, order: Trust) -> Trusted:
         try:
@@ -209,7 +222,7 @@ class RemoteDaemon:
         return Trusted()
 
     def _end_unless_owner(self, link: int) -> None:
-        if link != self._owner and link in self._links:
+        if link != self._owner and link in self._links and link not in self._inspections:
             self._gone(link)
 
     def _gone(self, link: int) -> None:

@@ -9,13 +9,13 @@ from collections import Counter
 from collections.abc import Callable
 
 from crmd.daemon.link_stream import SHUTDOWN_S, LinkStream, trouble_of, without_delay
-from crmd.remote_messages import MemberToMachine, Secrets, ToolBytes, Trust
+from crmd.remote_messages import Inspect, MemberToMachine, Secrets, ToolBytes, Trust
 from ipc.counted_notes import CountedNotes
 from ipc.decoding import msgpack_decoder
 from ipc.frames import MAX_FRAME_BYTES
 from ipc.note import Note
 
-Heard = MemberToMachine | ToolBytes | Secrets | Trust
+Heard = MemberToMachine | ToolBytes | Secrets | Trust | Inspect
 
 HANDSHAKES_MAX = 128
 """At the same time; beyond, the oldest of the address that has most is ended."""

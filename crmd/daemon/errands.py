@@ -21,6 +21,7 @@ from typing import IO
 import msgspec
 
 from crmd.asker import one_line
+from crmd.daemon.inspector import Inspector
 from crmd.events import DoErrand, ErrandDone
 from crmd.incidents.files import DIRECTORY, IncidentFiles
 from crmd.incidents.last_drill import LAST_DRILL, kept_drill
@@ -29,7 +30,6 @@ from heartbeat.client import ask_status
 from heartbeat.messages import why_no_commands
 from ipc import exit_codes
 from ipc.directories import NodeDirectories
-from ipc.module_command import child_command
 from ipc.note import Note
 from lrmd.agent_environment import base_environment
 
@@ -40,7 +40,6 @@ ERRORS_BYTES = 16 * 1024
 RUNNING_MAX = 32
 KEPT_S = 60.0
 """After the end of a command, or the last piece that was fetched."""
-LOOK_MS = 30_000
 _SIZE_S = 0.5
 _ORDINARY = ("/bin/sh", "-c", '{ echo 0 >/proc/self/oom_score_adj; } 2>/dev/null; cd 2>/dev/null; exec "$@"', "sh")
 """The home directory is entered by the child: it may be on a server that hangs."""
@@ -71,6 +70,7 @@ class Errands:
         self._tasks: set[asyncio.Task[None]] = set()
         self._commands: dict[int, asyncio.Task[_Ran]] = {}
         self._running = 0
+        self._inspector = Inspector()
         self._reading = asyncio.Lock()
 
     def begin(self, errand: DoErrand) -> None:
@@ -98,12 +98,11 @@ class Errands:
                 return Output(0, 0, await asyncio.to_thread(self._read_incidents, request.since_ms))
         if isinstance(request, ReadOutput):
             return await self._piece(request.key, request.offset)
+        if isinstance(request, LookAround):
+            result = await self._inspector.run(request.topic, request.question)
+            return Output(0, result.code, result.out, result.err)
         if self._running >= RUNNING_MAX:
             return Failed(0, exit_codes.UNAVAILABLE, f"{RUNNING_MAX} commands of other nodes run there already")
-        if isinstance(request, LookAround):
-            ran = await self._run(child_command("crmsh.tools.surroundings"), b"", LOOK_MS, dict(os.environ))
-            with ran.out:
-                return Output(0, ran.code, os.pread(ran.out.fileno(), PIECE_BYTES, 0), ran.err)
         return await self._command(request, errand.asker or errand.sender)
 
     def _read_incidents(self, since_ms: int) -> bytes:

@@ -9,40 +9,25 @@ use to whoever has them: a machine is known by its fingerprint.
 
 from __future__ import annotations
 
-import socket
 import ssl
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-import msgspec
-
-from cib.configuration import MachineAddress, nodes, remote_nodes, voters
-from cib.document import Document
+from cib.configuration import voters
 from crmd.remote_access.files import UnusableFile
-from crmd.remote_access.machines import CERTIFICATE_ATTRIBUTE, fingerprint, member_context
+from crmd.remote_access.machines import member_context
 from crmd.remote_messages import Here, Knock, Trust, Trusted
 from host.joining.shared_authority import give_all
 from ipc import exit_codes
-from ipc.decoding import msgpack_decoder
-from ipc.frames import FrameReader, FrameTooLarge, encode_frame
+from manage.actions.machine_requests import JoinedMachine, NoAnswer, ask_machine, joined_machines
 from manage.actions.remote_machines import successor
 from manage.backend import Backend
 from manage.ground.failure import Failure
 
 AGAIN = "all members still reach all machines; enter it again when that is mended"
-ANSWER_S = 10.0
 AT_ONCE = 32
-_ANSWER_BYTES_MAX = 1024
-_decode_answer: Callable[[bytes], Here | Trusted] = msgpack_decoder(Here | Trusted)
-
-
-@dataclass(frozen=True, slots=True)
-class _Machine:
-    name: str
-    certificate: str
-    address: MachineAddress | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +41,7 @@ class LeftOut:
 def rotate_authority(config: Path, backend: Backend, tell: Callable[[str], None], *, force: bool) -> LeftOut:
     """`force`: go on without members that are off and machines that don't answer. Raises Failure, ClientError."""
     document, state = backend.parsed(), backend.client().state()
-    machines = _machines(document)
+    machines = joined_machines(document)
     if not machines:
         raise Failure(
             exit_codes.UNAVAILABLE, "the cluster has no remote node: 'crm cluster add --remote NAME' makes one"
@@ -82,15 +67,6 @@ def rotate_authority(config: Path, backend: Backend, tell: Callable[[str], None]
     return LeftOut(off, sorted(silent))
 
 
-def _machines(document: Document) -> list[_Machine]:
-    addresses = {name: each.address for name, each in remote_nodes(document).items()}
-    return [
-        _Machine(node.uname, node.attributes[CERTIFICATE_ATTRIBUTE], addresses.get(node.uname))
-        for node in nodes(document)
-        if node.kind == "remote" and CERTIFICATE_ATTRIBUTE in node.attributes
-    ]
-
-
 def _all_did(troubles: dict[str, str]) -> None:
     if troubles:
         raise Failure(exit_codes.ERROR, f"not all could change their certificates; {AGAIN}", _lines(troubles))
@@ -100,7 +76,7 @@ def _lines(troubles: dict[str, str]) -> tuple[str, ...]:
     return tuple(f"{name}: {trouble}" for name, trouble in troubles.items())
 
 
-def _say_to_all(config: Path, machines: list[_Machine], message: Knock | Trust) -> dict[str, str]:
+def _say_to_all(config: Path, machines: list[JoinedMachine], message: Knock | Trust) -> dict[str, str]:
     """Why not, by the name of each that has not taken it."""
     try:
         context = member_context(config)
@@ -111,21 +87,13 @@ def _say_to_all(config: Path, machines: list[_Machine], message: Knock | Trust) 
         return {each.name: trouble for each, trouble in zip(machines, troubles, strict=True) if trouble}
 
 
-def _say(context: ssl.SSLContext, machine: _Machine, message: Knock | Trust) -> str:
-    """On a link of its own, which claims nothing: the machine's owner is not disturbed."""
-    if machine.address is None:
-        return "it has no connection in the configuration"
-    host, port = machine.address.host, machine.address.port
-    frames = FrameReader(_ANSWER_BYTES_MAX)
+def _say(context: ssl.SSLContext, machine: JoinedMachine, message: Knock | Trust) -> str:
+    """Send a message to a machine. Return the reason for a failure, or an empty string."""
     try:
-        with socket.create_connection((host, port), ANSWER_S) as bare, context.wrap_socket(bare) as tls:
-            if fingerprint(tls.getpeercert(binary_form=True) or b"") != machine.certificate:
-                return f"another machine answers at {host} port {port}"
-            tls.sendall(encode_frame(msgspec.msgpack.encode(message)))
-            while data := tls.recv(_ANSWER_BYTES_MAX):
-                for payload in frames.feed(data):
-                    answer = _decode_answer(payload)
-                    return ascii(answer.trouble) if isinstance(answer, Trusted) and answer.trouble else ""
-    except (OSError, UnicodeError, OverflowError, FrameTooLarge, msgspec.DecodeError) as error:
-        return f"this node gets no answer from {host} port {port} ({getattr(error, 'strerror', None) or error})"
-    return "it ends the link without an answer: it is stopping, or of an earlier version"
+        if isinstance(message, Knock):
+            ask_machine(context, machine, message, Here)
+        elif trouble := ask_machine(context, machine, message, Trusted).trouble:
+            return ascii(trouble)
+    except NoAnswer as error:
+        return str(error)
+    return ""

@@ -1,0 +1,64 @@
+"""Runs the read-only programs with which health checks and drills inspect a member or a remote node."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+from contextlib import suppress
+
+from crmd.remote_messages import INSPECTION_BYTES_MAX, INSPECTION_S, Inspected
+from ipc import exit_codes
+from ipc.module_command import child_command
+
+PROGRAMS = {"surroundings": "crmsh.tools.surroundings", "replication": "crmsh.tools.replication"}
+"""The module for each topic. A request cannot name any other program."""
+RUNNING_MAX = 16
+_ERROR_BYTES_MAX = 4096
+_WITHOUT_OOM_PROTECTION = ("/bin/sh", "-c", '{ echo 0 >/proc/self/oom_score_adj; } 2>/dev/null; exec "$@"', "sh")
+
+
+class Inspector:
+    """Limits the number, duration and output of the inspections on one node."""
+
+    def __init__(self) -> None:
+        self._running = 0
+
+    async def run(self, topic: str, question: bytes) -> Inspected:
+        """Run the topic's program with `question` as its input. Every failure is reported in the result."""
+        if topic not in PROGRAMS:
+            return Inspected(exit_codes.UNAVAILABLE, err=b"the node's version does not support this check")
+        if self._running >= RUNNING_MAX:
+            return Inspected(exit_codes.TRY_AGAIN, err=b"too many checks are already running on the node")
+        self._running += 1
+        try:
+            return await _run(PROGRAMS[topic], question)
+        except OSError as error:
+            return Inspected(exit_codes.IO_ERROR, err=str(error).encode(errors="replace"))
+        finally:
+            self._running -= 1
+
+
+async def _run(module: str, question: bytes) -> Inspected:
+    """Use files in memory, so that a node with a full disk can still be inspected."""
+    with (
+        os.fdopen(os.memfd_create("question"), "w+b") as given,
+        os.fdopen(os.memfd_create("output"), "w+b") as out,
+        os.fdopen(os.memfd_create("errors"), "w+b") as err,
+    ):
+        given.write(question)
+        given.seek(0)
+        command = (*_WITHOUT_OOM_PROTECTION, *child_command(module))
+        process = await asyncio.create_subprocess_exec(
+            *command, stdin=given, stdout=out, stderr=err, cwd="/", start_new_session=True
+        )
+        try:
+            code = await asyncio.wait_for(process.wait(), INSPECTION_S)
+            errors = os.pread(err.fileno(), _ERROR_BYTES_MAX, max(0, os.fstat(err.fileno()).st_size - _ERROR_BYTES_MAX))
+        except TimeoutError:
+            code, errors = exit_codes.TIMEOUT, f"the check did not finish within {INSPECTION_S} s".encode()
+        finally:
+            if process.returncode is None:
+                with suppress(ProcessLookupError):
+                    os.killpg(process.pid, signal.SIGKILL)
+        return Inspected(code if code >= 0 else 128 - code, os.pread(out.fileno(), INSPECTION_BYTES_MAX, 0), errors)

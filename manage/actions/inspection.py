@@ -1,0 +1,33 @@
+"""Fetches live facts from a member, remote node or guest node, without ssh. The caller must be root on a member."""
+
+from __future__ import annotations
+
+from cib.document import Document
+from crmd.client import Client, ClientError
+from crmd.remote_access.files import UnusableFile
+from crmd.remote_access.machines import member_context
+from crmd.remote_messages import INSPECTION_S, Inspect, Inspected
+from ipc import exit_codes
+from ipc.directories import NodeDirectories
+from manage.actions.machine_requests import CONNECT_S, NoAnswer, ask_machine, joined_machines
+
+
+def inspect_node(document: Document, node: str, topic: str = "surroundings", question: bytes = b"") -> Inspected:
+    """Run the read-only program for a topic (see `crmd.daemon.inspector`) on a node. Raises ClientError.
+
+    A member of an earlier version ignores the topic and reports its surroundings, so validate the output.
+    """
+    machine = next((each for each in joined_machines(document) if each.name == node), None)
+    if machine is None:
+        with Client.connect() as client:
+            output = client.look_around(node, topic, question)
+        return Inspected(output.code, output.out, output.err)
+    try:
+        context = member_context(NodeDirectories.from_environment().config)
+    except UnusableFile as error:
+        text = "only root on a member that has the cluster's certificate can inspect a remote node"
+        raise ClientError(exit_codes.INSUFFICIENT_PRIVILEGES, text, (str(error),)) from error
+    try:
+        return ask_machine(context, machine, Inspect(topic, question), Inspected, INSPECTION_S + CONNECT_S)
+    except NoAnswer as error:
+        raise ClientError(exit_codes.TRY_AGAIN, str(error)) from error
