@@ -12,6 +12,7 @@ It takes arguments and gives values, or tells what goes on by a function that it
     simulation      what it would do
     actions         changes: to move, to stop, to fence
     history         what it did, from logs and kept inputs
+    replication     whether the instances of promotable resources are in sync
     drill           what each loss would lead to
     report          all of that in one file
     wizards         whole services from a few answers

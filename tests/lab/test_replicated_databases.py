@@ -12,7 +12,7 @@ from lab.soak.site import binaries, lacking
 from tests.lab.debian_site import Site, cluster
 from tests.manual import Block, block, inline
 
-WATCHED = ("docs/user/databases.md", "host/health/database_replication.py")
+WATCHED = ("docs/user/databases.md", "host/health/database_replication.py", "manage/replication")
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 
 OTHER = {"node1": "node2", "node2": "node1"}
@@ -69,7 +69,7 @@ def test_postgresql_loses_no_row_by_a_power_cut_or_a_reboot() -> None:
     def replicates(leader: str) -> None:
         site.says(f"crm_attribute -l reboot -n db-status -G -q -N {OTHER[leader]}", "HS:sync", on=leader)
         site.settle(leader)
-        assert "does not follow" not in site.ask("crm cluster health", leader)
+        assert "is not replicated" not in site.ask("crm cluster health", leader)
 
     def copy_anew(name: str) -> None:
         site.says("crm_mon -1", "My data may be inconsistent", on=OTHER[name])

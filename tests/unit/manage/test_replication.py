@@ -1,6 +1,6 @@
-"""What `crm cluster health` says of databases whose agents call an instance well that gets nothing."""
+"""The replication check, and the health findings that it produces."""
 
-import os
+import asyncio
 import shutil
 import socket
 import subprocess
@@ -8,16 +8,26 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
-from host.health.database_replication import about_redis, about_replication
+from crmd.client import ClientError
+from crmd.daemon.inspector import Inspector
+from crmd.remote_messages import Inspected
+from host.health.database_replication import about_replication, replication_findings
 from lab.machine import wait_for
+from manage.replication.instances import Instance
+from manage.replication.redis import RedisState
+from manage.replication.replicas import Reading, Sync, judge_replicas
 from manage.status.reader import read_status
 
-HERE = os.uname().nodename
-ONLINE, COPYING = "ip=10.0.0.2,port=6379,state=online,offset=14,lag=0", "ip=10.0.0.3,port=6379,state=wait_bgsave"
+PRIMARY = RedisState("master", history="one", offset=100)
+FOLLOWING = replace(PRIMARY, role="slave", is_linked=True)
+FIRST = Instance(resource="db", agent="redis", node="b-0", host="n1", container="b-podman-0", is_promoted=True)
+SECOND = replace(FIRST, node="b-1", host="n2", is_promoted=False, attributes={"master-db": "1"})
+INSPECT = "manage.replication.readings.inspect_node"
 
 
-def cib(agent: str, parameters: dict[str, str], *, leader: str = HERE, noted: str = "") -> bytes:
+def cib(agent: str, parameters: dict[str, str], *, leader: str = "n1", noted: str = "") -> bytes:
     """A promotable clone `db` on a leader and on n2."""
 
     def state(number: int, name: str, operation: str, attribute: str) -> str:
@@ -40,26 +50,61 @@ def cib(agent: str, parameters: dict[str, str], *, leader: str = HERE, noted: st
 
 
 def said(data: bytes, *, is_live: bool = True) -> list[tuple[str, str]]:
-    return [(each.level, each.text) for each in about_replication(read_status(data), data, is_live=is_live)]
+    return [(each.level, each.cause) for each in about_replication(read_status(data), data, is_live=is_live)]
+
+
+def codes(primary=PRIMARY, replica=FOLLOWING, second=SECOND) -> list[str]:
+    readings = Reading("db", "b-0", "n1", primary), Reading("db", "b-1", "n2", replica)
+    findings = replication_findings(judge_replicas([FIRST, second], readings))
+    return [each.code.removeprefix("replication.") for each in findings]
 
 
 @pytest.mark.parametrize(
-    ("followers", "here", "info", "level"),
+    ("primary", "replica", "code"),
     [
-        (["n2"], "n1", {"role": "master", "slave0": ONLINE}, "well"),
-        (["n2"], "n1", {"role": "master", "connected_slaves": "0"}, "wrong"),
-        (["n2", "n3"], "n1", {"role": "master", "slave0": ONLINE}, "wrong"),
-        (["n2", "n3"], "n1", {"role": "master", "slave0": ONLINE, "slave1": COPYING}, "risk"),
-        (["n2"], "n1", {"role": "slave", "master_link_status": "up"}, "wrong"),
-        (["n2"], "n2", {"role": "master"}, "wrong"),
-        (["n2"], "n2", {"role": "slave", "master_link_status": "up"}, "well"),
-        (["n2"], "n2", {"role": "slave", "master_link_status": "down", "master_sync_in_progress": "0"}, "wrong"),
-        (["n2"], "n2", {"role": "slave", "master_link_status": "down", "master_sync_in_progress": "1"}, "risk"),
-        (["n2", "n3"], "n2", {"role": "slave", "master_link_status": "up"}, "?"),
+        (PRIMARY, FOLLOWING, "ok"),
+        (PRIMARY, replace(FOLLOWING, offset=114), "ok"),
+        (PRIMARY, replace(FOLLOWING, offset=99), "behind"),
+        (PRIMARY, replace(FOLLOWING, is_linked=False, is_copying=True), "behind"),
+        (PRIMARY, replace(FOLLOWING, is_linked=False), "broken"),
+        (PRIMARY, replace(FOLLOWING, history="other"), "broken"),
+        (PRIMARY, PRIMARY, "broken"),
+        (FOLLOWING, FOLLOWING, "wrong-role"),
+        (PRIMARY, RedisState("", "timed out"), "not-run"),
+        (RedisState("", "timed out"), FOLLOWING, "not-run"),
     ],
 )
-def test_redis_is_well_only_where_every_instance_is_seen_to_follow(followers, here, info, level) -> None:
-    assert [each.level for each in about_redis("db", "n1", followers, here, info)] == [level]
+def test_redis_is_in_sync_only_with_the_history_and_offset_of_its_primary(primary, replica, code) -> None:
+    assert codes(primary, replica) == [code]
+
+
+def test_a_reading_does_not_follow_a_replica_to_another_host() -> None:
+    assert codes(second=replace(SECOND, host="n3")) == ["not-run"]
+
+
+def test_a_replica_without_a_promotion_score_cannot_take_over() -> None:
+    assert codes(second=replace(SECOND, attributes={})) == ["ok", "no-score"]
+
+
+@pytest.mark.parametrize(
+    ("agent", "attributes", "scale", "sync"),
+    [
+        ("redis", {"master-db": "1000"}, "", Sync.UNKNOWN),
+        ("mysql", {"master-db": "3601"}, "", Sync.UNKNOWN),
+        ("mysql", {"master-db": "-INFINITY"}, "", Sync.BEHIND),
+        ("drbd", {"master-db": "10000"}, "", Sync.IN_SYNC),
+        ("drbd", {"master-db": "10000"}, "0 10 1000 10000", Sync.IN_SYNC),
+        ("drbd", {"master-db": "10000"}, "5 10000 20000 30000", Sync.UNKNOWN),
+        ("drbd", {"master-db": "10"}, "", Sync.BEHIND),
+        ("pgsql", {"db-data-status": "STREAMING|SYNC"}, "", Sync.IN_SYNC),
+        ("pgsql", {"db-data-status": "STREAMING|SYNC", "db-status": "HS:alone"}, "", Sync.BROKEN),
+        ("pgsql", {"db-data-status": "STREAMING|ASYNC"}, "", Sync.ASYNCHRONOUS),
+        ("pgsql", {"db-data-status": "LATEST"}, "", Sync.UNKNOWN),
+    ],
+)
+def test_only_attributes_that_describe_the_data_are_evidence(agent, attributes, scale, sync) -> None:
+    instance = replace(SECOND, agent=agent, attributes=attributes, parameters={"adjust_master_score": scale})
+    assert judge_replicas([instance], ())[0].sync is sync
 
 
 @pytest.fixture
@@ -78,31 +123,52 @@ def redis(tmp_path: Path) -> Iterator[dict[str, str]]:
             server.kill()
 
 
-def test_redis_is_asked_as_its_agent_asks_it(redis: dict[str, str]) -> None:
-    text = f"db is not replicated: 0 of the instances on n2 follow {HERE}, so a takeover would lose data"
-    assert said(cib("redis", redis)) == [("wrong", text)]
+def test_redis_is_queried_with_the_socket_and_password_of_its_agent(redis: dict[str, str], monkeypatch) -> None:
+    asked = []
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[3]))
+
+    def inspect(_document, node, topic, question):
+        asked.append(node)
+        return asyncio.run(Inspector().run(topic, question))
+
+    monkeypatch.setattr(INSPECT, inspect)
+    assert said(cib("redis", redis)) == [("wrong", "Redis runs as a primary, but the cluster did not promote it")]
+    assert asked == ["n1", "n2"]
 
     Path(redis["config"]).write_text("requirepass changed\n")
-    ((level, text),) = said(cib("redis", redis))
-    assert (level, "NOAUTH" in text) == ("?", True)
+    ((level, cause),) = said(cib("redis", redis))
+    assert (level, "NOAUTH" in cause) == ("?", True)
 
 
-@pytest.mark.parametrize(("score", "levels"), [("", ["well", "risk"]), ("1", ["well"])])
-def test_a_replica_without_a_promotion_score_can_not_take_over(monkeypatch, score: str, levels: list[str]) -> None:
-    monkeypatch.setattr("host.health.database_replication._ask_redis", lambda _: {"role": "master", "slave0": ONLINE})
-    data = cib("redis", {}, noted=score).replace(b"db-status", b"master-db" if score else b"other")
-    assert [level for level, _ in said(data)] == levels
+@pytest.mark.parametrize(
+    ("answer", "reason"),
+    [
+        (Inspected(0, b'{"finding":null,"names":{}}\n'), "does not support the query"),
+        (Inspected(1, err=b"out of memory\n"), "out of memory"),
+        (ClientError(4, "refused"), "only root"),
+    ],
+)
+def test_a_failed_query_is_reported_as_not_run(monkeypatch, answer, reason) -> None:
+    def inspect(*_):
+        if isinstance(answer, ClientError):
+            raise answer
+        return answer
+
+    monkeypatch.setattr(INSPECT, inspect)
+    ((level, cause),) = said(cib("redis", {}))
+    assert (level, reason in cause) == ("?", True)
 
 
-def test_redis_that_can_not_be_asked_is_not_called_well(tmp_path: Path) -> None:
-    missing = {"config": str(tmp_path / "redis.conf"), "rundir": str(tmp_path)}
-    assert [level for level, _ in said(cib("redis", missing))] == ["?"]
-    elsewhere = "whether db is replicated was not looked at: that can be done on "
-    assert said(cib("redis", missing, leader="n1")) == [("?", f"{elsewhere}n1")]
-    assert said(cib("redis", missing), is_live=False) == [("?", f"{elsewhere}{HERE}")]
+def test_a_request_cannot_name_the_program_that_inspects_a_node() -> None:
+    result = asyncio.run(Inspector().run("this", b""))
+    assert (result.code, result.out) == (69, b"")
 
 
-def test_postgresql_that_follows_nobody_is_named() -> None:
-    text = "db on n2 does not follow n1, so it can't take over"
-    assert said(cib("pgsql", {}, leader="n1", noted="HS:alone")) == [("wrong", text)]
-    assert said(cib("pgsql", {}, leader="n1", noted="HS:sync")) == []
+@pytest.mark.parametrize("agent", ["redis", "pgsql", "mysql"])
+def test_a_database_without_evidence_is_reported_as_not_checked(agent: str) -> None:
+    assert [level for level, _ in said(cib(agent, {}), is_live=False)] == ["?"]
+
+
+def test_a_disconnected_postgresql_standby_is_reported() -> None:
+    assert said(cib("pgsql", {}, noted="HS:alone")) == [("wrong", "HS:alone")]
+    assert said(cib("pgsql", {}, noted="STREAMING|SYNC").replace(b"db-status", b"db-data-status")) == [("well", "")]

@@ -1,0 +1,23 @@
+"""Answers a replication query about one Redis instance on this host. Input and output are JSON."""
+
+from __future__ import annotations
+
+import sys
+
+import msgspec
+
+from ipc.decoding import from_json
+from manage.replication.redis import RedisQuery, query_redis
+
+
+def main() -> None:
+    """Read the query from standard input and write the instance's state to standard output."""
+    try:
+        query = from_json(sys.stdin.buffer.read(), RedisQuery)
+    except msgspec.MsgspecError as error:
+        sys.exit(f"invalid replication query: {error}")
+    sys.stdout.buffer.write(msgspec.json.encode(query_redis(query)))
+
+
+if __name__ == "__main__":
+    main()
