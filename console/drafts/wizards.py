@@ -22,7 +22,7 @@ from manage.ground.failure import Failure
 from manage.language.parse import parse_line
 from manage.wizards.definition import NamedParameter, UnknownWizard, Wizard, load, names, slots
 from manage.wizards.describing import default_in_words
-from manage.wizards.filling import WizardError, fill, is_wanted, problem_of
+from manage.wizards.filling import WizardError, fill, is_wanted, value_problem
 from manage.wizards.finding import with_found
 from manage.wizards.placing import place
 from manage.wizards.values import KINDS
@@ -94,8 +94,11 @@ def _field(slot: NamedParameter, given: Mapping[str, str], nodes: Sequence[str])
     made.kind = parameter.kind if parameter.kind == "node" and not made.words else made.kind
     if given:
         missing = slot.required and is_wanted(slot, {name: text for name, text in given.items() if text})
-        wrong = problem_of(slot, made.value, nodes) if made.value else "this is required" if missing else ""
-        made.problem = wrong.removeprefix(f"{slot.name}={made.value}: ").replace(f", as {slot.name}=", ", e.g. ")
+        if made.value:
+            example = f", e.g. {parameter.example}" if parameter.example else ""
+            made.problem = value_problem(slot, made.value, nodes, example)
+        else:
+            made.problem = "this is required" if missing else ""
     return made
 
 

@@ -24,11 +24,6 @@ READ_BYTES_MAX = 8 << 20
 """So much is compared at once, the newest versions first: what was found out is known from then on."""
 NAMED_MAX = 5
 """So many changes stand in a title."""
-_FIRST_WORDS = (
-    "standby", "maintenance", "end", "stop", "start", "promotion", "move", "option", "an", "another",
-    "new:", "removed:",
-)  # fmt: skip
-"""Of what `manage.status.change_words` says; all else begins with a name."""
 
 
 class Version(Struct, frozen=True):
@@ -61,7 +56,7 @@ class Version(Struct, frozen=True):
             )  # fmt: skip
         more = len(self.changed) - NAMED_MAX
         text = ", ".join(self.changed[:NAMED_MAX]) + (f" and {more} more" if more > 0 else "")
-        return text[:1].upper() + text[1:] if text.partition(" ")[0] in _FIRST_WORDS else f"Changed {text}"
+        return text[:1].upper() + text[1:] if " " in self.changed[0] else f"Changed {text}"  # An id has no spaces.
 
     @property
     def skipped(self) -> bool:

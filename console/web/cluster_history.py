@@ -17,6 +17,7 @@ from starlette.requests import Request
 
 from console.history.node_archive import Missing, NodeArchive, end_of, own_archive, shelves_of
 from console.page_thread import Engine
+from console.web.other_consoles import UnreachableConsole
 from console.web.problems import API
 from console.web.request_context import RequestContext, context_of
 from ipc import exit_codes
@@ -171,7 +172,7 @@ class ClusterHistory:
         try:
             found = _decoded(node, await visitor.ask(node, path), kind)
         except Failure as error:
-            why = error.text.rpartition(" can't be asked: ")[2]
+            why = error.reason if isinstance(error, UnreachableConsole) else error.text
             self._silent[node] = time.monotonic(), why
             return NodeParts([], [Missing(node, why)])
         self._silent.pop(node, None)

@@ -98,16 +98,16 @@ async def ask_console(
             finally:
                 writer.transport.abort()
     except TimeoutError:
-        raise _silent(node, f"it does not answer within {ANSWER_S:g} s") from None
+        raise UnreachableConsole(node, f"it does not answer within {ANSWER_S:g} s") from None
     except ssl.SSLCertVerificationError as error:
         way = "'crm console enable --all' gives all nodes the same keys" if is_ours else "its ca.pem has to be named"
-        raise _silent(
+        raise UnreachableConsole(
             node, f"what answers there is not known to this cluster ({error.verify_message}); {way}"
         ) from None
     except (OSError, ValueError) as error:
-        raise _silent(node, _why(error)) from None
+        raise UnreachableConsole(node, _why(error)) from None
     except (h11.RemoteProtocolError, h11.LocalProtocolError) as error:
-        raise _silent(node, f"its answer can't be read: {error}") from None
+        raise UnreachableConsole(node, f"its answer can't be read: {error}") from None
     if status not in (200, 204):
         raise Failure(_STATUS.get(status, exit_codes.UNAVAILABLE), f"{node} answers: {_title(answer, status)}")
     return answer
@@ -184,5 +184,9 @@ def _why(error: Exception) -> str:
     return getattr(error, "strerror", None) or text
 
 
-def _silent(node: str, why: str) -> Failure:
-    return Failure(exit_codes.DISCONNECT, f"the console of {node} can't be asked: {why}")
+class UnreachableConsole(Failure):
+    """The console of another node did not answer. `reason` is the cause, without the node's name."""
+
+    def __init__(self, node: str, reason: str) -> None:
+        super().__init__(exit_codes.DISCONNECT, f"the console of {node} can't be asked: {reason}")
+        self.reason = reason

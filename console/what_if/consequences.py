@@ -13,7 +13,6 @@ from console.what_if.steps import LOST, STEPS_MAX, Supposition, put_in
 from ipc import exit_codes
 from manage.ground.failure import Failure
 from manage.simulation.explanation import text_lines
-from manage.simulation.plans import BLOCKED
 from manage.simulation.status_copy import StatusCopy
 from manage.simulation.unfenceable_nodes import out_of_reach
 from manage.status.finding import RISK, WELL, WRONG
@@ -49,6 +48,11 @@ class Supposed(Struct, frozen=True):
     nodes: tuple[BeforeAfter, ...]
     explanation: tuple[str, ...] = ()
     """Why the resource that was asked about would then be where it is."""
+
+    @property
+    def other_objections(self) -> tuple[str, ...]:
+        """Return `against` without its leading entries, one for each resource that would not run."""
+        return self.against[sum(each.is_missing for each in self.resources) :]
 
 
 def suppose(picture: Picture, steps: Sequence[Supposition], explain: str = "") -> Supposed:
@@ -88,7 +92,7 @@ def suppose(picture: Picture, steps: Sequence[Supposition], explain: str = "") -
 def _carried_out(copy: StatusCopy) -> list[str]:
     deeds: list[str] = []
     for _ in range(ROUNDS_MAX):
-        done = [deed for deed in copy.carry_out() if not deed.endswith(BLOCKED)]
+        done = [step.text for step in copy.carry_out() if not step.blocked]
         if not done or done == deeds[-len(done) :]:
             break
         deeds += done

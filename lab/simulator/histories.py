@@ -125,7 +125,7 @@ class Histories:
             if reply.kept_on or 2 * reply.members > nodes:
                 write.outcome, write.found = "acknowledged", _entries(b"".join(reply.results[-1:]))
                 write.alone = 2 * reply.members == nodes
-        elif isinstance(reply, Failed) and reply.rc != exit_codes.TIMEOUT and "is in force" not in reply.text:
+        elif isinstance(reply, Failed) and reply.rc != exit_codes.TIMEOUT:
             write.outcome = "refused"
         said = reply.text if isinstance(reply, Failed) else write.found[-2:]
         self._world.trace(f"client {write.client}", f"{write.entry} at {write.node}: {write.outcome} {said}")

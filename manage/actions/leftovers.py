@@ -14,6 +14,7 @@ from manage.actions.editing import ActionError, edit, read_copy
 from manage.actions.nodes import forget_node_status, node_element, remove_node
 from manage.actions.parameters import find_resource
 from manage.backend import Backend
+from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import did_you_mean
 
@@ -27,7 +28,7 @@ def check_resource(copy: WorkingCopy, name: str) -> None:
     except ActionError as error:
         left = resources_left(copy)
         if base_name(name) not in left:
-            hint = "" if "did you mean" in error.text else did_you_mean(name, sorted(left))
+            hint = "" if did_you_mean(name, copy.names(*RESOURCES)) else did_you_mean(name, sorted(left))
             raise ActionError(error.rc, error.text + hint) from None
 
 

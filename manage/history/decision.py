@@ -10,7 +10,7 @@ from manage.history.kept_inputs import KeptInput
 from manage.history.transition_words import listed
 from manage.simulation.document import read_document
 from manage.simulation.explanation import explain
-from manage.simulation.plans import plans, subject_of
+from manage.simulation.plans import planned_steps
 from manage.simulation.summary import TransitionSummary, summarize
 from manage.simulation.text import TextWriter
 from manage.status.reader import outline_of
@@ -52,7 +52,7 @@ class ReplayedDecision:
     def words(self) -> list[str]:
         """What was to be done, a few words for each plan."""
         ends = {each.resource: each.destination for each in self.summary.resources}
-        found = [text for text in plans(self.summary) if subject_of(text) not in self._twice]
+        found = [step.text for step in planned_steps(self.summary) if step.subject not in self._twice]
         for name, nodes in self._twice.items():
             plan = f"keep it on {ends[name]} alone" if ends.get(name) else "stop it" if name in ends else "leave it"
             found.insert(0, f"{name} ran on {listed(nodes)} at once: {plan}")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from manage.simulation.summary import ResourceChange, TransitionSummary
 
 INTERRUPTING = ("stop", "demote", "move", "restart", "recover", "re-promote", "migrate", "fence", "shut down")
@@ -10,10 +12,45 @@ BLOCKED = " (blocked)"
 """How plans end that can't be carried out now."""
 
 
+class PlannedStep(NamedTuple):
+    """One step of a decision. Logic uses the fields; `text` and `impact` are only displayed."""
+
+    action: str
+    """`fence`, or the scheduler's name for a change in lower case, such as `move`."""
+    subject: str
+    """The node or resource."""
+    text: str
+    impact: str
+    """The effect on clients, if the step interrupts a service."""
+    blocked: bool = False
+
+    @property
+    def interrupts(self) -> bool:
+        """Return whether the step interrupts a running resource."""
+        return self.action in INTERRUPTING and not self.blocked
+
+    @property
+    def brings_up(self) -> bool:
+        """Return whether the resource is expected to run after the step."""
+        return self.action not in ("stop", "demote", "fence") and not self.blocked
+
+
+def planned_steps(summary: TransitionSummary) -> list[PlannedStep]:
+    """Return all steps of a decision, fencing first."""
+    steps = []
+    for node in summary.nodes:
+        text = f"fence {node.name}" + (f" ({node.reason})" if node.reason else "")
+        impact = f"Node {node.name} is fenced: it is switched off or restarted at once"
+        steps.append(PlannedStep("fence", node.name, text, impact))
+    return steps + [
+        PlannedStep(change.change.lower(), change.resource, plan(change), _interruption(change), change.blocked)
+        for change in summary.resources
+    ]
+
+
 def plans(summary: TransitionSummary) -> list[str]:
-    """All plans, fencing first; what can't be done now says so at its end."""
-    fenced = [f"fence {node.name}" + (f" ({node.reason})" if node.reason else "") for node in summary.nodes]
-    return fenced + [plan(change) for change in summary.resources]
+    """Return the text of each step of a decision."""
+    return [step.text for step in planned_steps(summary)]
 
 
 def plan(change: ResourceChange) -> str:

@@ -10,7 +10,7 @@ from manage.simulation.document import read_document
 from manage.simulation.injection import inject
 from manage.simulation.modifications import Injections
 from manage.simulation.node_loss import losing
-from manage.simulation.plans import plans
+from manage.simulation.plans import PlannedStep, planned_steps
 from manage.simulation.status_document import write_changes
 from manage.simulation.summary import summarize
 from pengine.collector import paused_collector
@@ -52,13 +52,13 @@ class StatusCopy:
         cluster = self.cluster()
         self._put_in(cluster, losing(cluster, node), f"node {node} unclean")
 
-    def carry_out(self) -> list[str]:
-        """Let the cluster do, on paper, what it would do now; returns that, as `plans` says it."""
+    def carry_out(self) -> list[PlannedStep]:
+        """Simulate the next transition on this copy, and return its steps."""
         cluster = self.cluster()
         with paused_collector():
             decide(cluster)
             graph = build_graph(cluster)
-            done = plans(summarize(cluster))
+            done = planned_steps(summarize(cluster))
             write_changes(self._root, simulate(cluster, graph, ()).changes)
         return done
 

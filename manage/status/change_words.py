@@ -15,9 +15,10 @@ _SWITCHES = {
     "standby": ("standby of {}", "end of standby of {}"),
     "maintenance": ("maintenance of {}", "end of maintenance of {}"),
     "maintenance-mode": ("maintenance of the cluster", "end of maintenance of the cluster"),
-    "is-managed": ("{} managed again", "{} left alone"),
+    "is-managed": ("management of {} resumed", "management of {} suspended"),
 }
 """Attributes with what it means that they are on, and off."""
+_UNNAMED_OPTION = "an option"
 _ROLES = {"stopped": "stop of {}", "started": "start of {}", "promoted": "promotion of {}"}
 _NAMED = frozenset({"primitive", "group", "clone", "master", "bundle", "template", "node"})
 """Objects that people know; whatever is inside of one is told as a change of it."""
@@ -40,8 +41,14 @@ def switched_on(attribute: str, about: str = "") -> str:
 
 def may_undo(deed: str) -> set[str]:
     """The words for what ends that, and for changes of which they don't say whether they did."""
-    about = deed.rpartition(" of ")[2]
-    return {f"end of {deed}", "an option" if about == "the cluster" else about}
+    for begins, ends in _SWITCHES.values():
+        prefix, _, suffix = begins.partition("{}")
+        if deed == begins:
+            return {ends, _UNNAMED_OPTION}
+        about = deed.removeprefix(prefix).removesuffix(suffix)
+        if " " not in about and begins.format(about) == deed:
+            return {ends.format(about), about}
+    return set()
 
 
 def _words(change: Change, nodes: Document) -> str:
@@ -59,7 +66,7 @@ def _words(change: Change, nodes: Document) -> str:
         is_on = is_true(value) if value else name == "is-managed"
         return _SWITCHES[name][0 if is_on else 1].format(about)
     if steps[2][0] == "crm_config":
-        return f"option {name}" if name else "an option"
+        return f"option {name}" if name else _UNNAMED_OPTION
     kind = "new: " if isinstance(change, Create) else "removed: " if isinstance(change, Delete) else ""
     return f"{kind if is_whole else ''}{about}"
 

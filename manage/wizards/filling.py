@@ -75,14 +75,20 @@ def example_of(slot: NamedParameter) -> str:
 
 
 def problem_of(slot: NamedParameter, text: str, nodes: Sequence[str]) -> str:
-    """What is wrong with the value of a parameter; empty: nothing."""
+    """Return the error message for an invalid `NAME=VALUE` argument, or an empty string."""
+    problem = value_problem(slot, text, nodes, example_of(slot))
+    return problem and f"{slot.name}={text}: {problem}"
+
+
+def value_problem(slot: NamedParameter, text: str, nodes: Sequence[str], example: str) -> str:
+    """Return why a value is invalid, or an empty string. `example` is appended if the value has the wrong form."""
     kind = slot.parameter.kind
     if not is_valid(kind, text):
-        return f"{slot.name}={text}: expected {KINDS[kind].expected}{example_of(slot)}"
+        return f"expected {KINDS[kind].expected}{example}"
     if kind == "node" and nodes and text not in nodes:
-        return f"{slot.name}={text}: there is no such node; nodes: {', '.join(nodes)}"
+        return f"there is no such node; nodes: {', '.join(nodes)}"
     if kind == "node_map" and nodes and (others := [node for node, _ in pairs(text) if node not in nodes]):
-        return f"{slot.name}={text}: there is no node '{others[0]}'; nodes: {', '.join(nodes)}"
+        return f"there is no node '{others[0]}'; nodes: {', '.join(nodes)}"
     return ""
 
 

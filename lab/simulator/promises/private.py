@@ -59,7 +59,7 @@ class PrivateWatch(Watch):
 
     def noted(self, dc: ControllerProcess, note: Note) -> None:
         """A controller says what it decided."""
-        if note.event == "transition.aborted" and f"attribute {POSITION} " in note.text:
+        if note.event == "transition.aborted" and POSITION in note.text:
             self.fail(PROMISE, f"a private attribute ends a transition: {note.text}")
         if note.event == "order" and self._last:
             term = dc.term()

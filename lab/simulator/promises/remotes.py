@@ -53,9 +53,10 @@ class RemoteWatch(Watch):
         if result.operation.action == "stop" and not result.succeeded:
             self._stop_failed.add(node)
 
-    def lost(self, text: str) -> None:
-        """A DC says that an order has no result in time."""
-        self._stop_failed.update(name for name in self._reached_by if f"_stop_0 on {name}:" in text)
+    def lost(self, node: str, operation: str) -> None:
+        """Record that a DC received no result for an operation in time."""
+        if operation == "stop" and node in self._reached_by:
+            self._stop_failed.add(node)
 
     def fencing_ordered(self, dc: SimulatedMachine, target: str) -> None:
         """Since the machine joined there was a moment in which none of the DC's members reached it."""

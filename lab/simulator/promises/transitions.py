@@ -57,7 +57,7 @@ class TransitionWatch(Watch):
             case "remote.joined":
                 self._cluster.invariants.remotes.joined(self._dc.machine.name, str(note.fields["node"]))
             case "action.lost":
-                self._cluster.invariants.remotes.lost(note.text)
+                self._cluster.invariants.remotes.lost(str(note.fields["node"]), str(note.fields["operation"]))
 
     def _note_lost_starts(self, transition: int) -> None:
         pending = "lrm/*/lrm_resource[@class='stonith']/lrm_rsc_op[@operation='start'][@op-status='-1']/.."

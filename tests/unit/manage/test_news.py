@@ -45,7 +45,7 @@ def test_a_failure_is_told_once_with_the_words_of_its_agent() -> None:
     [
         (with_attribute("target-role", "Stopped"), "stop of web"),
         (with_attribute("target-role", "Started"), "start of web"),
-        (with_attribute("is-managed", "false"), "web left alone"),
+        (with_attribute("is-managed", "false"), "management of web suspended"),
         (with_attribute("priority", "5"), "web"),
         (WELL.replace("<cib ", BY_BOB).replace(JOB, ""), "removed: job"),
         (
