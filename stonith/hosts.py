@@ -76,16 +76,26 @@ def host_check(device: Device, metadata: FenceAgentMetadata) -> HostCheck:
     pcmk_host_check says so; without it a device with pcmk_host_list or pcmk_host_map fences those, one whose agent can
     `list` is asked for its list, one with `status` for the state of the node, and any other can fence every node.
     """
-    explicit = _CHECKS.get(device.parameters.get("pcmk_host_check", "").lower())
-    if explicit is not None:
-        return explicit
-    if device.parameters.get("pcmk_host_list") or device.parameters.get("pcmk_host_map"):
-        return "static-list"
+    if (configured := configured_check(device)) is not None:
+        return configured
     if metadata.supports("list") or "pcmk_list_action" in device.parameters:
         return "dynamic-list"
     if metadata.supports("status") or "pcmk_status_action" in device.parameters:
         return "status"
     return "none"
+
+
+def configured_check(device: Device) -> HostCheck | None:
+    """Return the check that the device's parameters select, or None if it depends on the agent."""
+    explicit = _CHECKS.get(device.parameters.get("pcmk_host_check", "").lower())
+    if explicit is None and (device.parameters.get("pcmk_host_list") or device.parameters.get("pcmk_host_map")):
+        return "static-list"
+    return explicit
+
+
+def may_fence(device: Device, target: str) -> bool:
+    """Return False if the configuration alone rules out that the device can fence `target`."""
+    return configured_check(device) != "static-list" or in_static_list(device, target)
 
 
 def in_static_list(device: Device, target: str) -> bool:

@@ -32,12 +32,17 @@ def alternatives(
     names a device that is not usable is left out. Otherwise (None) each device is an alternative, by priority, then in
     the document's order.
     """
+    return [_sequence(devices, action, metadata) for devices in device_sets(usable, levels)]
+
+
+def device_sets(usable: list[Device], levels: list[TopologyLevel] | None) -> list[list[Device]]:
+    """Return the devices of each alternative, in the order in which the fencer tries them."""
     by_id = {device.id: device for device in usable}
     if levels is not None:
         sets = [[by_id[name] for name in level.devices] for level in levels if all(n in by_id for n in level.devices)]
     else:
         sets = [[device] for device in sorted(usable, key=lambda device: -device.priority)]
-    return [_sequence(devices, action, metadata) for devices in sets if devices]
+    return [devices for devices in sets if devices]
 
 
 def unfencing(usable: list[Device], metadata: Mapping[str, FenceAgentMetadata]) -> Alternative:

@@ -12,9 +12,11 @@ from console.answers.buttons import Choice, choices
 from console.answers.resources import Row, failures_by_resource, row_of
 from console.picture import Picture
 from crmd.recorded.fencing_link import devices_of
+from manage.configuration.fencing_check import fencing_ways
 from manage.status.model import ClusterStatus, FencingView, NodeView, ResourceView
-from stonith.device import Device, TopologyLevel, is_same_node
-from stonith.hosts import in_static_list, static_names
+from stonith.device import Device, is_same_node
+from stonith.events import DevicesChanged
+from stonith.hosts import static_names
 from stonith.messages import CLUSTER, MANUAL, FencingState
 from stonith.topology import UnreadableLevel, levels_for
 
@@ -89,7 +91,7 @@ def fencing(picture: Picture) -> Fencing:
     status, document = picture.glance, picture.reading.document
     configured = devices_of(document, concurrent=True)
     known = [Device(each.id, each.type, each.parameters) for each in fencing_devices(document)]
-    reaches = [_reach(node, known, configured.levels) for node in status.nodes if node.kind != "guest"]
+    reaches = [_reach(node, configured) for node in status.nodes if node.kind != "guest"]
     by_node = {reach.node: tuple(dict.fromkeys(name for level in reach.levels for name in level)) for reach in reaches}
     counts = failures_by_resource(picture.status)
     views: dict[str, ResourceView] = {}
@@ -152,12 +154,9 @@ def _attempt(record: FencingView) -> Attempt:
     return Attempt(record.target, at, record.state, text, "" if record.state.succeeded else record.reason, wanted)
 
 
-def _reach(node: NodeView, devices: list[Device], levels: tuple[TopologyLevel, ...]) -> Reach:
+def _reach(node: NodeView, configured: DevicesChanged) -> Reach:
     try:
-        mine = levels_for(node.name, levels)
+        mine = levels_for(node.name, configured.levels)
     except UnreadableLevel as error:
         return Reach(node.name, node.state, (), has_levels=True, trouble=str(error))
-    if mine is not None:
-        return Reach(node.name, node.state, tuple(level.devices for level in mine), has_levels=True)
-    found = [each.id for each in devices if in_static_list(each, node.name) or not static_names(each)]
-    return Reach(node.name, node.state, tuple((name,) for name in found), has_levels=False)
+    return Reach(node.name, node.state, fencing_ways(configured, node.name), has_levels=mine is not None)

@@ -4,19 +4,18 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from cib.configuration import fencing_devices
 from console.answers.buttons import Choice, choices, for_node
 from console.answers.findings import BUSY, OFF, Trouble, health
 from console.answers.resources import Row, failures_by_resource, row_of
 from console.picture import Picture
+from crmd.recorded.fencing_link import devices_of
 from ipc import exit_codes
+from manage.configuration.fencing_check import fencing_ways
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from manage.language.secret_values import shown
 from manage.status.finding import RISK, WELL, WRONG
 from manage.status.model import ClusterStatus, NodeView
-from stonith.device import Device
-from stonith.hosts import in_static_list, static_names
 
 
 class Node(Struct, frozen=True):
@@ -90,8 +89,8 @@ def node_details(picture: Picture, name: str) -> NodeDetails:
         near = did_you_mean(name, [each.name for each in status.nodes])
         raise Failure(exit_codes.NO_SUCH, f"there is no node '{name}'{near}")
     counts = failures_by_resource(status)
-    devices = [Device(each.id, each.type, each.parameters) for each in fencing_devices(picture.reading.document)]
-    fenced_by = [each.id for each in devices if in_static_list(each, name) or not static_names(each)]
+    ways = fencing_ways(devices_of(picture.reading.document, concurrent=True), name)
+    fenced_by = list(dict.fromkeys(device for way in ways for device in way))
     return NodeDetails(
         _node(status, view),
         [finding for finding in health(picture).findings if finding.node == name and not finding.resources],

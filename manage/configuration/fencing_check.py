@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from cib.configuration import cluster_options, fenceable_nodes, fencing_topology, nodes, remote_nodes
+from cib.configuration import cluster_options, fenceable_nodes, fencing_topology, nodes, remote_nodes, voters
 from cib.document import Document
 from cib.values.reports import Report
 from crmd.recorded.fencing_link import devices_of
 from manage.ground.errors import did_you_mean
 from stonith.device import Device, TopologyLevel, is_same_node
 from stonith.events import DevicesChanged
-from stonith.hosts import in_static_list, parse_host_list, static_names
+from stonith.hosts import configured_check, may_fence, parse_host_list, static_names
 from stonith.parameter_warnings import parameter_warnings
+from stonith.plan import device_sets
 from stonith.topology import UnreadableLevel, levels_for, pattern_problem
 
 _NO_FENCING = "it confirms what it was asked for and switches nothing: a node that runs would be taken for dead"
@@ -64,7 +65,22 @@ def unreached_nodes(fencing: DevicesChanged, members: list[str], names: Iterable
 
 def devices_for(fencing: DevicesChanged, name: str) -> list[Device]:
     """The devices that reach a node, as far as that can be known without asking them."""
-    return [device for device in fencing.devices if _may_fence(device, name)]
+    return [device for device in fencing.devices if may_fence(device, name)]
+
+
+def fencing_ways(fencing: DevicesChanged, name: str) -> tuple[tuple[str, ...], ...]:
+    """Return the sets of devices that the fencer would try for a node, assuming that each queried device knows it."""
+    try:
+        ways = device_sets(devices_for(fencing, name), levels_for(name, fencing.levels))
+    except UnreadableLevel:
+        return ()
+    return tuple(tuple(device.id for device in way) for way in ways)
+
+
+def watchdog_nodes(document: Document) -> list[str]:
+    """Return the members for which the configuration enables watchdog fencing."""
+    fencing = devices_of(document, concurrent=True, watchdog_ms=cluster_options(document).watchdog_timeout_ms)
+    return _by_watchdog(fencing, list(voters(document)))
 
 
 def _by_watchdog(fencing: DevicesChanged, names: list[str]) -> list[str]:
@@ -77,7 +93,7 @@ def _by_watchdog(fencing: DevicesChanged, names: list[str]) -> list[str]:
 
 def _check_names(device: Device, names: list[str]) -> Iterable[Report]:
     """The nodes that a device names have to be there: a slip of the pen leaves the real one without a device."""
-    if device.parameters.get("pcmk_host_check", "").lower() not in ("", "static-list"):
+    if configured_check(device) != "static-list":
         return
     for named in static_names(device):
         if not any(is_same_node(named, name) for name in names):
@@ -105,7 +121,7 @@ def _check_use(devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...], n
     except UnreadableLevel:
         return  # told as an error of that level
     for device in devices:
-        reached = [name for name in names if _may_fence(device, name)]
+        reached = [name for name in names if may_fence(device, name)]
         text = ""
         if not reached:
             text = "it fences none of the nodes"
@@ -142,7 +158,7 @@ def _is_late(device: Device, name: str, devices: tuple[Device, ...], levels: lis
 
 def single_devices(name: str, devices: Iterable[Device]) -> list[Device]:
     """Those that may fence a node, in the order in which they are tried where it has no levels."""
-    return sorted((device for device in devices if _may_fence(device, name)), key=lambda device: -device.priority)
+    return [device for (device,) in device_sets([each for each in devices if may_fence(each, name)], None)]
 
 
 def _has_capitals(device: Device) -> bool:
@@ -157,25 +173,16 @@ def _is_enough(device: Device, levels: list[TopologyLevel] | None) -> bool:
 
 def _why_not(name: str, devices: tuple[Device, ...], levels: tuple[TopologyLevel, ...]) -> str:
     """Why nothing can fence a node; empty where something may."""
-    usable = {device.id for device in devices if _may_fence(device, name)}
+    usable = [device for device in devices if may_fence(device, name)]
     try:
         mine = levels_for(name, levels)
     except UnreadableLevel:
         return ""  # told as an error of that level
     if not usable:
         return "no fencing device names it in pcmk_host_list or pcmk_host_map"
-    ways = [(each,) for each in usable] if mine is None else [level.devices for level in mine]
-    ways = [way for way in ways if way and usable.issuperset(way)]
+    ways = device_sets(usable, mine)
     if not ways:
         return "each of its fencing levels has a device that is not there, is stopped or does not name it"
-    if all(any(device.only_listens and device.id in way for device in devices) for way in ways):
+    if all(any(device.only_listens for device in way) for way in ways):
         return "it can be fenced only while it writes a crash dump, since no level does without fence_kdump"
     return ""
-
-
-def _may_fence(device: Device, name: str) -> bool:
-    """Whether a device reaches a node, as far as that can be known without asking it."""
-    check = device.parameters.get("pcmk_host_check", "").lower()
-    if check in ("", "static-list") and (static_names(device) or check):
-        return in_static_list(device, name)
-    return True
