@@ -6,7 +6,8 @@ from collections.abc import Collection, Iterable, Mapping
 
 import msgspec
 
-from stonith.device import TopologyLevel, is_same_node
+from stonith.device import Device, TopologyLevel, is_same_node
+from stonith.hosts import may_fence
 from stonith.messages import DeviceAnswer
 from stonith.topology import UnreadableLevel, levels_for
 
@@ -14,19 +15,28 @@ Answers = Mapping[str, Iterable[DeviceAnswer]]
 """By the member that asked."""
 
 
-def out_of_reach(nodes: Iterable[str], levels: tuple[TopologyLevel, ...], answers: Answers) -> list[str]:
-    """The nodes that no member can fence, as far as another member has asked: no node fences itself."""
+def out_of_reach(
+    nodes: Iterable[str], levels: tuple[TopologyLevel, ...], answers: Answers, devices: Collection[Device] = ()
+) -> list[str]:
+    """The nodes that no member can fence, as far as another member has asked: no node fences itself.
+
+    Any of `devices` that a member has not tested yet is judged by its configuration.
+    """
     return [
         node
         for node in nodes
         if (asked := [told for member, told in answers.items() if not is_same_node(member, node)])
-        and not any(_suffices(node, levels, told) for told in asked)
+        and not any(_suffices(node, levels, told, devices) for told in asked)
     ]
 
 
-def _suffices(node: str, levels: tuple[TopologyLevel, ...], told: Iterable[DeviceAnswer]) -> bool:
+def _suffices(
+    node: str, levels: tuple[TopologyLevel, ...], told: Iterable[DeviceAnswer], devices: Collection[Device]
+) -> bool:
     """Whether what one member was answered is enough to fence a node from there."""
     good = {each.device for each in told if each.ok and each.target and is_same_node(each.target, node)}
+    tested = {each.device for each in told}
+    good |= {device.id for device in devices if device.id not in tested and may_fence(device, node)}
     try:
         mine = levels_for(node, levels)
     except UnreadableLevel:

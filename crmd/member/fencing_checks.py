@@ -41,6 +41,8 @@ class FencingChecks:
         self._checkup: Checkup | None = None
         self._devices: tuple[Device, ...] = ()
         """Those that are being tested, or were last."""
+        self._nodes: frozenset[str] = frozenset()
+        """The nodes that were configured when that test began."""
         self._agents = AgentRuns()
         self._waiting: list[tuple[str, int]] = []
         """Members that wait for the outcome, each with its number of the request."""
@@ -83,6 +85,11 @@ class FencingChecks:
                 self._outbox.put(ToExecutor(KillOnce(request)))
         self._give_up(f"{', '.join(resets)} is being fenced, which goes first: test again when that is over")
 
+    @property
+    def has_executor(self) -> bool:
+        """Whether lrmd is connected, so that agents can run."""
+        return self._connected
+
     def executor_connected(self) -> None:
         """lrmd is there."""
         self._connected = True
@@ -100,6 +107,7 @@ class FencingChecks:
         same = {device.id for device in configured.devices if device in before}
         self._answers = tuple(answer for answer in self._answers if answer.device in same)
         names = fenceable_nodes(self._cib.document)
+        self._nodes = frozenset(names)
         self._checkup = Checkup(configured, self._me, names, self._membership.names)
         self._order(self._checkup.begin(now))
         self._end_if_over(self._checkup)
@@ -120,10 +128,16 @@ class FencingChecks:
         )
         self._checked_at = self._cib.wall
         self._checkup = None
-        self._reply(self._last())
+        self._reply(FencingChecked(0, self._me, self._answers, self._checked_at))
 
     def _last(self) -> FencingChecked:
-        return FencingChecked(0, self._me, self._answers, self._checked_at)
+        """Return the last result, without the answers of devices that have been changed or removed since."""
+        same = {each.id for each in devices_of(self._cib.document, concurrent=True).devices if each in self._devices}
+        if not self._nodes.issuperset(fenceable_nodes(self._cib.document)):
+            # No device was tested for the new node. Known failures stay visible.
+            same &= {answer.device for answer in self._answers if not answer.ok}
+        answers = tuple(answer for answer in self._answers if answer.device in same)
+        return FencingChecked(0, self._me, answers, self._checked_at)
 
     def _give_up(self, text: str) -> None:
         self._checkup = None

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import time
 
+from msgspec.structs import replace
+
 from crmsh.levels.confirmations import has_person
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import wait_until_idle
@@ -29,6 +31,8 @@ def fence_test(session: ShellSession, arguments: list[str]) -> None:
         session.warning(sentence)
     if target:
         _reset(session, target, found)
+    elif found.unknown and replace(found, unknown=[]).is_good:
+        raise CommandError(f"fencing could not be checked for {', '.join(found.unknown)}")
     elif not found.is_good:
         raise CommandError("fencing does not work as configured")
 
@@ -40,6 +44,9 @@ def table(found: FencingTest) -> list[str]:
         for each in told:
             answer = each.text if each.ok else f"FAILED: {each.text}"
             rows.append((each.device, member, each.target or "itself", answer, f"{each.took_ms / 1000:.1f}s"))
+    for node, watchdog in found.watchdogs.items():
+        answer = {True: watchdog.text, False: "FAILED", None: f"not checked: {watchdog.text}"}[watchdog.ok]
+        rows.append(("watchdog", node, node, answer, "-"))
     widths = [max(len(row[column]) for row in rows) for column in range(len(_HEAD))]
     return ["  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip() for row in rows]
 

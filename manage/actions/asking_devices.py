@@ -4,16 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from msgspec import Struct
+from msgspec import Struct, field
 from msgspec.structs import replace
 
 from cib.configuration import cluster_options, fenceable_nodes, fencing_devices
 from cib.document import Document
-from crmd.client import ClientError
+from crmd.client import Client, ClientError
 from crmd.messages import FenceRecord
 from crmd.recorded.fencing_link import devices_of
 from ipc import exit_codes
+from manage.actions.watchdog_fencing import relied_on, watchdog_problems
 from manage.backend import Backend
+from manage.configuration.fencing_check import watchdog_nodes
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from stonith.coverage import of_no_use, out_of_reach, troubles
@@ -22,6 +24,13 @@ from stonith.messages import DeviceAnswer
 
 _QUESTIONS_OF_A_RESET = 5
 """An agent looks, switches off, looks, switches on and looks; that of IPMI logs in for each."""
+
+
+class WatchdogAnswer(Struct, frozen=True):
+    """Whether a node's watchdog would fence it. `ok` is None if that could not be checked."""
+
+    ok: bool | None
+    text: str
 
 
 class FencingTest(Struct, frozen=True):
@@ -37,6 +46,12 @@ class FencingTest(Struct, frozen=True):
     """Devices that answer, and reach no node."""
     stopped: list[str]
     """Devices that are not used, since their target-role is Stopped."""
+    checked_at: int = 0
+    """When the oldest of the members' tests ended, in seconds since the epoch."""
+    watchdogs: dict[str, WatchdogAnswer] = field(default_factory=dict)
+    """By node that uses watchdog fencing. Empty in a stored result."""
+    unknown: list[str] = field(default_factory=list)
+    """Nodes that depend on a watchdog that could not be checked."""
 
     @property
     def failed(self) -> int:
@@ -52,6 +67,8 @@ class FencingTest(Struct, frozen=True):
     def consequences(self) -> list[str]:
         """What the answers mean for the cluster, the worst first."""
         told = [f"nothing can fence {node}: when it is lost, its services stay down" for node in self.out_of_reach]
+        told += [each.text for each in self.watchdogs.values() if each.ok is False]
+        told += [f"it is unknown whether {node} can be fenced: {self.watchdogs[node].text}" for node in self.unknown]
         return told + [
             f"fencing device {device} answers, and reaches no node: pcmk_host_list or pcmk_host_map has to name one"
             for device in self.of_no_use
@@ -60,7 +77,8 @@ class FencingTest(Struct, frozen=True):
     @property
     def is_good(self) -> bool:
         """Whether every node could be fenced by all that is configured for it."""
-        return not (self.failed or self.unasked or self.out_of_reach or self.of_no_use)
+        unarmed = any(each.ok is False for each in self.watchdogs.values())
+        return not (self.failed or self.unasked or self.out_of_reach or self.of_no_use or self.unknown or unarmed)
 
 
 def ask_all_devices(
@@ -68,14 +86,16 @@ def ask_all_devices(
 ) -> FencingTest:
     """Let one member after the other ask its devices, since most take one session at a time. `tell` hears who asks.
 
-    `last`: ask no device; what came of it the last time. Raises BackendError, and Failure where there is no device.
+    `last`: ask no device; what came of it the last time. Raises BackendError, and Failure if the cluster has
+    neither a device nor watchdog fencing.
     """
     client = backend.client()
     document = backend.parsed()
     configured = devices_of(document, concurrent=True)
     used = {device.id for device in configured.devices}
     stopped = [device.id for device in fencing_devices(document) if device.id not in used]
-    if not used:
+    by_watchdog = watchdog_nodes(document) if cluster_options(document).stonith_enabled else []
+    if not used and not by_watchdog:
         more = f": {', '.join(stopped)} is stopped" if stopped else ""
         raise Failure(
             exit_codes.CONFIG, f"no fencing device is in use{more}: when a node is lost, nothing is recovered"
@@ -83,7 +103,8 @@ def ask_all_devices(
     answers: dict[str, tuple[DeviceAnswer, ...]] = {}
     unasked: dict[str, str] = {}
     fenced = [each for each in client.fence_history() if each.state.succeeded] if last else []
-    for member in client.state().members:
+    times: list[int] = []
+    for member in client.state().members if used else ():
         tell(member)
         try:
             checked = client.check_fencing(member, last=last)
@@ -91,11 +112,35 @@ def ask_all_devices(
             unasked[member] = error.text
         else:
             if checked.checked_at:
+                times.append(checked.checked_at)
                 told = (answer for answer in checked.answers if answer.device in used)
                 answers[member] = tuple(_put_right(answer, checked.checked_at, fenced) for answer in told)
     names = fenceable_nodes(document)
-    unreached = out_of_reach(names, configured.levels, answers)
-    return FencingTest(answers, unasked, unreached, of_no_use(names, answers), stopped)
+    no_device = out_of_reach(names, configured.levels, answers, configured.devices) if used else names
+    watchdogs = _ask_watchdogs(client, document, by_watchdog) if by_watchdog and not last else {}
+    unarmed = [node for node, each in watchdogs.items() if each.ok is False]
+    unreached = [node for node in no_device if node not in by_watchdog or node in unarmed]
+    unknown = [node for node, each in watchdogs.items() if each.ok is None and node in no_device]
+    useless = of_no_use(names, answers)
+    return FencingTest(answers, unasked, unreached, useless, stopped, min(times, default=0), watchdogs, unknown)
+
+
+def _ask_watchdogs(client: Client, document: Document, nodes: list[str]) -> dict[str, WatchdogAnswer]:
+    try:
+        members = client.change_files(None, trial=True).members
+    except ClientError as error:
+        why = "only root can check watchdogs" if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES else error.text
+        return dict.fromkeys(nodes, WatchdogAnswer(None, why))
+    found = dict.fromkeys(nodes, WatchdogAnswer(None, "the node is offline"))
+    for node, state in relied_on(document, members).items():
+        if state is None:
+            found[node] = WatchdogAnswer(None, "the node's version does not report its watchdog")
+        elif state.is_promised:
+            found[node] = WatchdogAnswer(True, f"armed, resets the node after {state.timeout_ms}ms")
+        else:
+            problems = watchdog_problems(document, [each for each in members if each.node == node])
+            found[node] = WatchdogAnswer(False, next(problems, f"watchdog fencing is not active on {node}"))
+    return found
 
 
 def too_slow(found: FencingTest, document: Document) -> Iterator[str]:
