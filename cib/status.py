@@ -118,6 +118,7 @@ class OperationRecord(msgspec.Struct, frozen=True):
     migrate_target: str = ""
     user_data: tuple[tuple[str, str], ...] = ()
     """Further attributes, as they are."""
+    error_lines: tuple[str, ...] = ()
 
     @property
     def expected_rc(self) -> int:
@@ -277,6 +278,12 @@ def _entry(entry: str, resource: str, record: OperationRecord, origin: str) -> s
         values += [("op-force-restart", _words(record.force_restart)), ("op-restart-digest", record.restart_digest)]
     if record.secure_digest:
         values += [("op-secure-params", _words(record.secure_params)), ("op-secure-digest", record.secure_digest)]
+    if record.error_lines and failed(record) and entry == history_ids(resource, record)[0]:
+        # An update cannot remove an attribute, so the lines name their result. Readers ignore outdated lines.
+        values += [
+            ("error-output", "\n".join(record.error_lines)),
+            ("error-output-of", f"{record.call_id}:{record.last_rc_change}"),
+        ]
     values += record.user_data
     return f"{tag('lrm_rsc_op', values)}/>"
 

@@ -7,7 +7,7 @@ import os
 import signal
 import time
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from typing import IO, Any, assert_never
 
@@ -34,6 +34,7 @@ from lrmd.class_codes import to_ocf
 from lrmd.classes.agent_class import AgentNotFound, ImmediateResult, Launch
 from lrmd.clients import ExecutorClients
 from lrmd.containers.hosted import TOOL_RUNS, HostedContainers, described_as
+from lrmd.error_lines import error_lines, has_failed
 from lrmd.events import (
     AgentExited,
     AgentNotRun,
@@ -64,10 +65,11 @@ from lrmd.events import (
 )
 from lrmd.executor import Executor
 from lrmd.kept_secrets import KeptSecrets
-from lrmd.logged_reason import logged_reason
+from lrmd.logged_reason import logged_problems, logged_reason
 from lrmd.messages import AgentName, ControllerToExecutor, OcfExit, Operation, OperationStatus
 from lrmd.run_directory import RunDirectory
 from lrmd.running_agents import DEFAULT_TIMEOUT_MS
+from lrmd.service_log import log_command, read_log, whole_lines
 from lrmd.supervisor_link import SupervisorLink
 from lrmd.traits_cache import LIMIT_S, TraitsCache, is_own
 
@@ -105,6 +107,7 @@ class ExecutorDaemon:
         )
         self._behind: dict[int, list[Callable[[], None]]] = {}
         """By the run id of a container's monitor: what gives the results from inside that wait for it."""
+        self._log_readers: set[asyncio.Task[str]] = set()
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._noted: dict[int, NoteOperation] = {}
         """By run id, until the note is cleared."""
@@ -246,10 +249,32 @@ class ExecutorDaemon:
         )
         if operation.container and self._waits_for_container(event, operation):
             return
-        if _needs_traits(operation):
-            self._take_with_traits(event, operation)
+        if operation.resource and (end.signal or has_failed(operation, exit_code)):
+            self._take_failure(event, operation)
         else:
-            self._take(event)
+            self._take_result(event, operation)
+
+    def _take_failure(self, event: AgentExited, operation: Operation) -> None:
+        """Collect the error output of a failed operation, then pass the result to the core."""
+        pid = self._groups.get(event.run_id, 0)
+        sources = [whole_lines(text, OUTPUT_BYTES) for text in (event.output, event.errors)]
+        if not operation.container:
+            sources.append(logged_problems(self._environ.get("HA_LOGFILE", ""), pid))
+        command = log_command(operation, pid, self._environ)
+        if not command:
+            self._take_result(event, operation, sources)
+            return
+        give = _at_the_latest(event, operation, lambda: self._take_result(event, operation, sources))
+
+        def log_read(task: asyncio.Task[str]) -> None:
+            self._log_readers.discard(task)
+            if not task.cancelled():
+                sources.append(task.result())
+                give()
+
+        reader = asyncio.create_task(read_log(command, self._finder.base))
+        self._log_readers.add(reader)
+        reader.add_done_callback(log_read)
 
     def _waits_for_container(self, event: AgentExited, operation: Operation) -> bool:
         """Let the death of a container be told before the failures that it causes: else the DC would try to start
@@ -271,13 +296,22 @@ class ExecutorDaemon:
             self._environ.get("HA_LOGFILE", ""), pid, operation, exit_code, too_late=end.run_id in self._signalled
         )
 
-    def _take_with_traits(self, event: AgentExited, operation: Operation) -> None:
-        """Give a result together with what is known of the agent, for which it may have to wait a little."""
+    def _take_result(self, event: AgentExited, operation: Operation, sources: Sequence[str] = ()) -> None:
+        """Pass a result to the core, after a short wait for the agent's meta-data if the history needs it.
+
+        `sources` is the unmasked error output. The meta-data names the parameters to mask.
+        """
         agent = described_as(operation)
-        give = _at_the_latest(
-            event, operation, lambda: self._take(msgspec.structs.replace(event, traits=self._traits.traits(agent)))
-        )
-        if not self._traits.when_learned(agent, give):
+
+        def take() -> None:
+            traits = self._traits.traits(agent)
+            lines = error_lines(sources, operation, traits) if sources else ()
+            recorded = traits if _needs_traits(operation) else None
+            self._take(msgspec.structs.replace(event, traits=recorded, error_lines=lines))
+
+        if not _needs_traits(operation):
+            take()
+        elif not self._traits.when_learned(agent, give := _at_the_latest(event, operation, take)):
             give()
 
     def _agent_lost(self, run_id: int, pid: int, reason: str) -> None:

@@ -172,6 +172,7 @@ class AgentExited(msgspec.Struct, frozen=True, tag=True):
     ended_at: int = 0
     """Wall clock seconds."""
     traits: AgentTraits | None = None
+    error_lines: tuple[str, ...] = ()
 
 
 class AgentNotRun(msgspec.Struct, frozen=True, tag=True):

@@ -8,7 +8,7 @@ from ipc.secret_files import MARK
 from lrmd.messages import OcfExit, Operation
 from lrmd.outcome import printable
 
-_LOOKED_AT = 64 * 1024
+_LOOKED_AT = 256 * 1024
 _LENGTH_MAX = 200
 _STAMP = re.compile(
     r"\[?\d{4}[-/]\d\d[-/]\d\d[ T]\d\d:\d\d:\d\d[.,]?\d*(?: [A-Z]{3,4})?\]?\s*(?:\[\w+\]\s*)?(?:\d+#\d+:\s*)?"
@@ -33,10 +33,18 @@ def logged_reason(log: str, pid: int, operation: Operation, exit_code: int, *, t
     return words
 
 
-def _last_error(log: str, pid: int) -> str:
+def logged_problems(log: str, pid: int) -> str:
+    """Return the warnings and errors that an agent's process logged. Joined lines of a service are split again."""
+    return _STAMP.sub("\n", b"\n".join(_messages(log, pid, b"WARNING|ERROR|CRIT")).decode(errors="replace"))
+
+
+def _messages(log: str, pid: int, levels: bytes) -> list[bytes]:
     # The form of the agents' shell library: `TYPE(RESOURCE)[PID]: ERROR: TEXT`.
-    line = rb"^.*\)\[%d\]:\s+(?:ERROR|CRIT): (.*)$" % pid
-    found = re.findall(line, _end_of(log), re.MULTILINE)
+    return re.findall(rb"\)\[%d\]:\s+(?:%s): (.*)" % (pid, levels), _end_of(log))
+
+
+def _last_error(log: str, pid: int) -> str:
+    found = _messages(log, pid, b"ERROR|CRIT")
     if not found:
         return ""
     # A service's own lines were made one by the agent. The first is the cause, and what differs at each attempt says

@@ -194,6 +194,9 @@ ControllerToExecutor = Hello | Execute | Cancel | Forget | RunOnce | KillOnce | 
 
 # lrmd -> crmd
 
+ERROR_LINES_MAX = 8
+ERROR_LINE_LENGTH = 300
+
 
 class Finished(msgspec.Struct, frozen=True, tag=True):
     """One execution ended. For a recurring operation: the first one, and each whose result differs from the last."""
@@ -218,6 +221,8 @@ class Finished(msgspec.Struct, frozen=True, tag=True):
     """None: the operation needs none, or the agent's meta-data could not be had in time."""
     outdated: bool = False
     """It is of an earlier life of this node: a failure counts, but it says nothing of the resource as it is now."""
+    error_lines: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    """The last output of a failed agent, container or unit, with secrets masked. Other results omit the field."""
 
     def answered(self, *codes: int) -> bool:
         """Whether the agent itself ended with one of these; beside another status the code is not its word."""

@@ -23,3 +23,4 @@ class ExecutionOutcome(NamedTuple):
     traits: AgentTraits | None = None
     is_known: bool = True
     """False: it was lost, and the rest means nothing. No exit code says that: an agent may exit with any."""
+    error_lines: tuple[str, ...] = ()

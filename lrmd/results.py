@@ -44,7 +44,9 @@ def outcome_of(event: AgentExited | AgentNotRun, run: ProcessRun) -> ExecutionOu
             is_device = run.operation.agent.standard == "stonith"
             reason = printable(complaint(event.errors))[:_REASON_LENGTH] if is_device else ""
             reason = reason or _last_words(event)
-    return ExecutionOutcome(exit_code, status, reason, output, event.exec_ms, event.started_at, event.traits)
+    return ExecutionOutcome(
+        exit_code, status, reason, output, event.exec_ms, event.started_at, event.traits, error_lines=event.error_lines
+    )
 
 
 def _last_words(event: AgentExited) -> str:
@@ -72,6 +74,7 @@ def finished(job: QueuedOperation, outcome: ExecutionOutcome) -> Finished:
         exec_ms=outcome.exec_ms,
         queue_ms=max(0, job.begun_at - job.ready_at) if job.begun_at else 0,
         traits=outcome.traits,
+        error_lines=outcome.error_lines or msgspec.UNSET,
     )
 
 

@@ -586,6 +586,7 @@ def _record(name: str, result: Finished) -> status.OperationRecord:
         call_id=result.call_id,
         node=name,
         exit_reason=result.exit_reason,
+        error_lines=result.error_lines or (),
         last_rc_change=result.changed_at,
         exec_ms=result.exec_ms,
         queue_ms=result.queue_ms,

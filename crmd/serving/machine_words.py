@@ -14,7 +14,7 @@ from crmd.peer_messages import OrderDone, RemoteState, Results, Rival
 from crmd.remote_messages import MachineToMember, Owned, ToolBytes
 from ipc.decoding import msgpack_decoder
 from ipc.limits import MIB
-from lrmd.messages import AgentName, Finished, Operation, ResourceState
+from lrmd.messages import ERROR_LINE_LENGTH, ERROR_LINES_MAX, AgentName, Finished, Operation, ResourceState
 
 Said = MachineToMember | ToolBytes
 
@@ -79,6 +79,9 @@ def _check_result(result: Finished) -> None:
     _check_numbers(result.exec_ms, result.queue_ms)
     if max(len(result.exit_reason), len(result.output)) > 8 * TEXT_MAX:
         raise ValueError("a result is too long")
+    lines = result.error_lines or ()
+    if len(lines) > ERROR_LINES_MAX or any(len(line) > ERROR_LINE_LENGTH for line in lines):
+        raise ValueError("the error output of a result is too long")
     if (traits := result.traits) is not None:
         _check_texts(*(traits.restart_parameters or ()), *traits.private_parameters)
 

@@ -28,6 +28,8 @@ _HAS_SECRET = re.compile(
 _FREE_TEXT = ("value", "options", "run-command", "description", "exit-reason")
 """XML attributes in which a secret may be embedded."""
 _WITH_TEXT = finder(f"descendant-or-self::*[{' or '.join(f'string(@{name})' for name in _FREE_TEXT)}]")
+_WITH_ERROR_OUTPUT = finder("descendant-or-self::lrm_rsc_op[@error-output]")
+"""One service must not read the log of another."""
 _PRIMITIVES = finder("configuration/resources//primitive")
 _TEST = r"(?:\.\./)?@(?:id|uname|name) ?= ?(?:'[^']*'|\"[^\"]*\")"
 _IN_STATUS = re.compile(rf"/cib/status(?:/\w+(?:\[{_TEST}(?: (?:or|and) {_TEST})*\])*)+")
@@ -74,6 +76,7 @@ class MaskedCib:
 
     def _secrets(self, top: Element) -> Iterator[tuple[Element, str]]:
         """Yield each element and XML attribute that must be masked. An alert's recipient often contains a token."""
+        yield from ((element, "error-output") for element in _WITH_ERROR_OUTPUT(top))
         for element in _WITH_TEXT(top):
             yield from ((element, name) for name in _FREE_TEXT if _HAS_SECRET.search(element.get(name, "")))
             name, value = element.get("name") or element.get("attribute", ""), element.get("value")

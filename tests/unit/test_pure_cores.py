@@ -40,7 +40,7 @@ SHELLS = {
         "__main__", "agent_environment", "agent_processes", "agent_worker", "agents", "classes", "client", "clients",
         "agent_path", "daemon", "program_start", "kept_secrets", "logged_reason", "run_directory", "supervisor_link",
         "systemd.bus", "systemd.drop_in", "systemd.init_script", "systemd.journal", "systemd.operation",
-        "traits_cache", "warm_process", "containers",
+        "traits_cache", "warm_process", "containers", "service_log",
     },
     "pengine": {"__main__", "local_zone"},
     "remoted": {

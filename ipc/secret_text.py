@@ -1,0 +1,66 @@
+"""Recognizes secrets by their names or by the surrounding text."""
+
+from __future__ import annotations
+
+import re
+from fnmatch import fnmatchcase
+from functools import lru_cache
+
+MASK = "******"
+PATTERNS = ("*passw*", "*passphrase*", "*secret*", "*api_key*", "*apikey*", "community")
+"""Names whose values are not shown unless that is asked for; `community` is the password of SNMP."""
+_SETTING = re.compile(r"(?<![\w-])-{0,2}([\w-]{1,64})=[^\s,]")
+_WORD = r"""(?:"[^"]{1,256}"|'[^']{1,256}'|[^\s"']+)"""
+_NAMELESS = re.compile(
+    "|".join(
+        f"({before}){secret}"
+        for before, secret in (
+            (r"(?<![\w-])pass=", r"""[^\s,"']+"""),  # mount.cifs(8), as the next one
+            (r"(?<![\w-])user(?:name)?=[^\s,%]{1,128}%", r"""[^\s,"']+"""),
+            (r"://[^\s/:@]{0,128}:", r"[^\s/@]{1,256}(?=@)"),
+            (r"(?<![\w-])--passw(?:or)?d +(?!-)", _WORD),
+            (r"\b(?:mysql|mariadb)[\w-]{0,16} (?:[^|;&\n]{0,256}? )?-p", _WORD),
+            (r"\bredis-cli (?:[^|;&\n]{0,256}? )?-a +", _WORD),
+            (r"\bipmitool (?:[^|;&\n]{0,256}? )?-P *", _WORD),
+            (r"\bsshpass -p *", _WORD),
+            (r"\bcurl (?:[^|;&\n]{0,256}? )?(?:-u|--user) *[^\s:]{1,128}:", _WORD),
+        )
+    )
+)
+"""Passwords that no name of `PATTERNS` stands before: in mount options, addresses, and the commands of usual checks."""
+
+
+def is_secret(name: str, patterns: tuple[str, ...] = PATTERNS) -> bool:
+    """Whether the value of a parameter or attribute is to be masked; large and small letters are the same."""
+    return any(fnmatchcase(name.lower(), pattern.lower()) for pattern in patterns)
+
+
+def is_masked(name: str, value: str, patterns: tuple[str, ...] = PATTERNS) -> bool:
+    """Whether it is secret, or has a secret in it as `options="user=a,password=b"` has. Nothing is without patterns."""
+    if is_secret(name, patterns):
+        return True
+    named = (is_secret(found[1], patterns) for found in _SETTING.finditer(value))
+    return bool(patterns) and (any(named) or _NAMELESS.search(value) is not None)
+
+
+def masked_text(text: str, patterns: tuple[str, ...] = PATTERNS) -> str:
+    """Without what stands behind `password=` and the like, nor where it does in `ftp://user:password@host`."""
+    named = _assignments(patterns).sub(rf"\g<1>{MASK}", text)
+    return _NAMELESS.sub(lambda found: f"{found[found.lastindex or 0]}{MASK}", named)
+
+
+def embedded_secrets(text: str, patterns: tuple[str, ...] = PATTERNS) -> list[str]:
+    """Return the parts of a text that `masked_text` replaces, without their quotes."""
+    matches = (*_assignments(patterns).finditer(text), *_NAMELESS.finditer(text))
+    return [text[found.end(found.lastindex or 0) : found.end()].strip("\"'") for found in matches]
+
+
+@lru_cache(maxsize=8)
+def _assignments(patterns: tuple[str, ...]) -> re.Pattern[str]:
+    # Names are short; a bound keeps long lines of logs from taking long.
+    words = [re.escape(each).replace(r"\*", r"[\w-]{0,64}") for each in patterns]
+    return re.compile(
+        r"(?!(?-i:NOPASSWD): /)"  # sudoers(5): what may be run as root has to be seen
+        rf"(?<![\w-])((?:{'|'.join(words)})[\"']?\s*[=:]\s*)(?:\"[^\"]*\"|'[^']*'|[^\s\"',;]+)",
+        re.IGNORECASE,
+    )

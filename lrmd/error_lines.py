@@ -1,0 +1,56 @@
+"""Selects and masks the lines of output that are recorded with a failed operation (pure)."""
+
+import re
+from collections.abc import Iterable, Iterator
+
+from ipc.secret_files import MARK
+from ipc.secret_text import MASK, PATTERNS, embedded_secrets, is_secret, masked_text
+from lrmd.messages import ERROR_LINE_LENGTH, ERROR_LINES_MAX, AgentTraits, OcfExit, Operation
+from lrmd.outcome import printable
+
+WITHHELD = "The output is not recorded, because the resource has stashed secrets. See the log on the failed node."
+_PATTERNS = (*PATTERNS, "*token*", "*pwd*", "*credential*")
+_EXAMINED_LENGTH = 4 * ERROR_LINE_LENGTH
+_COLOR = re.compile(r"\x1b\[[0-9;]*m")
+_SHELL_LOG = re.compile(r"^(?:\w{3} [ \d]\d \d\d:\d\d:\d\d ?)?(DEBUG|INFO|NOTICE|WARNING|ERROR|CRIT): ")
+"""The prefix that `ocf_log` writes."""
+_SKIPPED = ("+", "ocf-exit-reason:")
+"""A shell trace can contain any value. The exit reason is recorded separately."""
+
+
+def has_failed(operation: Operation, exit_code: int) -> bool:
+    """Return whether an exit code means that the operation of a resource failed."""
+    if exit_code != OcfExit.NOT_RUNNING:
+        return exit_code not in (OcfExit.OK, OcfExit.RUNNING_PROMOTED)
+    is_probe = operation.action == "monitor" and not operation.interval_ms
+    return not is_probe and operation.transition_key.split(":")[2:3] != [str(exit_code)]
+
+
+def error_lines(sources: Iterable[str], operation: Operation, traits: AgentTraits | None) -> tuple[str, ...]:
+    """Return the last distinct lines of the sources, without secrets. The most informative source comes last."""
+    text = "\n".join(sources)
+    for secret in _secret_values(operation, traits):
+        text = text.replace(secret, MASK)
+    newest_first = list(dict.fromkeys(reversed(list(_messages(text)))))[:ERROR_LINES_MAX]
+    if newest_first and MARK in operation.parameters.values():
+        return (WITHHELD,)  # a stashed value must never reach the CIB, and the agent may print it in any encoding
+    return tuple(masked_text(line[:_EXAMINED_LENGTH], _PATTERNS)[:ERROR_LINE_LENGTH] for line in reversed(newest_first))
+
+
+def _messages(text: str) -> Iterator[str]:
+    for raw in _COLOR.sub("", text).splitlines():
+        prefix = _SHELL_LOG.match(raw)
+        if raw.startswith(_SKIPPED) or (prefix and prefix[1] in ("DEBUG", "INFO", "NOTICE")):
+            continue
+        if line := " ".join(printable(raw[prefix.end() if prefix else 0 :]).split()):
+            yield line
+
+
+def _secret_values(operation: Operation, traits: AgentTraits | None) -> list[str]:
+    """Return the secrets in the parameters, longest first, so that one that contains another is masked completely."""
+    private = set(traits.private_parameters if traits else ()) - {"user"}  # private only for Pacemaker's digests
+    found: list[str] = []
+    for name, value in operation.parameters.items():
+        is_private = name in private or is_secret(name, _PATTERNS)
+        found += value.splitlines() if is_private else embedded_secrets(value, _PATTERNS)
+    return sorted(filter(None, found), key=len, reverse=True)

@@ -1,0 +1,65 @@
+"""Reads the log of a failed container or systemd unit, before the recovery removes the container."""
+
+import asyncio
+import contextlib
+import os
+import signal
+import subprocess
+import time
+from collections.abc import Mapping, Sequence
+
+from lrmd.containers.first_process import RUNTIMES
+from lrmd.messages import ERROR_LINES_MAX, Operation
+
+LIMIT_S = 2.0
+"""The longest delay that reading a log adds to a recovery."""
+_BYTES_MAX = 64 * 1024
+
+
+def log_command(operation: Operation, pid: int, environment: Mapping[str, str]) -> tuple[str, ...]:
+    """Return the command that prints the log of a failed operation, if there is one. `pid` is the agent's process."""
+    agent = operation.agent
+    if operation.container:
+        return ()
+    if agent.standard == "ocf" and agent.type in RUNTIMES:
+        name = operation.parameters.get("name") or operation.resource
+        return (agent.type, "logs", f"--tail={ERROR_LINES_MAX}", "--", name)
+    since = int(time.time()) - (operation.interval_ms + operation.timeout_ms) // 1000 - 1
+    journal = ("journalctl", "--quiet", "--no-pager", "--output=cat", f"--lines={ERROR_LINES_MAX}", f"--since=@{since}")
+    if agent.standard == "systemd":
+        return (*journal, f"--unit={agent.type}")
+    uses_only_syslog = environment.get("HA_LOGFACILITY", "none") != "none" and not environment.get("HA_LOGFILE")
+    if agent.standard == "ocf" and uses_only_syslog:
+        return (*journal, "--priority=warning", f"--identifier={agent.type}({operation.resource})", f"SYSLOG_PID={pid}")
+    return ()
+
+
+async def read_log(command: Sequence[str], environment: Mapping[str, str]) -> str:
+    """Return the output of a command, or an empty string if it fails or exceeds `LIMIT_S`."""
+    try:
+        process = await asyncio.create_subprocess_exec(
+            *command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=environment,
+            start_new_session=True,
+        )  # fmt: skip
+    except (OSError, ValueError):
+        return ""
+    assert process.stdout is not None
+    output = b""
+    try:
+        async with asyncio.timeout(LIMIT_S):
+            while chunk := await process.stdout.read(_BYTES_MAX):
+                output = (output + chunk)[-_BYTES_MAX:]
+            return "" if await process.wait() else whole_lines(output.decode(errors="replace"), _BYTES_MAX)
+    except TimeoutError:
+        return ""
+    finally:
+        if process.returncode is None:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+
+
+def whole_lines(tail: str, limit: int) -> str:
+    """Drop the first line of output that was cut to `limit` bytes. A truncated secret would not be recognized."""
+    if len(tail.encode(errors="replace")) < limit:
+        return tail
+    return tail.encode(errors="replace")[-limit:].partition(b"\n")[2].decode(errors="replace")
