@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from cib.tree.xml import Element, parent_of
+from cib.values.attribute_names import base_name
 from cib.values.scalars import format_score
 from console.answers.buttons import Choice, choices, for_resource
 from console.answers.last_operations import Event, events
@@ -48,6 +49,15 @@ class PrimitiveDetails(Struct, frozen=True):
     places: list[OnNode]
 
 
+class ErrorOutput(Struct, frozen=True):
+    """The last output of the agent, container or unit when an operation failed. Secrets are masked."""
+
+    resource: str
+    node: str
+    task: str
+    lines: tuple[str, ...]
+
+
 class ResourceDetails(Struct, frozen=True):
     """One resource."""
 
@@ -66,6 +76,7 @@ class ResourceDetails(Struct, frozen=True):
     """Its own configuration, in the language of crm."""
     choices: list[Choice]
     """What can be done with it."""
+    error_output: list[ErrorOutput] = []
 
 
 def resource_details(picture: Picture, name: str) -> ResourceDetails:
@@ -97,6 +108,11 @@ def resource_details(picture: Picture, name: str) -> ResourceDetails:
         ),
         text=text_of(picture.copy, own[:1]),
         choices=choices(picture, for_resource(picture, view, has_failed=bool(row.failures))),
+        error_output=[
+            ErrorOutput(each.resource, each.node, each.task, each.error_lines)
+            for each in status.failures
+            if each.error_lines and not primitives.isdisjoint((each.resource, base_name(each.resource)))
+        ],
     )
 
 

@@ -227,7 +227,8 @@ def _state_of_instances(view: ResourceView) -> tuple[str, str]:
     """Of a clone or bundle: as many as there are nodes for have to run."""
     instances = _instances(view)
     active = [child for child in instances if any(node.online for node in child.running_on())]
-    usable = sum(_can_run(node) for node in view.possible_nodes) if view.possible_nodes else len(instances)
+    allowed = [node for node in view.possible_nodes if node.name not in view.banned_nodes]
+    usable = sum(map(_can_run, allowed)) if view.possible_nodes else len(instances)
     if not active:
         return "Stopped", BUSY if any(child.pending for child in view.primitives()) else WRONG
     if len(active) < min(len(instances), usable):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 
-from cib.tree.xml import descendants
 from cib.values.attribute_names import base_name
 from crmd.client import ClientError
 from crmd.messages import Done
@@ -19,6 +18,7 @@ from manage.actions.tracing import untrace as end_trace
 from manage.configuration.working_copy import WorkingCopy
 from manage.status.current_work import sentences
 from manage.status.failures import failure_lines
+from manage.status.locating import primitive_names
 from manage.status.reader import read_status
 
 
@@ -52,7 +52,7 @@ def _tell_under_way(session: ShellSession, resource: str, node: str) -> int:
     """Say which operations end before anything is forgotten. Returns how long that may take, in milliseconds."""
     data = session.backend.parsed()
     status = read_status(data)
-    inside = _primitives(WorkingCopy(data.root), resource) if resource else None
+    inside = primitive_names(status.resources, resource) if resource else None
     status.under_way = [
         each
         for each in status.under_way
@@ -62,13 +62,6 @@ def _tell_under_way(session: ShellSession, resource: str, node: str) -> int:
     for sentence in sentences(status, int(time.time())):
         session.info(f"waiting for the end of what is under way: {sentence}")
     return max((each.limit_ms for each in status.under_way), default=0)
-
-
-def _primitives(copy: WorkingCopy, name: str) -> frozenset[str]:
-    """The primitives in a resource; the name itself where nothing is configured by it."""
-    element = copy.find(name)
-    inside = [] if element is None else descendants(element)
-    return frozenset(each.get("id", "") for each in inside if each.tag == "primitive") or frozenset({name})
 
 
 def cleanup(session: ShellSession, arguments: list[str]) -> None:
@@ -82,15 +75,14 @@ def refresh(session: ShellSession, arguments: list[str]) -> None:
 
 
 def failures(session: ShellSession, arguments: list[str]) -> None:
-    """What has failed, how much that counts, and when it is forgotten."""
+    """Show the failed operations with their last error output, and the fail counts."""
     data = session.backend.parsed()
+    status = read_status(data)
     wanted = None
     if arguments:
-        copy, name = WorkingCopy(data.root), arguments[0]
-        check_resource(copy, name)
-        wanted = _primitives(copy, name)
-    lines = failure_lines(read_status(data), int(time.time()), wanted)
-    session.out("\n".join(lines) if lines else "nothing has failed that is not forgotten")
+        check_resource(WorkingCopy(data.root), arguments[0])
+        wanted = primitive_names(status.resources, arguments[0])
+    session.out("\n".join(failure_lines(status, int(time.time()), wanted)) or "No failed operations.")
 
 
 def _is_time(word: str) -> bool:

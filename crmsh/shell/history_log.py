@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterable
 
 from cib.configuration import bundle_parts
 from cib.tree.xml import descendants
+from cib.values.attribute_names import base_name
 from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.shell.history_saved import history_of
+from manage.backend import BackendError
 from manage.configuration.sections import RESOURCES
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import did_you_mean
@@ -15,6 +18,10 @@ from manage.history.decision import read_input
 from manage.history.events import about_nodes, about_resources, is_event, is_notable
 from manage.history.log_entry import LogEntry
 from manage.history.view import HistoryBrowser
+from manage.status.failures import failure_lines
+from manage.status.locating import primitive_names
+from manage.status.model import ClusterStatus
+from manage.status.reader import read_status
 
 
 def show_entries(
@@ -53,7 +60,22 @@ def events(session: ShellSession, arguments: list[str]) -> None:
 
 def resource(session: ShellSession, arguments: list[str]) -> None:
     """Show what happened to resources."""
-    show_entries(session, about_resources(_with_members(history_of(session), arguments)))
+    history = history_of(session)
+    status = _current_status(session) if history.source.live else None
+    # Only a DC keeps scheduler inputs, so other nodes learn the members of a resource from the status.
+    names = frozenset(each for name in arguments for each in primitive_names(status.resources if status else [], name))
+    members = sorted(names - set(map(base_name, arguments)))
+    show_entries(session, about_resources([*_with_members(history, arguments), *members]))
+    if status is not None and history.until is None and (lines := failure_lines(status, int(time.time()), names)):
+        session.out("\n".join(("Current failures on all nodes:", *lines)))
+
+
+def _current_status(session: ShellSession) -> ClusterStatus | None:
+    """Return None if the cluster does not run on this node. Its log is still readable."""
+    try:
+        return read_status(session.backend.parsed())
+    except BackendError:
+        return None
 
 
 def _with_members(history: HistoryBrowser, names: list[str]) -> list[str]:

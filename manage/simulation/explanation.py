@@ -23,6 +23,7 @@ from pengine.run.working import Cluster
 _FAILURES = frozenset({"migration-threshold", "failed-there", "not-installed", "hard-error", "stop-failure"})
 """Kinds of reasons that a cleanup takes away, on one node or on all."""
 _OF_RECORDS = _FAILURES | {"masked-probe-failure"}
+_UNCLEAN = ("unclean", "unclean-fenced")
 
 _VERDICTS = {
     "stays": "{id} runs{role} on {target}",
@@ -76,21 +77,24 @@ def _summary(explanation: Explanation) -> str:
     places: dict[str, list[str]] = {}
     missing = []
     for part in parts:
-        target = part.target if part.verdict not in ("stops", "stopped", "waits") else None
-        if part.verdict == "kept":
-            target = part.current[0] if part.current else None
+        target = part.destination
         if target is None:
             missing.append(part.id)
             continue
         role = f" ({part.role})" if part.role in ("Promoted", "Unpromoted") else ""
         places.setdefault(target, []).append(part.id + role)
+    decisive = explanation.decisive_part
     if not places:
-        first = parts[0]
-        return f"{explanation.id} is stopped because {because(first)}"
+        return f"{explanation.id} is stopped because {because(decisive)}"
     where = "; ".join(f"{node}: {', '.join(names)}" for node, names in places.items())
     text = f"{explanation.id} is placed so: {where}"
     if missing:
         text += f"; not running: {', '.join(missing)}"
+    if decisive.destination is None and decisive.failure is not None:
+        text += f". {_headline(decisive)}"
+    current = (view for part in parts for view in part.nodes if view.current)
+    if lost := dict.fromkeys(view.node for view in current for each in view.obstacles if each.kind in _UNCLEAN):
+        text += f". Recovery waits for the fencing of {', '.join(lost)}"
     return text
 
 

@@ -38,11 +38,11 @@ def standstills(cluster: Cluster, names: Iterable[str]) -> dict[str, Standstill]
     views: dict[str, PartView] = {}
     for name in names:
         try:
-            parts = explain(cluster, name).parts
+            explanation = explain(cluster, name)
         except NothingToExplain:
             continue
-        if parts:
-            views[name] = parts[0]
+        if explanation.parts:
+            views[name] = explanation.decisive_part
     parts_of = {resource.id: _ids(resource) for resource in cluster.resources}
     found = {}
     for name, part in views.items():
@@ -50,7 +50,7 @@ def standstills(cluster: Cluster, names: Iterable[str]) -> dict[str, Standstill]
             found[name] = Standstill(f"it is to be started on {part.target}", None, PLANNED)
             continue
         ways = ways_out(part)
-        kind = part.causes[-1].kind if part.causes else ""
+        kind = (part.failure or part.causes[-1]).kind if part.causes else ""
         text = because(part).removeprefix(f"{cause(Reason('no-usable-node'), name)}: ")
         behind = _behind(name, part, views, parts_of)
         found[name] = Standstill(text, ways[0] if len(ways) == 1 else None, kind, behind)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from manage.ground.durations import in_words
-from manage.ground.remedy import Remedy, remedy
+from manage.ground.remedy import Remedy, advise
 from manage.status.model import ClusterStatus, FailureView
 from manage.status.operation_text import failure_line
 
@@ -31,7 +31,7 @@ class FailureCount(Struct, frozen=True):
     @property
     def remedy(self) -> Remedy:
         """What lets them be forgotten at once."""
-        return remedy("crm resource cleanup", self.resource, text="{} forgets it")
+        return advise("After fixing the cause, clear the failure", "crm resource cleanup", self.resource)
 
     def line(self, now: int) -> str:
         """For people."""
@@ -46,7 +46,7 @@ class FailureCount(Struct, frozen=True):
                 else f"; it is kept away from there (migration-threshold {self.limit})"
             )
         if not self.forgotten:
-            return f"{text}; {self.remedy}"
+            return self.remedy.after(text)
         left = self.forgotten - now
         return f"{text}; forgotten in {in_words(left)}" if left > 0 else f"{text}; counts no more"
 
@@ -72,13 +72,18 @@ def failure_counts(status: ClusterStatus, primitives: frozenset[str] | None = No
 def failure_lines(status: ClusterStatus, now: int, primitives: frozenset[str] | None = None) -> list[str]:
     """The counts with their operations, then the failed operations that count no more. `primitives`: as above."""
     counts = failure_counts(status, primitives)
-    lines = [line for each in counts for line in (each.line(now), *(f"  {failure_line(one)}" for one in each.failures))]
+    lines = []
+    for each in counts:
+        lines += [each.line(now), *(f"  {line}" for one in each.failures for line in _with_output(one))]
     told = {(each.resource, each.node) for each in counts}
-    return lines + [
-        failure_line(one)
-        for one in status.failures
-        if (one.resource, one.node) not in told and _is_meant(one.resource, primitives)
-    ]
+    for one in status.failures:
+        if (one.resource, one.node) not in told and _is_meant(one.resource, primitives):
+            lines += _with_output(one)
+    return lines
+
+
+def _with_output(failure: FailureView) -> list[str]:
+    return [failure_line(failure), *(f"  | {line}" for line in failure.error_lines)]
 
 
 def _times(count: int) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from cib.document import Document
+from cib.values.attribute_names import base_name
 from manage.status.activity import status_about
 from manage.status.model import ResourceView
 
@@ -16,6 +17,13 @@ def find_views(views: list[ResourceView], name: str) -> list[ResourceView]:
         else:
             found += find_views(view.children, name)
     return found
+
+
+def primitive_names(views: list[ResourceView], name: str) -> frozenset[str]:
+    """Return the names under which a resource's operations are recorded, including those that a bundle generates."""
+    return frozenset({base_name(name)}).union(
+        base_name(each.id) for view in find_views(views, name) for each in view.primitives()
+    )
 
 
 def places_of(data: Document | bytes, name: str) -> list[tuple[str, bool]]:

@@ -105,6 +105,8 @@ class NodeView(Struct, eq=False):
     """A remote node that has never been reached."""
     is_unwanted: bool = False
     """Its connection, or what it runs in, is stopped on request."""
+    is_connecting: bool = False
+    """A member is trying to connect to this remote node, which has not answered yet."""
 
     @property
     def label(self) -> str:
@@ -177,6 +179,8 @@ class ResourceView(Struct, eq=False):
     children: list[ResourceView] = field(default_factory=list)
     possible_nodes: list[NodeView] = field(default_factory=list)
     """For a clone: the nodes in its table, by name."""
+    banned_nodes: list[str] = field(default_factory=list)
+    """For a clone: the nodes that a location constraint forbids by name."""
     image: str = ""
     """For a bundle: the image of its containers; for a replica: its address."""
     launcher: str = ""
@@ -280,6 +284,8 @@ class FailureView(Struct):
     last_change: int | None
     exec_ms: int | None
     queue_ms: int | None
+    error_lines: tuple[str, ...] = ()
+    """The last output of the agent, container or unit."""
 
 
 class BanView(Struct):

@@ -6,9 +6,12 @@ from collections.abc import Iterator, Mapping
 
 from msgspec import Struct
 
-from manage.ground.remedy import Remedy, remedy
+from cib.values.attribute_names import base_name
+from manage.ground.remedy import Remedy, advise
 from manage.simulation.standstill import PLANNED, Standstill
+from manage.status.locating import primitive_names
 from manage.status.model import ClusterStatus, FailureView, ResourceView
+from pengine.explain.values import FAILURE_KINDS
 
 _SHOWN_MAX = 5
 
@@ -23,6 +26,9 @@ class Idle(Struct, frozen=True):
     """Of the reason (`pengine.explain.values.Reason`), or PLANNED."""
     last: int = 0
     """When it failed for the last time, in seconds since the epoch; 0: that is not why."""
+    summary: str = ""
+    cause: str = ""
+    """`text` consists of these two."""
 
     @property
     def for_quorum(self) -> bool:
@@ -49,9 +55,6 @@ def idle_resources(status: ClusterStatus, why: Mapping[str, Standstill]) -> list
 
 _OF_ALL = frozenset({"no-quorum", "quorum-freeze", "no-fence-device", "stop-all", "maintenance-mode"})
 """Kinds of reasons that hold for the cluster as a whole."""
-_OF_FAILURES = frozenset({
-    "failed", "failed-there", "fatal-error", "hard-error", "migration-threshold", "not-installed", "stop-failure",
-})  # fmt: skip
 
 
 def _idle(
@@ -64,25 +67,46 @@ def _idle(
 ) -> Idle:
     others = [name for name in names if name != root]
     reason = why.get(root)
-    failure = newest_failure(status, root) if reason is not None and reason.kind in _OF_FAILURES else None
+    failure = _newest_failure_within(status, root) if reason is not None and reason.kind in FAILURE_KINDS else None
     last = (failure.last_change or 0) if failure is not None else 0
+
+    def idle(summary: str, cause: str, way: Remedy | None, kind: str = "") -> Idle:
+        return Idle((root, *others), f"{summary}: {cause}" if cause else summary, way, kind, last, summary, cause)
+
     if kind:
         assert reason is not None
-        text = f"{listed(names)} {'run' if len(names) > 1 else 'runs'} nowhere: {reason.text}"
-        return Idle(tuple(names), text, reason.remedy, kind)
+        return idle(f"{listed(names)} {'run' if len(names) > 1 else 'runs'} nowhere", reason.text, reason.remedy, kind)
     waiting = f", and {listed(others)} {'wait' if len(others) > 1 else 'waits'} for it" if others else ""
     state = f"{root} is blocked{waiting}" if blocked.get(root) else f"{root} runs nowhere{waiting}"
     if blocked.get(root) and failure is not None:
-        text = f"{state}: its {failure.task} failed on {failure.node}: {ended(failure)}"
-        way = remedy("crm resource cleanup", root, text="make sure by hand that it does not run there, then {}")
-        return Idle((root, *others), text, way, last=last)
+        risk = f"If {root} still runs on {failure.node}, a second copy can corrupt its data."
+        way = advise(
+            "Make sure that it is stopped there, then clear the failure", "crm resource cleanup", root, risk=risk
+        )
+        return idle(state, f"its {failure.task} failed on {failure.node}: {ended(failure)}", way)
     if reason is None:
-        told = f"{state}: the cluster does nothing with it" if blocked.get(root) else state
-        way = remedy("crm explain", root) if blocked.get(root) else remedy("crm explain", root, text="{} says why")
-        return Idle((root, *others), told, way)
+        return idle(state, "the cluster does nothing with it" if blocked.get(root) else "", show_reason(root))
     first = f"; first: {'; '.join(status.activity)}" if reason.kind == PLANNED and status.activity else ""
-    way = reason.remedy or remedy("crm explain", root, text="{} says more")
-    return Idle((root, *others), f"{state}: {reason.text}{first}", way, reason.kind, last)
+    way = reason.remedy or show_reason(root)
+    if failure is not None and any(line not in failure.reason for line in failure.error_lines):
+        way = show_failures(root)
+    return idle(state, f"{reason.text}{first}", way, reason.kind)
+
+
+def show_reason(resource: str) -> Remedy:
+    """Return the advice to read the scheduler's explanation."""
+    return advise("Show the reason", "crm explain", resource)
+
+
+def show_failures(resource: str) -> Remedy:
+    """Return the advice to read the failed operations and their error output."""
+    return advise("Show the error output", "crm resource failures", resource)
+
+
+def _newest_failure_within(status: ClusterStatus, resource: str) -> FailureView | None:
+    names = primitive_names(status.resources, resource)
+    failures = (each for each in status.failures if base_name(each.resource) in names)
+    return max(failures, key=lambda each: each.last_change or 0, default=None)
 
 
 def newest_failure(status: ClusterStatus, resource: str, node: str = "") -> FailureView | None:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 from msgspec.structs import replace
 
 from cib.tree.schema_versions import NONE
@@ -14,8 +12,6 @@ from pengine.explain.service_values import Service
 
 _THERE = {"in_ccm": "true", "crmd": "online", "join": "member", "expected": "member"}
 _AWAY = {"in_ccm": "false", "crmd": "offline", "join": "down", "expected": "down"}
-_A_FAILURE = re.compile(r"\w+ of \S+ failed on ")
-"""A cause that stands in the histories, and does not follow from a decision."""
 HIDDEN = "your access list hides its state"
 
 
@@ -53,8 +49,7 @@ def _as_far_as_seen(service: Service, recorded: set[str]) -> Service:
     """What the cluster does about one that does not run depends on all the rest."""
     if service.is_served or service.state in ("off", "unknown"):
         return service
-    plain = replace(service, targets=(), awaited=())
-    if any(part.name not in recorded for part in service.parts):
+    plain = replace(service, targets=(), awaited=(), connecting=())
+    if any(recorded.isdisjoint(part.primitives) for part in service.parts):
         return replace(plain, state="unknown", text="may run or not", cause=HIDDEN, since=0)
-    failure = service.cause if _A_FAILURE.match(service.cause) else ""
-    return replace(plain, state="down", text="does not run", cause=failure)
+    return replace(plain, state="down", text="does not run")

@@ -14,7 +14,7 @@ from cib.document import Document
 from cib.values.attribute_names import base_name
 from cib.values.element import Element
 from cib.values.parameter_digests import FEATURE_SET
-from cib.values.scalars import add_scores, interval_ms_or, leading_integer, score_or
+from cib.values.scalars import MINUS_INFINITY, add_scores, interval_ms_or, leading_integer, score_or
 from ipc.digits import is_number
 from ipc.on_demand import on_demand
 from manage.status.model import (
@@ -39,7 +39,7 @@ from pengine.document.name_values import evaluate
 from pengine.document.state import ClusterState, HistoryEntry, ResourceHistory
 from pengine.local_zone import zone_here
 from pengine.placement.locations import unpack_location
-from pengine.run.nodes import find_node, health_state
+from pengine.run.nodes import find_node, health_state, is_connecting
 from pengine.run.operations import find_action_operation, operation_meta
 from pengine.run.resources import parameters_on
 from pengine.run.working import Cluster, Node, Resource
@@ -88,6 +88,8 @@ class StatusReader:
         self._views: dict[str, ResourceView] = {}
         self._under_way: list[UnderWayView] = []
         self._told = told
+        self._error_lines: dict[tuple[str, str], tuple[str, ...]] = {}
+        """By node id and `CALL:TIME` of the failed operation."""
         self._times = self._operation_times()
         self._descriptions = self._read_descriptions()
 
@@ -178,11 +180,13 @@ class StatusReader:
             if node.is_guest and node.connection is not None and node.connection.launcher is not None:
                 container = node.connection.launcher.id
                 host = next((n.name for n in node.connection.launcher.found.running_on), "")
+            connecting = self._state.as_run and is_connecting(node)
             self._nodes[node.index] = NodeView(
                 name=node.name,
                 id=node.id,
                 kind="guest" if node.is_guest else "remote" if node.is_remote_kind else "cluster",
-                online=node.online,
+                online=node.online and not connecting,
+                is_connecting=connecting,
                 standby=node.standby,
                 standby_on_fail=node.standby_on_fail,
                 maintenance=node.maintenance,
@@ -201,7 +205,9 @@ class StatusReader:
                 attributes=self._attributes(node),
                 has_history=node.id in recorded,
                 absent="" if node.online else node.status_attributes.get("absent", ""),
-                is_new=node.is_remote_kind and not node.online and "in_ccm" not in node.status_attributes,
+                is_new=node.is_remote_kind
+                and (connecting or not node.online)
+                and "in_ccm" not in node.status_attributes,
                 is_unwanted=_is_unwanted(node),
             )
 
@@ -282,8 +288,20 @@ class StatusReader:
             allowed = [index for index in indexes if resource.placement.allowed.scores[index] != ABSENT]
             known = (index for index in indexes if index in resource.found.known_on)
             view.possible_nodes = [self._nodes[index] for index in allowed or known]
+            view.banned_nodes = self._banned_by_name.get(resource.id, [])
         self._views[resource.id] = view
         return view
+
+    @cached_property
+    def _banned_by_name(self) -> dict[str, list[str]]:
+        """By resource, the nodes that a location constraint without a rule or a role forbids."""
+        found: dict[str, list[str]] = {}
+        for each in self._state.constraints:
+            if not isinstance(each, LocationDefinition) or each.role:
+                continue
+            if each.resource and each.node and score_or(each.score or "0") <= MINUS_INFINITY:
+                found.setdefault(each.resource, []).append(each.node)
+        return found
 
     def _replicas(self, bundle: Resource, view: ResourceView) -> list[ResourceView]:
         definition = bundle.definition.bundle
@@ -321,7 +339,7 @@ class StatusReader:
     # --- history
 
     def _operation_times(self) -> dict[tuple[str, str, str], tuple[int | None, int | None, str]]:
-        """By node id, resource and entry id: execution time, queue time, operation key."""
+        """By node id, resource and entry id: execution time, queue time, operation key. Collects error lines too."""
         found: dict[tuple[str, str, str], tuple[int | None, int | None, str]] = {}
         told = None if self._told is None else {node for node, _ in self._told}
         for state in self._root.iter("node_state"):
@@ -337,6 +355,10 @@ class StatusReader:
                         _took(entry.get("queue-time", "")),
                         entry.get("operation_key", ""),
                     )
+                    if output := entry.get("error-output"):
+                        self._error_lines[key[0], entry.get("error-output-of", "")] = tuple(
+                            map(_printable, output.splitlines())
+                        )
         return found
 
     def _is_told(self, node: str, history: str) -> bool:
@@ -443,6 +465,7 @@ class StatusReader:
                     last_change=entry.last_change,
                     exec_ms=times[0],
                     queue_ms=times[1],
+                    error_lines=self._error_lines.get((failure.node.id, f"{entry.call_id}:{entry.last_change}"), ()),
                 )
             )
         return found
@@ -480,6 +503,11 @@ def _cannot_run_there(entry: HistoryEntry) -> bool:
     """Whether a probe only found that its agent cannot run on the node: shown at the resource, not as a failure."""
     is_probe = entry.task == "monitor" and entry.interval_ms == 0
     return is_probe and (entry.rc in (_INVALID_PARAMETER, _NOT_INSTALLED) or entry.status == _STATUS_NOT_INSTALLED)
+
+
+def _printable(line: str) -> str:
+    """Remove control characters, which a remote node could otherwise send to an administrator's terminal."""
+    return "".join(filter(str.isprintable, line))
 
 
 def _is_unwanted(node: Node) -> bool:

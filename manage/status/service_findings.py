@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from manage.ground.remedy import remedy
 from manage.status.finding import RISK, UNSEEN, WRONG, Finding
 from manage.status.model import ClusterStatus
-from manage.status.not_running import Idle, listed
-from manage.status.service_words import headline
+from manage.status.not_running import Idle, listed, show_failures, show_reason
+from manage.status.service_words import summary
 from pengine.explain.service_values import Service
 
 
@@ -32,9 +31,11 @@ def about_services(status: ClusterStatus, idle: list[Idle], *, is_fencing_stuck:
             yield _not_served(service, status, is_fencing_stuck=is_fencing_stuck)
     for why, found in unseen.items():
         # That it is in maintenance is a finding of its own, and all there is to say of what ran when that began.
-        doubtful = [each.name for each in found if not all(part.nodes for part in each.parts)]
+        doubtful = [each.name for each in found if each.connecting or not all(part.nodes for part in each.parts)]
         if doubtful and status.summary.coordinator.quorate:
-            yield Finding(UNSEEN, f"{listed(doubtful)} may run or not: {why}", resources=tuple(doubtful))
+            yield Finding.of(
+                UNSEEN, "resources.unknown", f"{listed(doubtful)} may run or not", why, resources=tuple(doubtful)
+            )
 
 
 def about_troubled(status: ClusterStatus, found: list[Finding]) -> Iterator[Finding]:
@@ -44,25 +45,37 @@ def about_troubled(status: ClusterStatus, found: list[Finding]) -> Iterator[Find
     for service in status.services:
         names = names_of(service)
         if service.state == "troubled" and told.isdisjoint(names) and not failed.isdisjoint(names):
-            text = f"{service.name} {service.text}: {service.cause}"
-            yield Finding(RISK, text, remedy("crm resource failures", service.name), resources=(service.name,))
+            text = f"{service.name} {service.text}"
+            way = show_failures(service.name)
+            yield Finding.of(RISK, "failures.recovered", text, service.cause, remedy=way, resources=(service.name,))
 
 
 def names_of(service: Service) -> tuple[str, ...]:
     """The ids of its resources, outermost and innermost; first what is missing."""
     missing = (part.name for part in service.parts if not part.nodes)
-    return tuple(dict.fromkeys((*missing, *service.resources, *(part.name for part in service.parts))))
+    return tuple(
+        dict.fromkeys((*missing, *service.resources, *(name for part in service.parts for name in part.primitives)))
+    )
 
 
 def _is_told_here(service: Service) -> bool:
-    return service.state == "unknown" or bool(service.targets or service.awaited)
+    return service.state == "unknown" or bool(service.targets or service.awaited or service.connecting)
 
 
 def _not_served(service: Service, status: ClusterStatus, *, is_fencing_stuck: bool) -> Finding:
-    text = headline(service, status.summary.updated)
-    is_mending = bool(service.targets) or (bool(service.awaited) and not is_fencing_stuck)
+    text = summary(service, status.summary.updated)
+    is_mending = bool(service.targets or service.connecting) or (bool(service.awaited) and not is_fencing_stuck)
     way = None
     if not is_mending and not service.awaited:
-        way = remedy("crm explain", service.name, text="{} says why")
+        way = show_reason(service.name)
     absent = tuple(part.name for part in service.parts if not part.nodes and part.single)
-    return Finding(WRONG, text, way, resources=absent or (service.name,), is_mending=is_mending)
+    return Finding.of(
+        WRONG,
+        "resources.not-served",
+        text,
+        service.cause,
+        remedy=way,
+        facts={"service": service.name, "state": service.state},
+        resources=absent or (service.name,),
+        is_mending=is_mending,
+    )

@@ -18,9 +18,14 @@ def sentence(service: Service, now: int, zone: tzinfo) -> str:
 
 def headline(service: Service, now: int) -> str:
     """The same without when it was well."""
+    return summary(service, now) + (f": {service.cause}" if service.cause else "")
+
+
+def summary(service: Service, now: int) -> str:
+    """Return the state of a service and its duration, without the cause."""
     hanging = f" with {', '.join(service.resources[1:])}" if service.resources[1:] else ""
     since = f", for {in_words(max(0, now - service.since))} now" if service.since else ""
-    return f"{service.name}{hanging} {service.text}{since}{f': {service.cause}' if service.cause else ''}"
+    return f"{service.name}{hanging} {service.text}{since}"
 
 
 def clock(at: float, now: float, zone: tzinfo) -> str:

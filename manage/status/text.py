@@ -128,7 +128,11 @@ def _services(status: ClusterStatus, options: ShowOptions) -> list[Block]:
     else:
         return []
     wanted = options.only_resources
-    named = [each for each in shown if wanted is None or options.parts & {part.name for part in each.parts}]
+    named = [
+        each
+        for each in shown
+        if wanted is None or any(options.parts.intersection(part.primitives) for part in each.parts)
+    ]
     items = [Item(sentence(each, status.summary.updated, zone_here())) for each in named]
     return [Block(f"Services (state {status.summary.state})", items)]
 

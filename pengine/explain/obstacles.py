@@ -87,8 +87,8 @@ def obstacles(cluster: Cluster, resource: Resource, node: Node, rows: list[Contr
     for row in rows:
         if row.amount > MINUS_INFINITY or row.source in _ELSEWHERE:
             continue
-        if row.source == "node" and state is not None:
-            continue
+        if row.source in ("node", "dependent") and state is not None:
+            continue  # the state of the node excludes the dependents too; they are not at fault
         for reason in _of_row(cluster, resource, node, row):
             if reason not in found:
                 found.append(reason)

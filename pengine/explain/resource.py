@@ -15,6 +15,7 @@ from pengine.explain.obstacles import (
     is_blocked_by_copies,
     left_alone,
     lost_and_frozen,
+    node_state,
     obstacles,
     why_not_run,
     withheld_promotion,
@@ -302,10 +303,16 @@ class _Explainer:
 
     def _why_again(self, resource: Resource, verdict: str) -> list[Reason]:
         if verdict == "recovers":
-            return self._failures(resource) or [Reason("recovery")]
+            return self._failures(resource) or self._why_guest_failed(resource) or [Reason("recovery")]
         views = action_views(self._cluster, resource)
         told = [view.why for view in views if view.task in ("stop", "start", "reload-agent")]
         return [why for why in told if why.kind != "required-by-itself"][:1] or told[:1]
+
+    def _why_guest_failed(self, resource: Resource) -> list[Reason]:
+        """Return the state of the lost hosts of the guests or containers that a resource runs in."""
+        launchers = (node.connection.launcher for node in resource.found.running_on if node.connection is not None)
+        hosts = (host for each in launchers if each is not None for host in each.found.running_on if host.unclean)
+        return [state for host in hosts if (state := node_state(self._cluster, host)) is not None]
 
     def _failures(self, resource: Resource) -> list[Reason]:
         return [
@@ -317,7 +324,7 @@ class _Explainer:
                 failed.node.name,
             )
             for failed in self._cluster.failed_operations
-            if failed.resource_id == resource.id and failed.node in resource.found.running_on
+            if failed.resource_id in (resource.id, resource.history_id) and failed.node in resource.found.running_on
         ]
 
     def _why_kept(self, resource: Resource) -> list[Reason]:

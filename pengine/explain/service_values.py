@@ -59,6 +59,8 @@ class Service(Struct, frozen=True):
     is_found_down: bool = False
     """Agents have said that a part of it runs nowhere. Without that it may serve although it does not count as served:
     its stop is under way, its node is lost, or nobody has looked yet."""
+    connecting: tuple[str, ...] = ()
+    """The remote nodes whose connection it waits for."""
 
     @property
     def nodes(self) -> tuple[str, ...]:

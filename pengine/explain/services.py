@@ -14,12 +14,13 @@ from msgspec.structs import replace
 
 from cib.values.attribute_names import LEFT_RUNNING, base_name
 from cib.values.other_manager_mark import OTHER_MANAGER
-from cib.values.scalars import INFINITY, score_or
+from cib.values.scalars import INFINITY, leading_integer, score_or
 from pengine.document.constraints import ColocationDefinition
 from pengine.document.state import HistoryEntry
 from pengine.explain.obstacles import is_blocked_by_copies, tickets_of
 from pengine.explain.service_values import Service, ServicePart, failure_words
 from pengine.graph import Graph
+from pengine.run.nodes import is_connecting
 from pengine.run.operations import find_operation, operation_meta
 from pengine.run.relations import FailedOperation
 from pengine.run.working import Action, Cluster, Node, Resource
@@ -97,6 +98,18 @@ def _primitives(resource: Resource) -> list[Resource]:
     return [inner for child in resource.children for inner in _primitives(child)]
 
 
+def _containers(resource: Resource) -> list[Resource]:
+    """Return the containers of a bundle and their addresses."""
+    replicas = resource.replicas if resource.kind == BUNDLE else ()
+    return [part for each in replicas for part in (each.container, each.ip) if part is not None]
+
+
+def _part_name(primitive: Resource) -> str:
+    """Return the name that interchangeable primitives share. For containers, it is the id of their bundle."""
+    parent = primitive.parent
+    return parent.id if parent is not None and parent.kind == BUNDLE else primitive.base_id
+
+
 def _wanted(cluster: Cluster, resources: Iterable[Resource]) -> list[Resource]:
     """The primitives that are to run."""
     if cluster.options.stop_all_resources:
@@ -126,12 +139,17 @@ class _Found:
         plain = Service(self._resources[0].id, "runs", is_served, "", tuple(each.id for each in self._resources), parts)
         if why := self._why_unknown(is_served=is_served):
             return replace(plain, state="unknown", is_served=False, text="may run or not", cause=why)
+        if unconnected := self._unconnected_hosts(is_served=is_served):
+            unknown = replace(plain, state="unknown", is_served=False, text="may run or not", connecting=unconnected)
+            return replace(unknown, cause=f"no member is connected to remote node {_listed(unconnected)}")
         if not parts:
             return self._switched_off(plain)
         if not is_served:
             missing = {part.name for part in parts if not part.nodes}
-            down = replace(plain, state="down", text="is down", cause=self._newest_failure())
-            return replace(down, since=self._away_since(missing), is_found_down=any(map(self._runs_nowhere, missing)))
+            since = self._away_since(missing)
+            down = replace(plain, state="down", text="is down", cause=self._newest_failure(monitors_since=since))
+            since = since if self._is_history_complete(since) else 0
+            return replace(down, since=since, is_found_down=any(map(self._runs_nowhere, missing)))
         return self._running(replace(plain, well_at=self._well_at() if dated else 0))
 
     @cached_property
@@ -151,15 +169,23 @@ class _Found:
     def _parts(self) -> tuple[ServicePart, ...]:
         nodes: dict[str, list[str]] = {}
         for each, node in self._sound:
-            nodes.setdefault(each.base_id, []).append(node.name)
+            nodes.setdefault(_part_name(each), []).append(node.name)
+        containers = tuple(each.id for each in self._wanted if _part_name(each) != each.base_id)
         return tuple(
-            ServicePart(name, _once(nodes.get(name, ())), _needs_promotion(each), each.id == name, _interval_ms(each))
-            for name, each in {each.base_id: each for each in self._wanted}.items()
+            ServicePart(
+                name,
+                _once(nodes.get(name, ())),
+                _needs_promotion(each),
+                each.id == name,
+                _interval_ms(each),
+                containers,
+            )
+            for name, each in {_part_name(each): each for each in self._wanted}.items()
         )
 
     def _runs_nowhere(self, name: str) -> bool:
         """Whether every node that may run something has said that of a part, and none is at it."""
-        instances = [each for each in self._all if each.base_id == name]
+        instances = [each for each in self._all if _part_name(each) == name]
         if any(each.found.running_on or each.found.start_pending for each in instances):
             return False
         asked = {index for each in instances for whole in (each, each.top()) for index in whole.found.known_on}
@@ -192,6 +218,21 @@ class _Found:
         if lost and _lacks_quorum(cluster):
             return f"there is no quorum here, and {_listed(lost)} may go on without this part of the cluster"
         return ""
+
+    def _unconnected_hosts(self, *, is_served: bool) -> tuple[str, ...]:
+        """Return the remote nodes that last ran a needed part, and that are neither connected nor known to be lost."""
+        if is_served:
+            confirmed = {_part_name(each) for each, node in self._sound if not is_connecting(node)}
+            return _once(node.name for each, node in self._sound if _part_name(each) not in confirmed)
+        if not self._cluster.quorate:
+            return ()
+        return _once(
+            node.name
+            for node in self._cluster.nodes
+            if node.unclean and not node.is_guest and node.connection is not None
+            if not node.connection.found.running_on and node.connection.id not in self._failures
+            if any(entry.task in _BEGINNING for each in self._wanted for entry in self._entries(each, node))
+        )
 
     def _switched_off(self, plain: Service) -> Service:
         active = [each for each in self._all if each.found.running_on]
@@ -228,8 +269,15 @@ class _Found:
         alone = next((each for each in self._all if each.found.running_on and not each.managed), None)
         return f"{alone.base_id} is not managed, and would not be recovered" if alone is not None else ""
 
-    def _newest_failure(self) -> str:
-        failures = [each for name in {each.base_id for each in self._all} for each in self._failures.get(name, ())]
+    def _newest_failure(self, monitors_since: int = 0) -> str:
+        """Describe the newest failure. A monitor that failed before `monitors_since` belongs to an earlier outage."""
+        names = dict.fromkeys(each.base_id for each in (*self._all, *_containers(self._resources[0])))
+        failures = [
+            each
+            for name in names
+            for each in self._failures.get(name, ())
+            if not each.entry.interval_ms or (each.entry.last_change or monitors_since) >= monitors_since
+        ]
         if not failures:
             return ""
         newest = max(failures, key=lambda each: (each.entry.last_change or 0, each.entry.call_id, each.node.name))
@@ -246,7 +294,8 @@ class _Found:
 
     def _away_since(self, missing: set[str]) -> int:
         """The first failure after it came up last, else the last thing that was done to what is missing."""
-        absent = {each.base_id: each for each in self._wanted if each.base_id in missing}
+        absent = {each.base_id: each for each in self._wanted if _part_name(each) in missing}
+        absent |= {each.id: each for each in _containers(self._resources[0]) if not _sound_nodes(each)}
         failed = [each.entry for name in absent for each in self._failures.get(name, ())]
         entries = [
             entry
@@ -264,6 +313,16 @@ class _Found:
             entry.last_change for entry in failed if entry.last_change and entry.last_change >= max(up, last - 60)
         ]
         return min(recent, default=last if last > up or not ups else 0)
+
+    def _is_history_complete(self, since: int) -> bool:
+        """Return whether the service cannot have run after `since`. A node's history is erased when it is fenced."""
+        if any(each.found.failed and node.online for each in self._all for node in each.found.running_on):
+            return True
+        return all(
+            node.online and (leading_integer(node.status_attributes.get("in_ccm")) or 0) <= since
+            for node in self._cluster.nodes
+            if node.connection is None or node.connection.outermost().kind != BUNDLE
+        )
 
     def _well_at(self) -> int:
         """Monitors run on the grid that begins with the first, and one that is past its time limit would be known."""
@@ -314,9 +373,16 @@ class _Outlook:
         self._unclean = tuple(node.name for node in cluster.nodes if node.unclean and cluster.options.fencing_enabled)
 
     def of(self, service: Service) -> Service:
-        """Whether it is on its way, waits, or stays down."""
+        """Return the service with its state: it is being started, it waits, or it stays down."""
+        found = self._with_state(service)
+        # A failure that neither began this outage nor prevents the start is not its cause.
+        return found if found.since or found.state == "down" else replace(found, cause="")
+
+    def _with_state(self, service: Service) -> Service:
         wanted = _wanted(self._cluster, (self._tops[name] for name in service.resources))
-        missing = [[each for each in wanted if each.base_id == part.name] for part in service.parts if not part.nodes]
+        missing = [
+            [each for each in wanted if _part_name(each) == part.name] for part in service.parts if not part.nodes
+        ]
         coming = [next(filter(None, map(self._coming, instances)), None) for instances in missing]
         absent = [each for instances in missing for each in instances]
         lost = _once(node.name for each in absent for node in each.found.running_on if node.name in self._unclean)
@@ -325,6 +391,9 @@ class _Outlook:
             text = f"{'counts as' if lost else 'is'} down, and waits for the fencing of {_listed(awaited)}"
             return replace(service, state="waits", text=text, awaited=awaited)
         unasked = () if service.cause or service.is_found_down else self._unasked(absent)
+        if all(coming) and self._awaited_connections:
+            text = f"is down, and waits for the connection to remote node {_listed(self._awaited_connections)}"
+            return replace(service, state="waits", text=text, connecting=tuple(self._awaited_connections))
         if all(coming):
             targets = _once(action.node.name for action in coming if action is not None and action.node is not None)
             first = f"is being looked for on {_listed(unasked)}, and then" if unasked else "is down, and is being"
@@ -341,6 +410,17 @@ class _Outlook:
             return replace(service, text="is blocked, and needs somebody")
         is_unpromoted = all(_needs_promotion(each) for each in absent) and any(each.found.running_on for each in absent)
         return replace(service, text=f"is {'promoted nowhere' if is_unpromoted else 'down'}, and needs somebody")
+
+    @cached_property
+    def _awaited_connections(self) -> list[str]:
+        """The remote nodes that members are trying to reach, if no other operation explains why a start has not begun.
+
+        The DC withholds starts while such a node may be running the same resources.
+        """
+        others = (each for each in self._cluster.by_id.values() if not each.is_connection)
+        if any(each.found.start_pending or each.found.pending_task in _INTERRUPTING for each in others):
+            return []
+        return [node.name for node in self._cluster.nodes if is_connecting(node)]
 
     def _unasked(self, absent: list[Resource]) -> tuple[str, ...]:
         """The nodes that may have all that is missing: they are still to be probed, or can't be yet."""

@@ -10,6 +10,11 @@ import msgspec
 
 from pengine.run.ledger import Contribution
 
+FAILURE_KINDS = (
+    "failed", "failed-there", "stop-failure", "fatal-error", "hard-error", "not-installed", "migration-threshold",
+)  # fmt: skip
+"""The kinds of reasons that a failed operation causes, the most informative first."""
+
 
 class Reason(msgspec.Struct):
     """One reason, told by its kind.
@@ -89,6 +94,18 @@ class PartView(msgspec.Struct):
     ignored: list[str] = []
     """Colocations without effect, because they would have left no node."""
 
+    @property
+    def destination(self) -> str | None:
+        """The node on which it runs after the transition, if any."""
+        if self.verdict == "kept":
+            return self.current[0] if self.current else None
+        return None if self.verdict in ("stops", "stopped", "waits") else self.target
+
+    @property
+    def failure(self) -> Reason | None:
+        """The most informative cause that is a failed operation, if any."""
+        return next((each for kind in FAILURE_KINDS for each in self.causes if each.kind == kind), None)
+
 
 class Explanation(msgspec.Struct):
     """All that there is to say about a resource. `node` is the one that was asked about, if one was."""
@@ -99,3 +116,12 @@ class Explanation(msgspec.Struct):
     parts: list[PartView]
     actions: list[ActionView]
     """Those of a group, clone or bundle itself."""
+
+    @property
+    def decisive_part(self) -> PartView:
+        """The part that best explains why the resource does not run. `parts` must not be empty."""
+        if starting := [each for each in self.parts if each.verdict == "starts"]:
+            return starting[0]
+        stopped = [each for each in self.parts if each.destination is None]
+        failed = (each for kind in FAILURE_KINDS for each in stopped if each.failure and each.failure.kind == kind)
+        return next(failed, (stopped or self.parts)[0])

@@ -194,3 +194,8 @@ def health_state(cluster: Cluster, node: Node) -> int:
                 named = 0 if score <= colours["yellow"] != colours["green"] else 1
         state = min(state, named)
     return state
+
+
+def is_connecting(node: Node) -> bool:
+    """Return whether a member is trying to connect to a remote node. The scheduler already counts it as online."""
+    return node.connection is not None and not node.is_guest and node.connection.found.start_pending

@@ -14,6 +14,7 @@ from tests.unit.crmsh.samples import TWO_NODES
 from tests.unit.crmsh.shell import run
 
 FAILED = 1_767_600_100
+CLEANUP = "After fixing the cause, clear the failure: run 'crm resource cleanup vip'"
 
 
 @pytest.fixture
@@ -38,7 +39,7 @@ def with_meta(**values: str) -> bytes:
 @pytest.mark.parametrize(
     ("meta", "after_s", "sentence"),
     [
-        ({}, 250, "vip on alpha: failed once, last 4 min 10 s ago; 'crm resource cleanup vip' forgets it"),
+        ({}, 250, "vip on alpha: failed once, last 4 min 10 s ago. " + CLEANUP),
         (
             {"migration_threshold": "3", "failure_timeout": "10min"},
             250,
@@ -48,8 +49,7 @@ def with_meta(**values: str) -> bytes:
         (
             {"migration_threshold": "1"},
             0,
-            "vip on alpha: failed once, last 0 s ago; it is kept away from there (migration-threshold 1); "
-            "'crm resource cleanup vip' forgets it",
+            "vip on alpha: failed once, last 0 s ago; it is kept away from there (migration-threshold 1). " + CLEANUP,
         ),
         ({"failure_timeout": "60"}, 100, "vip on alpha: failed once, last 1 min 40 s ago; counts no more"),
     ],
@@ -66,7 +66,7 @@ def test_a_time_is_told_in_its_two_greatest_units() -> None:
 
 def test_failures_of_one_resource_only(cib: Path) -> None:
     assert "vip on alpha" in run(cib, "resource failures site", "resource failures vip").out
-    assert run(cib, "resource failures db").out == "nothing has failed that is not forgotten\n"
+    assert run(cib, "resource failures db").out == "No failed operations.\n"
     assert "resource 'dbb' does not exist" in run(cib, "resource failures dbb").err
 
 
