@@ -1,5 +1,5 @@
 """What no monitor sees, looked for on each node when somebody asks: units that start by themselves, services that were
-started by hand, addresses that another machine uses, full disks, names that lead astray.
+started by hand, addresses that another machine uses, failing disks, names that lead astray.
 
 It is told and never acted on. An agent is asked only where a cheap look has found something.
 """
@@ -7,28 +7,37 @@ It is told and never acted on. An agent is asked only where a cheap look has fou
 from __future__ import annotations
 
 import os
+import subprocess
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
 
 import msgspec
 
+from cib.configuration import MachineAddress, remote_nodes
 from cib.document import Document
-from crmd.client import Client, ClientError
+from crmd.client import ClientError
+from host.health.remote_ports import about_port
+from host.health.service_disks import about_disks
 from host.joining.join_checks import about_resolving
-from ipc import exit_codes
+from host.placing.system_files import REMOTE
 from ipc.decoding import from_json
+from ipc.secret_text import MASK
 from lrmd.messages import Operation
+from lrmd.outcome import printable
+from manage.actions.inspection import inspect_node
+from manage.actions.machine_requests import joined_machines
 from manage.actions.other_nodes import AT_ONCE
 from manage.agents.agent_process import ask_agent
 from manage.agents.by_hand import operation_on
 from manage.agents.metadata import read_metadata
 from manage.backend import Backend
 from manage.configuration.units_check import check_units, units_of
-from manage.ground.remedy import Remedy, remedy
+from manage.ground.remedy import advise
 from manage.status.finding import RISK, UNSEEN, WRONG, Finding
 from manage.status.not_running import listed
 from ocf import arp
@@ -36,26 +45,22 @@ from ocf.agent import Exit
 from ocf.netlink import Kernel
 from pengine.explain.services import ADDRESSES
 from pengine.local_zone import zone_here
-from pengine.run.nodes import find_node
+from pengine.run.nodes import find_node, is_connecting
 from pengine.run.working import Cluster, Node, Resource
 from pengine.status.cluster import read_cluster
 from pengine.unpack import unpack
-from pengine.vocabulary import CLONE, PRIMITIVE
+from pengine.vocabulary import CLONE, PRIMITIVE, STOPPED
 
 MONITORS_MAX = 8
 MONITOR_MS_MAX = 10_000
-FULL_PERCENT = 99
 _AZURE_NETWORK = "12:34:56:78:9a:bc"
 """With this hardware address Microsoft's cloud answers ARP in the place of every machine."""
 _ARP_MS = 300
 _ON = "on {}: "
-_DIRECTORIES = ("directory", "pgdata", "datadir", "rundir")
 _PID_FILES = ("pid", "pidfile", "pid_file", "state")
 _PROGRAMS = ("binfile", "binary", "httpd")
 _HOSTS = Path("/etc/hosts")
 _ACTIVE_UNITS = "/run/systemd/units/invocation:"
-_NOT_ASKED = (exit_codes.UNAVAILABLE, exit_codes.NO_HOST, exit_codes.INSUFFICIENT_PRIVILEGES, exit_codes.PROTOCOL)
-"""Of an earlier version, just leaving, or not for this user to ask."""
 
 
 class Observation(msgspec.Struct, frozen=True):
@@ -69,29 +74,53 @@ class Observation(msgspec.Struct, frozen=True):
 
 
 def about_surroundings(backend: Backend, told: Sequence[Finding]) -> list[Finding]:
-    """Ask all members at once; what is `told` already is left out."""
+    """Inspect all members, and all connected remote and guest nodes. Identical findings are merged.
+
+    A report about the configuration that is already in `told` is left out.
+    """
+    document = backend.parsed()
     members = backend.client().state().members
+    online = {node.name for node in _cluster(document).nodes if node.online and not is_connecting(node)}
+    names = [*members, *(each.name for each in joined_machines(document) if each.name in online)]
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        sights = dict(zip(members, pool.map(_ask, members), strict=True))
-    texts = {each.text for each in told}
-    nodes: dict[bytes, tuple[Finding, list[str]]] = {}
-    for member, seen in sights.items():
-        for sight in seen:
-            if sight.finding is not None and sight.finding.text.removeprefix(_ON) not in texts:
-                nodes.setdefault(msgspec.json.encode(sight.finding), (sight.finding, []))[1].append(member)
-    found = [
-        msgspec.structs.replace(finding, text=finding.text.replace("{}", listed(names), 1))
-        for finding, names in nodes.values()
-    ]
-    return [*found, *_astray(sights)]
+        sights = dict(zip(names, pool.map(partial(_ask, document), names), strict=True))
+    merged: dict[bytes, tuple[Finding, list[str]]] = {}
+    for name, seen in sights.items():
+        for finding in (sight.finding for sight in seen if sight.finding is not None):
+            checked = finding if name in members else from_machine(finding, name)
+            if "report" not in checked.facts or all(checked.facts != each.facts for each in told):
+                merged.setdefault(msgspec.json.encode(checked), (checked, []))[1].append(name)
+    return [*(_with_nodes(*each) for each in merged.values()), *_astray({name: sights[name] for name in members})]
 
 
-def _ask(member: str) -> list[Observation]:
+def from_machine(finding: Finding, node: str) -> Finding:
+    """Restrict a finding of a remote or guest node, which must not suggest a command to run on a member."""
+    way = finding.remedy
+    if way is not None:
+        command = map(printable, (way.action, *way.arguments)) if way.on == node else ()
+        way = advise(printable(way.instruction), *command, on=node, risk=printable(way.risk))
+    return Finding.of(
+        finding.level if finding.level in (WRONG, RISK) else UNSEEN,
+        f"surroundings.{printable(finding.code).partition('.')[2]}",
+        printable(finding.summary if "{}" in finding.summary else _ON + finding.summary),
+        printable(finding.cause),
+        remedy=way,
+        resources=finding.resources,
+    )
+
+
+def _with_nodes(finding: Finding, nodes: list[str]) -> Finding:
+    """Insert the names of the nodes. The finding of a released version has neither a code nor a summary."""
+    text, summary = (each.replace("{}", listed(nodes), 1) for each in (finding.text, finding.summary or finding.text))
+    code, facts = finding.code or "surroundings.other", {**finding.facts, "nodes": tuple(nodes)}
+    return msgspec.structs.replace(finding, text=text, summary=summary, code=code, facts=facts)
+
+
+def _ask(document: Document, node: str) -> list[Observation]:
     try:
-        with Client.connect() as client:
-            output = client.look_around(member)
+        output = inspect_node(document, node)
     except ClientError as error:
-        return [] if error.rc in _NOT_ASKED else [_unseen(error.text)]
+        return [_unseen(error.text)]
     seen = []
     for line in output.out.splitlines():
         with suppress(msgspec.MsgspecError):
@@ -101,9 +130,8 @@ def _ask(member: str) -> list[Observation]:
 
 
 def _unseen(why: str) -> Observation:
-    return Observation(
-        Finding(UNSEEN, f"units, addresses and disks of the services on {{}} were not all looked at: {why}")
-    )
+    summary = "the check of units, addresses and disks on {} did not complete"
+    return Observation(Finding.of(UNSEEN, "surroundings.not-run", summary, why))
 
 
 def _astray(sights: dict[str, list[Observation]]) -> Iterator[Finding]:
@@ -111,7 +139,10 @@ def _astray(sights: dict[str, list[Observation]]) -> Iterator[Finding]:
     for member, seen in sights.items():
         for name, address in (each for sight in seen for each in sight.names.items()):
             for found in about_resolving(member, name, [address], own.get(name, ())):
-                yield Finding(RISK, found.text, Remedy("", (), found.remedy))
+                way = advise(f"Correct the address of {name} in /etc/hosts on {member}")
+                yield Finding.of(
+                    RISK, "surroundings.hosts-file", found.text, remedy=way, facts={"id": name, "nodes": (member,)}
+                )
 
 
 def look_around(read: Callable[[], bytes], name: str) -> Iterator[Observation]:
@@ -127,7 +158,8 @@ def look_around(read: Callable[[], bytes], name: str) -> Iterator[Observation]:
         yield Observation(names=_in_hosts(others), own=own)
         for report in check_units(document.root):
             if report.code == "agent.enabled":
-                yield Observation(Finding(RISK, _ON + report.at(0).sentence()))
+                summary, facts = _ON + report.at(0).sentence(), {"report": report.code, "id": report.id}
+                yield Observation(Finding.of(RISK, "surroundings.unit-enabled", summary, facts=facts))
         primitives = [each for each in cluster.by_id.values() if each.kind == PRIMITIVE and _is_watched(each)]
         probes = [(each, operation_on(cluster, each, "monitor", node)) for each in primitives]
         single = [(each, probe) for each, probe in probes if each.top().kind < CLONE]
@@ -135,12 +167,43 @@ def look_around(read: Callable[[], bytes], name: str) -> Iterator[Observation]:
             station for each, probe in single if node in each.found.running_on for station in _station(kernel, probe)
         ]
     with ThreadPoolExecutor(AT_ONCE * 4) as pool:
+        ports = pool.map(
+            lambda each: about_port(*each), () if node.is_remote_kind else _disconnected(document, cluster)
+        )
         yield from map(Observation, filter(None, pool.map(lambda each: _used_elsewhere(*each), stations)))
-    absent = [probe for each, probe in single if node not in each.found.running_on]
+        yield from map(Observation, filter(None, ports))
+    yield from map(Observation, _disabled_at_boot(node))
+    # A remote node reads masked parameters, with which an agent must not log in to a service.
+    absent = [
+        probe for each, probe in single if node not in each.found.running_on and MASK not in probe.parameters.values()
+    ]
     yield from map(Observation, _started_by_hand(absent, own, read, node))
     failed = {each.resource_id for each in cluster.failed_operations}
     here = [probe for each, probe in probes if node in each.found.running_on or each.base_id in failed]
-    yield from map(Observation, _full_disks(here))
+    yield from map(Observation, about_disks(here))
+
+
+def _disconnected(document: Document, cluster: Cluster) -> Iterator[tuple[str, MachineAddress]]:
+    """Yield the remote and guest nodes whose connection has failed, hangs, or was closed by the node."""
+    failed = {each.resource_id for each in cluster.failed_operations}
+    for name, configured in remote_nodes(document).items():
+        node = find_node(cluster, name, name)
+        if node is None or node.connection is None or node.connection.settings.target_role == STOPPED:
+            continue
+        is_lost = not node.online and (name in failed or bool(node.status_attributes.get("absent")))
+        if configured.address is not None and (is_lost or is_connecting(node)):
+            yield name, configured.address
+
+
+def _disabled_at_boot(node: Node) -> Iterator[Finding]:
+    unit = REMOTE
+    if not os.path.lexists(_ACTIVE_UNITS + unit):
+        return
+    state = subprocess.run(["systemctl", "is-enabled", unit], capture_output=True, text=True, check=False).stdout
+    if state.strip() == "disabled":
+        way = advise("Enable the unit", "systemctl enable", unit, on=node.name)
+        summary, cause = f"{unit} is disabled on {{}}", "the node will not rejoin the cluster after a reboot"
+        yield Finding.of(RISK, "surroundings.not-enabled", summary, cause, remedy=way)
 
 
 def _cluster(document: Document) -> Cluster:
@@ -185,11 +248,14 @@ def _used_elsewhere(resource: str, station: arp.Station) -> Finding | None:
                 return None
     except OSError:
         return None
-    text = (
-        f"{station.ip} of {resource} on {{}} is used by another machine too ({other}): clients reach one or the other"
+    return Finding.of(
+        WRONG,
+        "surroundings.duplicate-address",
+        f"{station.ip} of {resource} on {{}} is used by another machine too ({other})",
+        "clients reach one or the other",
+        remedy=advise("Find that MAC address in the switch's table, and remove the IP address from its machine"),
+        resources=(resource,),
     )
-    way = Remedy("", (), "take it from that machine; the switch knows its port by that hardware address")
-    return Finding(WRONG, text, way, resources=(resource,))
 
 
 # services
@@ -210,8 +276,15 @@ def _started_by_hand(
         nodes = [each.name for each in resource.found.running_on] if resource is not None else [node.name]
         if node.name not in nodes:
             beside = f"beside the cluster's own on {listed(nodes)}" if nodes else "and the cluster holds it for stopped"
-            way = remedy("crm resource refresh", name, text="stop it there by hand; or {}, which restarts it")
-            yield Finding(WRONG, f"{name} runs on {{}} without the cluster, {beside}", way, resources=(name,))
+            summary = f"{name} runs on {{}} without the cluster, {beside}"
+            risk = "Two running copies can corrupt shared data."
+            way = advise(
+                "Stop that copy by hand, or have the cluster restart the resource",
+                "crm resource refresh",
+                name,
+                risk=risk,
+            )
+            yield Finding.of(WRONG, "surroundings.unmanaged-copy", summary, remedy=way, resources=(name,))
 
 
 def _programs() -> set[str]:
@@ -247,27 +320,3 @@ def _is_costly(probe: Operation) -> bool:
 
 def _runs(probe: Operation) -> bool:
     return ask_agent(msgspec.structs.replace(probe, timeout_ms=min(probe.timeout_ms, MONITOR_MS_MAX))).code == Exit.OK
-
-
-# disks
-
-
-def _full_disks(probes: list[Operation]) -> Iterator[Finding]:
-    seen = set()
-    for probe in probes:
-        for path in filter(os.path.isabs, (probe.parameters.get(name, "") for name in _DIRECTORIES)):
-            try:
-                device, disk = os.stat(path).st_dev, os.statvfs(path)
-            except OSError:
-                continue
-            used = disk.f_blocks - disk.f_bfree
-            has_no_room = bool(disk.f_blocks) and used * 100 >= FULL_PERCENT * (used + disk.f_bavail)
-            has_no_inodes = bool(disk.f_files) and not disk.f_favail
-            if device in seen or disk.f_flag & os.ST_RDONLY or not (has_no_room or has_no_inodes):
-                continue
-            seen.add(device)
-            left = disk.f_bavail * disk.f_frsize >> 20
-            what = f"is full ({left} MiB are free)" if has_no_room else "can take no more files (no inode is free)"
-            level = WRONG if has_no_inodes or not left else RISK
-            way = Remedy("", (), "make room there; then 'crm resource cleanup' starts what has failed")
-            yield Finding(level, f"{path} of {probe.resource} on {{}} {what}", way, resources=(probe.resource,))

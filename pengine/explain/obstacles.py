@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cib.values.attribute_names import base_name
 from cib.values.scalars import MINUS_INFINITY
 from pengine.document.state import HistoryEntry
 from pengine.explain.values import Reason
@@ -187,7 +188,12 @@ def _last_failure(cluster: Cluster, resource: Resource, node: Node) -> HistoryEn
     failures = [
         failed.entry
         for failed in cluster.failed_operations
-        if failed.node is node and failed.resource_id in (resource.id, resource.base_id, resource.history_id)
+        if failed.node is node
+        and (
+            failed.resource_id in (resource.id, resource.base_id, resource.history_id)
+            # The instances of an anonymous clone share one fail count on a node.
+            or (not resource.settings.unique and base_name(failed.resource_id) == resource.base_id)
+        )
     ]
     return max(failures, key=lambda entry: entry.last_change or 0, default=None)
 
