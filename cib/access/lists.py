@@ -18,7 +18,7 @@ from cib.access.hidden_references import deny_traces
 from cib.access.marks import NOTHING as NOTHING
 from cib.access.marks import Mark, Marks, rights_by, rights_in
 from cib.access.marks import Rights as Rights
-from cib.access.own_rights import Part
+from cib.access.own_rights import STATUS, Part
 from cib.access.readable_copy import ReadableCopy
 from cib.configuration import cluster_options
 from cib.document import Document
@@ -139,7 +139,12 @@ def part_for(document: Document, subject: Subject) -> Part | None:
         if (section := document.section(name)) is not None:
             things = section.iter(*_ORDERED) if name in ("nodes", "resources") else ()
             named += [(f"/{name}", section), *((each.get("uname") or each.get("id", ""), each) for each in things)]
-    return Part(tuple(name for name, each in named if each in around or access.rights_of(each).write))
+    writes = [name for name, each in named if each in around or access.rights_of(each).write]
+    if STATUS in writes and (status := document.section("status")) is not None:
+        known = (*document.root.iterfind("configuration/nodes/node"), *status.iterchildren("node_state"))
+        nodes = dict.fromkeys(each.get("uname", "") for each in known)
+        writes += [f"{STATUS}/{node}" for node in nodes if _may_write_status(access, document, status, node)]
+    return Part(tuple(writes))
 
 
 def permissions_of(document: Document, subject: Subject) -> Iterator[tuple[str, str]]:
@@ -167,6 +172,10 @@ def may_change_status(document: Document, subject: Subject, node: str, resource:
     access, status = access_for(document, subject), document.section("status")
     if access is None or status is None:
         return access is None
+    return _may_write_status(access, document, status, node, resource)
+
+
+def _may_write_status(access: Access, document: Document, status: Element, node: str, resource: str = "") -> bool:
     states = [state for state in status.iterchildren("node_state") if not node or state.get("uname") == node]
     concerned = states or [status]
     if resource:

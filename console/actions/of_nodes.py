@@ -17,7 +17,6 @@ from manage.actions.waiting import wait_until_idle
 from manage.backend import Backend, BackendError
 from manage.simulation.modifications import OFFLINE, Injections, NodeModified
 from manage.simulation.status_copy import StatusCopy
-from manage.simulation.unfenceable_nodes import out_of_reach
 from manage.status.activity import node_is_online
 
 
@@ -71,8 +70,6 @@ def _rehearse_fence(trial: MemoryBackend, order: Order, tell: Tell) -> None:
     """A node that is heard is lost by it; one that is lost already is waited for no more."""
     copy = read_copy(trial)
     node_element(copy, order.name)
-    if order.name in out_of_reach(trial.document):
-        tell(f"No device reaches {order.name}, as far as the configuration says: then it is not fenced.")
     if not node_is_online(copy.cib, order.name):
         _put_down(trial, order.name)
         return
@@ -100,6 +97,8 @@ def _rehearse_forgetting(trial: MemoryBackend, order: Order, tell: Tell) -> None
     node_element(read_copy(trial), order.name)
 
 
+FENCING_ACTIONS = ("node.fence", "node.confirm-off", "node.switch-on")
+"""The orders that need write access to the whole status of their node."""
 KINDS = {
     "node.standby": OrderKind("Standby", "Standby of {}", "crm node standby", partial(_attribute, "standby", "on")),
     "node.online": OrderKind("End standby", "End the standby of {}", "crm node online", _online),

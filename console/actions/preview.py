@@ -11,16 +11,20 @@ from cib.configuration import cluster_options, fencing_devices
 from cib.document import Document
 from console.actions.dry_run import MemoryBackend
 from console.actions.kinds import Order, OrderKind, rehearse
+from console.actions.of_nodes import FENCING_ACTIONS
 from console.actions.orders import command_of, damage_of, title_of
 from console.picture import Picture
+from ipc import exit_codes
 from manage.comparison import differences
 from manage.configuration.commit import touched_names
 from manage.configuration.removed_while_running import fate_of, not_configured
 from manage.configuration.sections import primitives
 from manage.configuration.show import text_of
 from manage.configuration.working_copy import WorkingCopy
+from manage.ground.failure import Failure
 from manage.simulation.plans import BLOCKED, brings_up, interruptions_in, subject_of
 from manage.simulation.status_copy import StatusCopy
+from manage.simulation.unfenceable_nodes import out_of_reach
 from pengine.collector import paused_collector
 
 NAMELESS = "cluster"
@@ -78,7 +82,12 @@ def preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
 
 def _preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
     reading, notes, trial = picture.reading, list[str](), MemoryBackend(picture.reading.document)
+    if order.action in FENCING_ACTIONS and reading.part is not None and not reading.part.may_fence(order.name):
+        text = f"your ACL does not allow fencing requests for {order.name}: they need write access to its status"
+        raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, text)
     rehearse(kind, trial, order, notes.append)
+    if order.action == "node.fence" and picture.is_whole and order.name in out_of_reach(reading.document):
+        notes.append(f"No device reaches {order.name}, as far as the configuration says: then it is not fenced.")
     known = replace(unseen(order, kind, name_of_cluster(picture)), is_unseen=False)
     known = replace(known, is_partial=reading.part is not None)
     if order.action == "node.switch-on":

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cib.access.own_rights import CONSTRAINTS, OPTIONS, STATUS
 from console.actions.kinds import Order
+from console.actions.of_nodes import FENCING_ACTIONS
 from console.picture import Picture
 
 OPERATING = frozenset(
@@ -15,8 +16,8 @@ OPERATING = frozenset(
 """What the role `operate` of `manage.actions.access_roles` allows."""
 _WRITTEN = {
     "resource.move": CONSTRAINTS, "resource.ban": CONSTRAINTS, "resource.clear": CONSTRAINTS,
-    "resource.cleanup": STATUS, "resource.refresh": STATUS, "node.fence": STATUS, "node.confirm-off": STATUS,
-    "node.forget-fencing": STATUS, "node.switch-on": STATUS, "ticket": STATUS, "cluster.fence-test": STATUS,
+    "resource.cleanup": STATUS, "resource.refresh": STATUS,
+    "node.forget-fencing": STATUS, "ticket": STATUS, "cluster.fence-test": STATUS,
     "cluster": OPTIONS,
 }  # fmt: skip
 """The sections that orders write to; the others write to what they name."""
@@ -33,6 +34,8 @@ def offers(picture: Picture, order: Order) -> bool:
     part = picture.reading.part
     if part is None:
         return True
+    if order.action in FENCING_ACTIONS:
+        return part.may_fence(order.name)
     place = _WRITTEN.get(order.action) or _WRITTEN.get(order.action.partition(".")[0])
     return set(part.writes).issuperset([place] if place else order.names)
 

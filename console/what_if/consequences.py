@@ -77,8 +77,11 @@ def suppose(picture: Picture, steps: Sequence[Supposition], explain: str = "") -
         *_quorum(now, then),
     )
     level = WRONG if missing else RISK if against else WELL
+    sentence = _sentence(steps, missing, waits, disturbed, moved=_moves_a_service(now, resources))
+    if steps and reading.part is not None:
+        level, sentence = RISK, "Unknown: the result depends on parts of the cluster that your ACL may hide"
     return Supposed(
-        sentence=_sentence(steps, missing, waits, disturbed, moved=_moves_a_service(now, resources)),
+        sentence=sentence,
         level=level,
         steps=tuple(steps),
         against=against,
@@ -138,8 +141,8 @@ def _disturbed(now: ClusterStatus, then: ClusterStatus, steps: Sequence[Supposit
 
 def _unfenced(picture: Picture, lost: list[str]) -> list[str]:
     """Those of the lost nodes that no device can switch off, as far as the configuration says."""
-    if not picture.glance.summary.fencing_enabled:
-        return []
+    if not picture.glance.summary.fencing_enabled or picture.reading.part is not None:
+        return []  # An ACL may hide the devices.
     unreached = out_of_reach(picture.reading.document)
     return [node for node in lost if node in unreached]
 

@@ -83,6 +83,43 @@ def test_orders_are_offered_where_he_may_write(tmp_path: Path) -> None:
     as_alice(tmp_path, WELL, {WEB: "write", **reads}, play)
 
 
+def test_a_node_with_hidden_resources_is_not_shown_as_empty_and_cannot_be_fenced(tmp_path: Path) -> None:
+    async def play(person: Person) -> None:
+        assert "No resources visible to you" in await person.opens("/nodes/n1")
+        assert "node.fence" not in person.page
+        refused = await person.browser.get("/act?action=node.fence&name=n1")
+        assert refused.status_code == 403
+        assert "ACL does not allow fencing requests for n1" in refused.text
+
+    # As with `write ref:job`, the permission also covers the resource's history in the status section.
+    as_alice(tmp_path, WELL, {"//*[@id='job']": "write", **dict.fromkeys((NODES, STATUS, OPTIONS), "read")}, play)
+
+
+def test_a_hidden_fence_device_is_not_reported_as_missing(tmp_path: Path) -> None:
+    async def play(person: Person) -> None:
+        await person.opens("/nodes/n2")
+        assert "node.fence" in person.page
+        preview = await person.opens("/act?action=node.fence&name=n2")
+        assert "may be interrupted" in preview
+        assert "No device reaches" not in preview
+        forecast = await person.opens("/what-if?lost=n2")
+        assert "Unknown: the result depends on" in forecast
+        assert "can switch n2 off" not in forecast
+
+    as_alice(tmp_path, WELL, {STATUS: "write", **dict.fromkeys((WEB, NODES, OPTIONS), "read")}, play)
+
+
+def test_a_node_that_may_run_hidden_resources_is_not_cleared_for_patching(tmp_path: Path) -> None:
+    async def play(person: Person) -> None:
+        page = await person.opens("/patching/n1")
+        assert "hidden resources may still run there" in page
+        assert "you may patch it now" not in page
+
+    standby = '<instance_attributes id="s"><nvpair id="s1" name="standby" value="on"/></instance_attributes>'
+    document = WELL.replace('uname="n1"/>', f'uname="n1">{standby}</node>', 1)
+    as_alice(tmp_path, document, {NODES: "write", STATUS: "read", OPTIONS: "read"}, play)
+
+
 def test_who_may_see_all_reads_no_caveat(tmp_path: Path) -> None:
     async def play(person: Person) -> None:
         assert "Nothing that runs is interrupted" in await person.opens("/act?action=resource.unmanage&name=web")
