@@ -8,10 +8,14 @@ from pathlib import Path
 
 from pyroute2 import IPRoute
 
+from cib.errors import CibError
+from cib.store import DOCUMENT
+from cib.tree.xml import parse_xml
 from crmd.remote_access.files import CA, CA_KEY, OWN_CA, UnusableFile, read_private
 from ipc.modes import confine, make_directory
 from ipc.whole_files import replace_file
 from manage.certificates import NotSigned, issue_for_browsers, make_ca, names_in
+from manage.configuration.addresses_check import virtual_ips
 
 OWN = "console.pem"
 """Beside ha.cf: key and certificates that somebody has put there. It comes first."""
@@ -26,6 +30,15 @@ def names_of_node(node: str) -> list[str]:
         found = [message.get_attr("IFA_ADDRESS") for message in routes.get_addr()]
     addresses = sorted({address for address in found if not _is_of_link(address)}, key=_order)
     return list(dict.fromkeys([socket.gethostname(), node, "localhost", *addresses]))
+
+
+def configured_addresses(cib_directory: Path) -> list[str]:
+    """Return the virtual IPs in the stored CIB, so that the certificate covers them before the first failover."""
+    try:
+        found = virtual_ips(parse_xml((cib_directory / DOCUMENT).read_bytes()))
+    except (OSError, CibError):
+        return []
+    return sorted((address for address in found if not _is_of_link(address)), key=_order)
 
 
 def _order(address: str) -> tuple[bool, int, int]:
@@ -53,7 +66,7 @@ def made_certificate(made: Path, authority: Path, names: list[str]) -> bytes:
     try:
         known = read_private(made) if made.exists() else b""
         before = names_in(known, ca)
-        if not set(names) <= set(before):
+        if not set(names[:NAMES_MAX]) <= set(before):
             # An address that moves between nodes was here before, and comes again.
             known = issue_for_browsers(ca, key, list(dict.fromkeys([*names, *before]))[:NAMES_MAX])
             make_directory(made.parent, 0o750)

@@ -17,7 +17,7 @@ from pathlib import Path
 import msgspec
 
 from console.privileged.accounts import Certificate
-from console.privileged.certificate import MADE, OWN, certificate, made_certificate, names_of_node
+from console.privileged.certificate import MADE, OWN, certificate, configured_addresses, made_certificate, names_of_node
 from console.privileged.connections import Connections
 from console.privileged.logins import People
 from console.privileged.questions import SocketQuestions
@@ -62,9 +62,13 @@ class PrivilegedProcess:
     def _certificates(self) -> tuple[bytes, bytes]:
         """What browsers see, and what other nodes see, who trust the cluster's CA alone. Raises UnusableFile."""
         places = self._directories
-        pem = certificate(places.config / OWN, places.state / MADE, places.remote, self._names)
+        if (places.config / OWN).exists():
+            names = [socket.gethostname(), self._serving.node]  # Other nodes check no address.
+        else:
+            names = list(dict.fromkeys([*self._names, *configured_addresses(places.cib)]))
+        pem = certificate(places.config / OWN, places.state / MADE, places.remote, names)
         try:
-            return pem, made_certificate(places.state / MADE, places.remote, self._names)
+            return pem, made_certificate(places.state / MADE, places.remote, names)
         except UnusableFile as error:  # without it all goes on, but for what other nodes ask
             if str(error) != self._trouble:
                 say(Note("warning", "console.certificate", f"other nodes can't know this one: {error}"))
@@ -135,11 +139,15 @@ class PrivilegedProcess:
         try:
             self._names = names_of_node(self._serving.node)
             pem, for_nodes = self._certificates()
-            fingerprint(pem)
+            shown = fingerprint(pem)
+            covered, _ = names_and_end(pem)
         except (UnusableFile, NotSigned, OSError) as error:
             say(Note("error", "console.certificate", f"the console goes on with its old certificate: {error}"))
             return False
         is_other = (pem, for_nodes) != (self._pem, self._pem_for_nodes)
+        if is_other:
+            text = f"Restarting the console to load a new certificate for {', '.join(covered) or 'this node'}"
+            say(Note("notice", "console.certificate_changed", text, {"fingerprint": shown}))
         self._pem, self._pem_for_nodes = pem, for_nodes
         return is_other
 
