@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from cib.configuration import cluster_options, fencing_devices
 from console.actions.kinds import Order
@@ -52,6 +53,11 @@ class Lost(Struct, frozen=True):
     reached_by: tuple[str, ...]
     choices: list[Choice]
 
+    @property
+    def counted_attempts(self) -> list[tuple[Attempt, int]]:
+        """Return the attempts with repeated failures merged; see `_counted`."""
+        return _counted(self.attempts)
+
 
 class Reach(Struct, frozen=True):
     """What switches a node off."""
@@ -85,6 +91,25 @@ class Fencing(Struct, frozen=True):
     history: list[Attempt]
     choices: list[Choice]
 
+    @property
+    def earlier(self) -> list[tuple[Attempt, int]]:
+        """Return the history without the attempts that are listed under a lost node; see `_counted`."""
+        listed = {attempt for node in self.lost for attempt in node.attempts}
+        return _counted(attempt for attempt in self.history if attempt not in listed)
+
+
+def _counted(attempts: Iterable[Attempt]) -> list[tuple[Attempt, int]]:
+    """Merge consecutive identical failures for a node into the newest one, and return each attempt with its count."""
+    groups: list[list[Attempt]] = []
+    latest: dict[str, list[Attempt]] = {}
+    for attempt in attempts:
+        group = latest.get(attempt.target)
+        if group is None or not attempt.state.failed or replace(attempt, at=group[0].at) != group[0]:
+            group = latest[attempt.target] = []
+            groups.append(group)
+        group.append(attempt)
+    return [(group[0], len(group)) for group in groups]
+
 
 def fencing(picture: Picture) -> Fencing:
     """What there is to know. Raises Failure."""
@@ -102,7 +127,11 @@ def fencing(picture: Picture) -> Fencing:
         enabled=status.summary.fencing_enabled,
         lost=[_lost(picture, node, by_node.get(node.name, ())) for node in status.nodes if node.unclean],
         nodes=reaches,
-        devices=[DeviceRow(row_of(views[each.id], counts), static_names(each)) for each in known if each.id in views],
+        devices=[
+            DeviceRow(row_of(views[each.id], counts), tuple(dict.fromkeys(static_names(each))))
+            for each in known
+            if each.id in views
+        ],
         by_watchdog=bool(cluster_options(document).watchdog_timeout_ms),
         history=[_attempt(record) for record in status.fencing[:HISTORY_MAX]],
         choices=choices(picture, iter(test)),
