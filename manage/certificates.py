@@ -27,6 +27,8 @@ BROWSERS_DAYS = 397
 """Browsers refuse certificates of servers that are valid for longer than 398 days."""
 RENEWED_BEFORE = timedelta(days=30)
 CLOCKS_DIFFER = timedelta(days=1)
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+"""The start of validity of the cluster's internal certificates. A clock that was set back must not lock a node out."""
 
 
 class NotSigned(Exception):
@@ -188,7 +190,7 @@ def _builder(
         .issuer_name(issuer)
         .public_key(key)
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - CLOCKS_DIFFER)
+        .not_valid_before(now - CLOCKS_DIFFER if days <= BROWSERS_DAYS else _EPOCH)
         .not_valid_after(now + timedelta(days=days))
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(signer), critical=False)

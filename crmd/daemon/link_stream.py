@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import os
 import socket
+import ssl
+import time
 from collections import deque
 from collections.abc import Callable
 from typing import Generic, TypeVar, cast
@@ -28,6 +30,8 @@ BYTES_OF_ONE = 16 * 1024
 """A longer message counts as several."""
 AT_ONCE = 64
 PAUSE_S = 0.005
+_OUTSIDE_VALIDITY = (9, 10)
+"""OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED."""
 
 
 class LinkStream(asyncio.Protocol, Generic[Incoming]):
@@ -46,6 +50,7 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
         self._unsent: list[bytes] = []
         self._credit, self._credit_at = float(BURST), self._loop.time()
         self._resuming = False
+        self._has_received = False
         self._lost = ""
         self._closed = False
 
@@ -89,6 +94,7 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
         """More of the stream."""
         if self._closed:
             return
+        self._has_received = True
         try:
             self._waiting += self._frames.feed(data)
         except FrameTooLarge as error:
@@ -97,7 +103,10 @@ class LinkStream(asyncio.Protocol, Generic[Incoming]):
 
     def connection_lost(self, exc: Exception | None) -> None:
         """What came before is still given."""
-        self._lost = self._lost or (trouble_of(exc) if exc is not None else "the other end has closed the link")
+        reason = trouble_of(exc) if exc is not None else "the other end has closed the link"
+        if not self._has_received:  # In TLS 1.3, this is how a client learns that its certificate was rejected.
+            reason += " (it sent nothing and may have rejected the certificate; check its clock and its log)"
+        self._lost = self._lost or reason
         self._give()
 
     def _in_transport(self) -> int:
@@ -159,6 +168,9 @@ def without_delay(connection: socket.socket) -> None:
 
 def trouble_of(error: BaseException) -> str:
     """For people: why a connection has failed."""
+    if isinstance(error, ssl.SSLCertVerificationError) and error.verify_code in _OUTSIDE_VALIDITY:
+        now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
+        return f"TLS: {error.verify_message}. Check this machine's clock, which shows {now}"
     if reason := getattr(error, "reason", None):
         return f"TLS: {str(reason).lower().replace('_', ' ')}"
     if isinstance(error, OSError) and error.errno and error.errno > 0:
