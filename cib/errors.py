@@ -6,6 +6,11 @@ from cib.values.reports import Report
 from cib.values.version import CibVersion
 from ipc import exit_codes
 
+UNWRITABLE_STATE_WARNING = (
+    "Repair the disk now. If the state directory is not writable at the next membership change, "
+    "this node leaves the cluster and may be fenced"
+)
+
 
 class CibError(Exception):
     """Root of all errors of this package. Whoever raises one has changed nothing."""

@@ -38,7 +38,7 @@ from cib.disk.start import (
     unfinished,
 )
 from cib.document import Document, laid_out
-from cib.errors import CibError
+from cib.errors import UNWRITABLE_STATE_WARNING, CibError
 from cib.operations import Validator
 from cib.replication.events import Persist, Persisted, PersistFailed, StoreEffect, StoreEvent
 from cib.replication.history import HistoryPoint
@@ -110,7 +110,7 @@ class Store:
         if missing:
             decision = decide(None, None, lambda: (), validator, empty_document, str(directory / DOCUMENT))
             store = cls(directory, used, decision)
-            store._say("error", "cib.disk.failed", f"{missing}; going on from memory")
+            store._say("error", "cib.disk.failed", f"{missing}; going on from memory. {UNWRITABLE_STATE_WARNING}")
             return store
         found, sidecar, archives = used.read(DOCUMENT), used.read(RECORD), _Archives(used)
         record = decode_record(sidecar)
@@ -196,7 +196,8 @@ class Store:
 
     def _refused(self, error: OSError) -> None:
         reason = reason_of(error)
-        self._say("error", "cib.disk.failed", f"{self._source} cannot be written, going on from memory: {reason}")
+        text = f"{self._source} cannot be written, going on from memory: {reason}. {UNWRITABLE_STATE_WARNING}"
+        self._say("error", "cib.disk.failed", text)
         self._identity = None
 
     def _say(self, level: Level, event: str, text: str, **fields: str) -> None:

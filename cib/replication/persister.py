@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cib.errors import UNWRITABLE_STATE_WARNING
 from cib.patches.patch import Patch
 from cib.replication.events import TIMER_PREFIX, Persist
 from cib.replication.history import HistoryPoint, at_version
@@ -59,7 +60,8 @@ class Persister:
         self._patches.insert(0, None)
         new = reason != self.failure
         self.failure = reason
-        note = Note("error", "cib.disk.failed", f"the CIB cannot be written to disk, going on from memory: {reason}")
+        text = f"the CIB cannot be written to disk, going on from memory: {reason}. {UNWRITABLE_STATE_WARNING}"
+        note = Note("error", "cib.disk.failed", text)
         return [*([note] if new else []), SetTimer(RETRY_TIMER, Milliseconds(now + self._retry_ms))]
 
     def retry(self, parts: ConfigurationParts, point: HistoryPoint) -> list[PersisterEffect]:

@@ -400,6 +400,7 @@ def test_a_node_whose_directory_cannot_be_made_goes_on_from_memory_until_it_can(
     [note] = store.take_notes()
     assert f"the directory {tmp_path}/state/cib is missing and cannot be made" in note.text
     assert "going on from memory" in note.text
+    assert "may be fenced" in note.text
     writer = Writer(store)
     assert isinstance(store.perform(writer.change("a")), PersistFailed)
     (tmp_path / "state").unlink()
