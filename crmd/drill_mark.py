@@ -18,6 +18,7 @@ from cib.document import Document
 from cib.requests import Request
 from cib.settings import add_remote_node, set_node_attribute
 from cib.status import tag
+from cib.values.attribute_names import DRILL, DRILL_STANDBY
 
 Kind = Literal["move", "stop", "reset"]
 KINDS: tuple[Kind, ...] = get_args(Kind)
@@ -30,9 +31,7 @@ RETURN_MS = 900_000
 """So long a node is waited for."""
 START_EVERY_MS = 10_000
 
-_NAME, _PAIR, _STANDBY = "drill", "drill-under-way", "standby"
-_OURS = "yes"
-"""Tools write `on` or `true`: a standby that somebody orders meanwhile is told from the drill's, and stays."""
+_PAIR, _STANDBY = "drill-under-way", "standby"
 _SETS = "/cib/configuration/nodes/node/instance_attributes"
 _OWN_SET = re.compile(r"drill-(\w+)", re.ASCII)
 
@@ -56,7 +55,7 @@ class DrillMark(msgspec.Struct, frozen=True):
 
     @property
     def text(self) -> str:
-        """For incidents and the log."""
+        """For the log."""
         return f"drill --{self.kind} {self.node} by {self.user}"
 
 
@@ -83,7 +82,7 @@ def write(document: Document, mark: DrillMark) -> list[Request]:
     has_entry = any(each.uname == mark.node for each in nodes(document))
     return [
         *([] if has_entry else [add_remote_node(mark.node)]),
-        set_node_attribute(node_id(document, mark.node), _NAME, value, _set_id(mark), _PAIR),
+        set_node_attribute(node_id(document, mark.node), DRILL, value, _set_id(mark), _PAIR),
     ]
 
 
@@ -92,14 +91,14 @@ def hold(document: Document, mark: DrillMark) -> list[Request]:
     node = node_id(document, mark.node)
     places = attribute_places(document, node, _STANDBY) or ((_set_id(mark), ""),)
     is_there = Request("modify", xpath=_own_set(mark), xml=f"{tag('nvpair', [('id', _PAIR)])}/>".encode())
-    return [is_there, *(set_node_attribute(node, _STANDBY, _OURS, *place) for place in places)]
+    return [is_there, *(set_node_attribute(node, _STANDBY, DRILL_STANDBY, *place) for place in places)]
 
 
 def release(document: Document, mark: DrillMark) -> list[Request]:
     """End the drill's standby; nothing where there is none."""
     requests = []
     for holder, pair in attribute_places(document, node_id(document, mark.node), _STANDBY):
-        path = f"{_SETS}/nvpair[@id='{pair}'][@value='{_OURS}']"
+        path = f"{_SETS}/nvpair[@id='{pair}'][@value='{DRILL_STANDBY}']"
         if not document.root.xpath(path):
             continue
         before = f"{tag('nvpair', [('id', pair), ('value', mark.standby)])}/>".encode()

@@ -2,7 +2,7 @@
 
 Requests are taken in order. `LoadDocument` and `ApplyPatch` are not answered; what goes wrong with them is told
 in answer to the next `Schedule`, and every further one until a document is loaded. Each `Schedule` gets exactly
-one answer: `Outcome` or `Refused`. Each `Look` gets a `Seen`.
+one answer: `Outcome` or `Refused`. Each `Look` and `Trace` gets a `Seen`.
 """
 
 from __future__ import annotations
@@ -12,8 +12,8 @@ from collections.abc import Callable
 import msgspec
 
 from cib.patches.patch import Patch
-from cib.typed.changes import OperationRecorded
 from ipc.decoding import msgpack_decoder
+from pengine.causes.occurrence import Cause, Interruption, Result
 from pengine.explain.service_values import Service
 from pengine.graph import Busy, Graph
 
@@ -22,6 +22,8 @@ class LoadDocument(msgspec.Struct, frozen=True, tag="load"):
     """Work on this document from now on (XML of a whole CIB)."""
 
     data: bytes
+    at_ms: int = 0
+    """See `ApplyPatch`."""
 
 
 class ApplyPatch(msgspec.Struct, frozen=True, tag="patch"):
@@ -73,11 +75,12 @@ class Look(msgspec.Struct, frozen=True, tag="look"):
     now: int
 
 
-class Result(msgspec.Struct, frozen=True, array_like=True):
-    """An operation that changed something, failed, or found something running."""
+class Trace(msgspec.Struct, frozen=True, tag="trace"):
+    """Find the causes of interruptions. Each request runs the scheduler at most once: repeat it until it succeeds."""
 
-    at_ms: int
-    entry: OperationRecorded
+    interruptions: tuple[Interruption, ...]
+    forget_before: int = 0
+    """No later request concerns a change before this time, in milliseconds since the epoch."""
 
 
 class Seen(msgspec.Struct, frozen=True, tag="seen"):
@@ -88,9 +91,11 @@ class Seen(msgspec.Struct, frozen=True, tag="seen"):
     results: tuple[Result, ...] = ()
     trouble: str = ""
     """Why there is nothing."""
+    causes: tuple[Cause | None, ...] = ()
+    """The answer to a `Trace`, with None for an unknown cause. Empty until the search is complete."""
 
 
-WorkerRequest = LoadDocument | ApplyPatch | Schedule | Look
+WorkerRequest = LoadDocument | ApplyPatch | Schedule | Look | Trace
 WorkerReply = Outcome | Refused | Seen
 
 

@@ -7,7 +7,8 @@ Pure but for what it keeps: bytes of a request in, bytes of the answer (or nothi
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Generator
+from contextlib import suppress
 from datetime import UTC, tzinfo
 
 import msgspec
@@ -15,14 +16,16 @@ import msgspec
 from cib.document import Document
 from cib.errors import CibError
 from cib.patches.patch import Patch
-from cib.typed.changes import NodeStateChanged, OperationRecorded, ResourceHistoryRemoved, classify
 from cib.values.version import CibVersion
 from pengine import wire
 from pengine.beside import beside
+from pengine.causes.occurrence import Cause
+from pengine.causes.results import ResultReader
+from pengine.causes.timeline import Timeline
+from pengine.causes.tracing import Tracer
 from pengine.explain.services import services
 from pengine.scheduler import finish
 from pengine.status.cluster import read_cluster
-from pengine.status.operation_result import DONE, RC_OK, RC_PROMOTED
 from pengine.successive import SuccessiveDecisions
 from pengine.transition.announcements import with_announcements, with_early_looks, with_migration_sources
 from pengine.unpack import LiveDocument
@@ -47,22 +50,56 @@ class Worker:
         self._decisions = SuccessiveDecisions()
         self._broken = "no document has been loaded"
         self._unseen: deque[wire.ApplyPatch] = deque(maxlen=UNSEEN_MAX)
+        self._results = ResultReader()
+        self._timeline = Timeline()
+        self._unrecorded_at = 0
+        """The time of the last patch, if the timeline does not have the resulting state."""
+        self._tracing: tuple[wire.Trace, Generator[None, None, list[Cause | None]]] | None = None
 
     def handle(self, payload: bytes) -> bytes | None:
         """Take one request; return the answer where the request has one. Raises `WireError`."""
         request = wire.decode_request(payload)
         match request:
-            case wire.LoadDocument(data):
+            case wire.LoadDocument(data, at_ms):
                 self._load(data)
+                self._record(at_ms)
             case wire.ApplyPatch(patch, at_ms):
                 self._apply(patch)
+                self._unrecorded_at = at_ms
                 if at_ms:
                     self._unseen.append(request)
+                    if self._timeline.wants(patch, at_ms):
+                        self._record(at_ms)
             case wire.Look(now):
+                self._record(self._unrecorded_at)
                 return wire.encode_reply(self._look(now))
+            case wire.Trace():
+                return wire.encode_reply(self._trace(request))
             case wire.Schedule():
+                self._record(self._unrecorded_at)
                 return wire.encode_reply(self._schedule(request))
         return None
+
+    def _record(self, at_ms: int) -> None:
+        """Add the current state to the timeline. The next decision reuses what is read for this."""
+        self._unrecorded_at = 0
+        if at_ms and self._document is not None:
+            with suppress(CibError):  # the next decision reports it
+                self._timeline.add(self._document.state(), at_ms, self._document.changes)
+
+    def _trace(self, request: wire.Trace) -> wire.Seen:
+        self._timeline.forget(request.forget_before)
+        if self._tracing is None or self._tracing[0] != request:
+            self._tracing = request, Tracer(list(self._timeline.inputs), request.interruptions).causes()
+        try:
+            next(self._tracing[1])
+        except StopIteration as finished:
+            self._tracing = None
+            return wire.Seen(causes=tuple(finished.value))
+        except Exception as error:  # a defect in the search must not end the process that decides
+            self._tracing = None
+            return wire.Seen(trouble=repr(error), causes=(None,) * len(request.interruptions))
+        return wire.Seen()
 
     def _let_go(self) -> None:
         if self._document is not None:
@@ -107,7 +144,7 @@ class Worker:
         return wire.Outcome(request.request, graph, tuple(outcome.notes), tuple(outcome.plans))
 
     def _look(self, now: int) -> wire.Seen:
-        patches = list(self._unseen)
+        patches = [(each.at_ms, each.patch) for each in self._unseen]
         self._unseen.clear()
         if self._document is None:
             return wire.Seen(trouble=self._broken)
@@ -115,7 +152,7 @@ class Worker:
             state, document = self._document.state(), self._document.document
             cluster = read_cluster(state, now)
             found = services(cluster, lambda: (cluster, finish(cluster).graph), dated=False)
-            results = tuple(result for each in patches for result in _results(each, document))
+            results = self._results.read(patches, document, cluster, found)
         except Exception as error:  # whatever is wrong with the telling must not cost a decision
             return wire.Seen(trouble=repr(error))
         return wire.Seen(str(document.version), tuple(found), results)
@@ -135,18 +172,3 @@ class Worker:
         if document.configuration_changed and document.configuration_digest() != request.configuration:
             return f"the configuration at version {ours} is another one than the asker's"
         return ""
-
-
-def _results(applied: wire.ApplyPatch, document: Document) -> Iterator[wire.Result]:
-    """Each once, and not what a node that joins has told of earlier times."""
-    changes = classify(applied.patch, document)
-    joining = {
-        each.node
-        for each in changes
-        if isinstance(each, NodeStateChanged) or (isinstance(each, ResourceHistoryRemoved) and not each.resource)
-    }
-    entries = [each for each in changes if isinstance(each, OperationRecorded) and each.node not in joining]
-    for entry in {(each.node, each.resource, each.call_id): each for each in entries}.values():
-        has_found = entry.is_probe and entry.rc in (RC_OK, RC_PROMOTED)
-        if entry.has_failed or (entry.status == DONE and (has_found or entry.operation != "monitor")):
-            yield wire.Result(applied.at_ms, entry)

@@ -9,6 +9,7 @@ from console.picture import Picture
 from crmd.incidents.records import Incident
 from manage.history.incidents import Availability, Incidents, availability, bounds_in_words, story
 from manage.status.finding import RISK, WRONG
+from pengine.causes.occurrence import Occurrence
 
 TOLD_MAX = 200
 
@@ -42,6 +43,8 @@ class IncidentView(Struct, frozen=True):
     left: list[str]
     """What was left to do at its end."""
     seen_by: list[str]
+    events: list[Occurrence]
+    """The code and fields of each step. The first is the cause."""
 
 
 class Record(Struct, frozen=True):
@@ -81,5 +84,5 @@ def told(incident: Incident, now_ms: int) -> IncidentView:
             Away(each.service, bounds_in_words(*each.bounds(0, now_ms)), each.nodes, bool(each.back_at))
             for each in incident.outages
         ],
-        incident.left, incident.seen_by,
+        incident.left, incident.seen_by, [step.event for step in incident.steps],
     )  # fmt: skip

@@ -20,6 +20,7 @@ from pengine.wire import (
     Outcome,
     Refused,
     Seen,
+    Trace,
     WireError,
     WorkerRequest,
     decode_reply,
@@ -95,12 +96,12 @@ class PolicyWorker:
             if len(self._outstanding) == 1:
                 self._watch_the_next()
 
-    async def look(self) -> Seen | None:
-        """How the services are in the document as it is now; None while there is no worker, or it has to decide."""
+    async def look(self, request: Look | Trace) -> Seen | None:
+        """Ask about services or causes. Returns None while there is no worker, or while it has a decision to make."""
         if self._process is None or self._outstanding:
             return None
         self._bring_up_to_date()
-        self._send(Look(int(time.time())))
+        self._send(request)
         self._looking = asyncio.get_running_loop().create_future()
         return await self._looking
 
@@ -196,7 +197,7 @@ class PolicyWorker:
     def _bring_up_to_date(self) -> None:
         self._pass_on()
         if not self._loaded:
-            self._send(LoadDocument(self._document()))
+            self._send(LoadDocument(self._document(), time.time_ns() // 1_000_000))
             self._loaded = True
 
     def _send_schedule(self, wanted: ToPolicyEngine) -> None:

@@ -3,6 +3,11 @@
     records     an incident, and the accounts of several nodes as one
     facts       what happened, from what the controller hears and does
     chronicle   puts facts together; whether a service is served it takes from `pengine.explain.services`
+    grouping    assigns steps and outages to incidents by their cause, which `pengine.causes` traces
+    node_losses combines the loss of a node with its fencing
+    wording     renders steps as text
+    released    parses the steps that released versions recorded
+    recorder    the pure core that decides when to query the scheduler's worker
     starts      where each primitive has come up, and how long that took
     last_drill  what the nightly drill has answered
     files       what a node keeps of them

@@ -1,7 +1,8 @@
-"""Puts facts together into incidents.
+"""Turns facts into outages and incidents.
 
-Whether a service is served is the word of `pengine.explain.services`, which is asked a moment after something has
-changed. The facts since the last time say when within that moment it went and came, however short that was.
+`pengine.explain.services` reports whether each service is served, shortly after a change. The facts since the previous
+report give the times at which a service stopped and returned. An outage needs evidence: a service whose history was
+erased is assumed to keep running until a result shows otherwise.
 """
 
 from __future__ import annotations
@@ -10,20 +11,30 @@ from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 
-from crmd.drill_mark import DrillMark
-from crmd.incidents.facts import Came, Drilled, Fact, Fenced, NodeLost, Occasion, OperationEnded, OutOfView
-from crmd.incidents.records import Incident, Outage, Step
+from crmd.incidents.facts import (
+    Came,
+    Drilled,
+    Fact,
+    Fenced,
+    FencingBegan,
+    NodeLost,
+    OperationEnded,
+    OutOfView,
+    PeersRan,
+)
+from crmd.incidents.grouping import STEPS_MAX, OpenIncidents
+from crmd.incidents.node_losses import NodeLosses
+from crmd.incidents.records import Incident, Outage
+from lrmd.messages import OcfExit, OperationStatus
+from pengine.causes.occurrence import Cause, Code, Interruption, Occurrence
 from pengine.explain.service_values import Service, ServicePart
 
-TOGETHER_MS = 5000
-"""What happens to another service so soon after the last step of an incident belongs to it."""
+FENCING_MS = 5000
+"""A node may have lost power this long before its fencing is confirmed."""
 RESTART_MS = 300_000
 """A service that was stopped on request and runs again within this time was restarted, and away."""
 LATE_MS = 2000
 """So far a look may be behind the agents: an operation is in the CIB when it has run for a second."""
-STEPS_MAX = 30
-_ATTEMPTS = {"start": "start", "stop": "stop", "promote": "promote", "demote": "demote", "migrate_to": "migrate"}
-_UNEXPLAINED = "moved by the cluster's rules"
 
 
 class UnfinishedIncidents(Struct):
@@ -42,7 +53,8 @@ class Chronicle:
         """`alive_at`: when the controller that left `kept` was known to run last."""
         self._node = node
         self._since = kept.since
-        self.open = kept.incidents
+        self._incidents = OpenIncidents(node, [each for each in kept.incidents if each.steps])
+        self._losses = NodeLosses(node, self._incidents)
         self._services: dict[str, Service] = {}
         self._parts: dict[str, tuple[str, ServicePart]] = {}
         """By primitive, with the name of its service."""
@@ -52,29 +64,49 @@ class Chronicle:
         """On request, and not long ago."""
         self._unwatched: dict[str, int] = {}
         """Since when nobody knows of a service that was served."""
-        self._absent: set[str] = set()
+        self._doubted: dict[str, int] = {}
+        """Since when a service has not counted as served, although nothing shows that it stopped."""
+        self._unconfirmed: dict[str, set[str]] = {}
+        """The last nodes of the services whose outage no operation or node loss has confirmed."""
+        self._added: set[str] = set()
+        """Parts that were added to a running service and have yet to start. Waiting for them is no outage."""
+        self._last_nodes: dict[str, str] = {}
+        """A node on which each part was last seen running."""
         self._unmissed: set[str] = set()
         """Nodes that were switched off before they were missed. Until then looks show them as they were."""
-        self._occasion = Occasion(0, "")
-        self._drill: DrillMark | None = None
-        self._to_be_reset = ""
-        """The node whose loss a drill wants, until it is back: a second loss is nobody's plan."""
         self._down_until: dict[str, int] = {}
         """Until when looks have shown that a service was down."""
-        self._last_at: dict[int, int] = {}
-        """When something happened last in each open incident, by its identity."""
+        self._is_idle = False
+        self._changed_at = 0
+        """The time of the first change since the previous report."""
         for incident in self.open:
             incident.is_whole, incident.is_resting = False, True
         if served := [name for name in kept.served if name not in self._away]:
-            unseen = self._begin(alive_at, "the cluster software did not run")
+            unseen = self._incidents.begin(alive_at, Occurrence(Code.SOFTWARE_STOPPED, node))
             unseen.is_whole, unseen.is_resting = False, True
             for name in served:
                 self._goes(unseen, Outage(name, alive_at))
 
     @property
+    def open(self) -> list[Incident]:
+        """The incidents that have not ended."""
+        return self._incidents.all
+
+    @property
+    def untraced(self) -> tuple[Interruption, ...]:
+        """The interruptions whose causes `traced` expects. No incident ends before they are supplied."""
+        return tuple(each for each, _ in self._incidents.untraced)
+
+    @property
+    def is_recovering(self) -> bool:
+        """Whether the cluster is recovering from a known fault."""
+        return any(not (each.is_resting or each.is_planned or each.code == Code.PENDING) for each in self.open)
+
+    @property
     def unfinished(self) -> UnfinishedIncidents:
         """All that is to outlive this controller."""
-        served = [name for name, each in self._services.items() if each.is_served or name in self._unwatched]
+        assumed = self._unwatched | self._doubted
+        served = [name for name, each in self._services.items() if each.is_served or name in assumed]
         return UnfinishedIncidents(self._since, served, self.open)
 
     def take(
@@ -88,6 +120,7 @@ class Chronicle:
         quorate: bool,
     ) -> list[Incident]:
         """Go on with what has happened since `changed_at`, and with how things are `at`; returns what is over."""
+        self._is_idle, self._changed_at = is_idle, changed_at
         self._learn(each for each in services if each.name not in self._services or not self._services[each.name].parts)
         for fact in sorted(facts, key=lambda fact: fact.at):
             self._fact(fact)
@@ -96,14 +129,20 @@ class Chronicle:
         self._unmissed &= {node for each in services for part in each.parts for node in part.nodes}
         for service in services:
             if not (service.name in self._away and self._away[service.name][1].lost_with in self._unmissed):
-                self._compare(service, at, changed_at)
+                self._compare(service, at)
         self._services, self._parts = {}, {}
         self._learn(services)
+        self._doubted = {name: since for name, since in self._doubted.items() if name in self._services}
         self._places = {
-            part.name: set(part.nodes) - self._unmissed
+            part.name: set(part.nodes or (self._places.get(part.name, ()) if each.name in self._doubted else ()))
+            - self._unmissed
             for each in services
             if each.state != "unknown"
             for part in each.parts
+        }
+        self._added = {name for name in self._added if name in self._parts and self._parts[name][0] in self._doubted}
+        self._last_nodes = {
+            name: min(part.nodes, default=self._last_nodes.get(name, "")) for name, (_, part) in self._parts.items()
         }
         self._down_until = {
             each.name: at - LATE_MS if each.is_found_down or each.state == "off" else self._down_until.get(each.name, 0)
@@ -113,9 +152,15 @@ class Chronicle:
         self._stopped = {name: each for name, each in self._stopped.items() if at - each.well_at < RESTART_MS}
         for incident in self.open:
             incident.is_whole = incident.is_whole and quorate
-            if _UNEXPLAINED in incident.cause:
-                self._explain(incident)
-        return self._come_to_rest() if is_idle else []
+        return self._come_to_rest()
+
+    def traced(self, causes: Sequence[Cause | None]) -> list[Incident]:
+        """Take the cause of each interruption in `untraced`; returns the incidents that have ended."""
+        untraced, self._incidents.untraced = self._incidents.untraced, []
+        for (_, incident), cause in zip(untraced, causes, strict=True):
+            target = self._incidents.resolve(incident, self._losses.with_drill(cause) if cause is not None else None)
+            self._away |= {each.service: (target, each) for each in incident.outages if not each.back_at}
+        return self._come_to_rest()
 
     def _learn(self, services: Iterable[Service]) -> None:
         for service in services:
@@ -124,249 +169,267 @@ class Chronicle:
 
     def _is_served(self, name: str) -> bool:
         parts = self._services[name].parts
-        return bool(parts) and all(self._places.get(part.name) for part in parts)
+        return bool(parts) and all(self._places.get(part.name) or part.name in self._added for part in parts)
 
     # facts
 
     def _fact(self, fact: Fact) -> None:
         match fact:
-            case Occasion():
-                self._occasion = fact
             case Drilled():
-                if fact.mark is None and self._drill is not None:
-                    self._occasion = Occasion(fact.at, self._drill.text)  # services may still go back
-                self._drill = fact.mark
-                self._to_be_reset = fact.mark.node if fact.mark is not None and fact.mark.kind == "reset" else ""
+                self._losses.drill_changed(fact.mark)
             case Came():
-                if fact.node == self._to_be_reset and fact.node in self._absent:
-                    self._to_be_reset = ""
-                self._absent.discard(fact.node)
+                self._losses.came(fact.node)
                 self._unmissed.discard(fact.node)
+            case PeersRan():
+                for name, (incident, _) in list(self._away.items()):
+                    if incident.code == Code.SOFTWARE_STOPPED and fact.at <= incident.began:
+                        self._withdraw(name)
             case NodeLost():
-                text, is_meant = f"{fact.node} lost ({fact.why})", fact.node == self._to_be_reset
-                incident = self._trouble(fact.at, text, node=fact.node, is_meant=is_meant)
-                self._node_gone(incident, fact.node, fact.heard_at, fact.inside)
+                if (loss := self._losses.lost(fact)) is not None:
+                    self._node_gone(loss, fact.node, fact.heard_at, fact.inside)
             case OutOfView():
-                incident = self._trouble(fact.at, f"{self._node} lost ({fact.why})", node=self._node)
-                incident.is_whole = False
-                self._node_gone(incident, self._node, fact.ran_at)
+                if (loss := self._losses.lost(NodeLost(fact.at, self._node, fact.ran_at, fact.why))) is not None:
+                    loss.is_whole = False
+                    self._node_gone(loss, self._node, fact.ran_at)
+            case FencingBegan():
+                self._losses.fencing_began(fact)
             case Fenced():
                 self._fenced(fact)
-            case OperationEnded() if fact.resource in self._parts:
-                self._done(fact, *self._parts[fact.resource])
-            case OperationEnded() if not fact.failure and fact.task in ("start", "promote"):
-                self._places.setdefault(fact.resource, set()).add(fact.node)
+            case OperationEnded():
+                self._operation(fact)
 
     def _fenced(self, fact: Fenced) -> None:
-        is_drilled = self._drill is not None and (self._drill.kind, self._drill.node) == ("reset", fact.node)
-        incident = self._trouble(fact.at, fact.text, node=fact.node, is_meant=is_drilled and fact.is_off)
+        incident, node = self._losses.fenced(fact), fact.event.node
         if fact.is_off:
-            was_lost = any(step.text.startswith(f"{fact.node} lost") for step in incident.steps)
-            is_back = was_lost and fact.node not in self._absent  # before its device has answered
-            if not was_lost and fact.node not in (*self._absent, self._node):
-                self._unmissed.add(fact.node)
-            self._node_gone(incident, fact.node, fact.at - TOGETHER_MS)
-            if is_back:
-                self._absent.discard(fact.node)
+            if node in self._losses.loss_expected:
+                self._unmissed.add(node)
+            self._node_gone(incident, node, fact.at - FENCING_MS, fact.inside)
             for _, outage in self._away.values():
-                if outage.lost_with == fact.node:
+                if outage.lost_with == node:
                     outage.down_at = outage.down_at or fact.at
 
     def _node_gone(self, incident: Incident, node: str, heard_at: int, inside: tuple[str, ...] = ()) -> None:
-        if node != self._node:
-            self._absent.add(node)
         served = [name for name in self._services if self._is_served(name)]
         for places in self._places.values():
             places.difference_update((node, *inside))
         for name in served:
             if not self._is_served(name):
                 self._goes(incident, Outage(name, heard_at - _interval_ms(self._services[name]), lost_with=node))
+        for name in [name for name, nodes in self._unconfirmed.items() if node in nodes]:
+            del self._unconfirmed[name]
+            self._away[name][1].lost_with = node
+
+    def _operation(self, fact: OperationEnded) -> None:
+        found = self._parts.get(fact.part) or self._parts.get(fact.resource)
+        # A running container or connection does not show that the resource inside runs.
+        is_relevant = not fact.guest or fact.has_failed
+        if found is not None and is_relevant and not fact.has_sibling:
+            self._done(fact, *found)
+        elif fact.has_failed and (name := found[0] if found is not None else fact.bundle):
+            self._failed(fact, name, fact.failure)
+        elif not fact.has_failed and fact.task in ("start", "promote"):
+            self._places.setdefault(fact.resource, set()).add(fact.node)
 
     def _done(self, fact: OperationEnded, name: str, part: ServicePart) -> None:
-        was_served, places = self._is_served(name), self._places.setdefault(part.name, set())
+        places = self._places.setdefault(part.name, set())
+        is_start = fact.task == ("promote" if part.promoted else "start")
+        is_unreported = name in self._doubted and not part.nodes
+        if is_start and places and (part.single or is_unreported) and self._is_served(name):
+            self._goes_unobserved(name, part, self._changed_at, fact.at)
+            places.clear()
+        was_served = self._is_served(name)
         incident = self._away[name][0] if name in self._away else None
-        if fact.failure:
-            incident = self._trouble(fact.at, _failure(fact), service=name)
-            places.discard(fact.node)
-        elif fact.task == "probe":
-            if part.single and places - {fact.node}:
-                why = f" ({fact.said})" if fact.said else ""
-                text = f"{part.name} found running on {fact.node}{why} as well as on {min(places - {fact.node})}"
-                incident = self._trouble(fact.at, text, service=name)
-                places.add(fact.node)
-            elif not part.promoted:
-                places.add(fact.node)
-        elif fact.task == "stop" or (fact.task == "demote" and part.promoted):
-            places.discard(fact.node)
-        elif fact.task in (("promote",) if part.promoted else ("start", "migrate_from")):
-            places.add(fact.node)
+        if (fault := _fault(fact, part, places)) is not None:
+            incident = self._failed(fact, name, fault)
+        _update_places(fact, part, places)
+        self._added.discard(part.name)
         if was_served and not self._is_served(name):
-            incident = incident or self._planned(fact.at, name)
+            incident = incident or self._stopping(fact, name)
             self._goes(incident, Outage(name, fact.began - fact.interval_ms))
-        elif fact.failure and incident is not None and not self._is_served(name):  # it was to come up, and does not
+        elif fact.has_failed and incident is not None and not self._is_served(name):  # it was to start, and does not
             self._goes(incident, self._stopped.pop(name, Outage(name, fact.began, fact.at)))
+        if fault is not None or fact.task != "probe":
+            self._unconfirmed.pop(name, None)
         if name in self._away and not self._is_served(name):
             outage = self._away[name][1]
-            if fact.failure and fact.task == "stop":  # it may serve on, until its node is fenced
+            is_down = fact.task in ("stop", "demote", "monitor") and fact.status != OperationStatus.PENDING
+            if fact.has_failed and fact.task == "stop":  # it may serve on, until its node is fenced
                 outage.lost_with = fact.node
-            elif not outage.down_at and fact.task in ("stop", "demote", "monitor"):
-                outage.down_at = fact.at
-        elif not was_served and self._is_served(name) and fact.task != "probe":  # since when, a probe does not tell
-            nodes = {node for each in self._services[name].parts for node in self._places[each.name]}
+            elif is_down or (fault is not None and fault.code == Code.NOT_RUNNING):
+                outage.down_at = outage.down_at or fact.at
+        elif not was_served and self._is_served(name) and fact.task != "probe":  # a probe does not show since when
+            nodes = {node for each in self._services[name].parts for node in self._places.get(each.name, ())}
             self._is_back(name, fact.began, fact.at, tuple(sorted(nodes)))
-        if incident is not None:
+        if incident is not None and fact.status != OperationStatus.PENDING:
             incident.key = incident.key or fact.key
-            self._last_at[id(incident)] = fact.at
+            self._incidents.touch(incident, fact.at)
+
+    def _failed(self, fact: OperationEnded, name: str, fault: Occurrence) -> Incident:
+        """Add a fault to the incident of the service's outage, of its last failure there, or of its node's loss."""
+        node = fact.guest or fact.node
+        place = name, "" if fault.code == Code.MULTIPLY_ACTIVE else node
+        incident = self._away[name][0] if name in self._away else self._incidents.of_failure.get(place)
+        if incident is None and fact.node in self._losses.absent:
+            incident = self._incidents.of_node.get(fact.node)
+        incident = self._incidents.of_failure[place] = self._incidents.add(incident, fact.at, fault)
+        if name not in incident.services:
+            incident.services.append(name)
+        return incident
+
+    def _stopping(self, fact: OperationEnded, name: str) -> Incident:
+        """Return the incident for the stop of a healthy service."""
+        interruption = Interruption(fact.resource, fact.node, fact.began - LATE_MS, fact.at)
+        return self._incidents.of_failure.get((name, "")) or self._incidents.begin_untraced(interruption)
 
     # looks
 
-    def _compare(self, service: Service, at: int, changed_at: int) -> None:
-        """Where the facts have left something out, the look counts."""
+    def _compare(self, service: Service, at: int) -> None:
+        """Apply the reported state of a service where the facts have left something out."""
         name = service.name
         if service.state == "off":
             self._switched_off(name, at)
         elif service.state == "unknown":
             if self._is_served(name):
-                self._unwatched[name] = changed_at
+                self._unwatched[name] = self._doubted.pop(name, self._changed_at)
             return
         elif service.is_served:
             self._found_served(service, at)
-        elif name in self._away:
-            outage = self._away[name][1]
-            if not outage.lost_with and service.is_found_down:
-                outage.down_at = outage.down_at or at
-        elif self._is_served(name) or name in self._unwatched:
-            well_at = self._unwatched.get(name, changed_at) - _interval_ms(service)
-            is_awaited = service.awaited == (self._to_be_reset,)
-            is_planned = is_awaited or (service.state == "changing" and not service.cause)
-            why = service.cause or f"{name} {service.text}"
-            incident = self._planned(at, name) if is_planned else self._trouble(at, why, service=name)
-            self._goes(incident, Outage(name, well_at, at if service.is_found_down else 0))
+        else:
+            self._found_unserved(service, at)
+            return
         self._unwatched.pop(name, None)
+        self._doubted.pop(name, None)
+
+    def _found_unserved(self, service: Service, at: int) -> None:
+        name = service.name
+        if name not in self._away and (self._is_served(name) or name in self._unwatched):
+            since = self._doubted.setdefault(name, self._unwatched.get(name, self._changed_at))
+            nodes = {node for part in service.parts for node in self._places.get(part.name, ())}
+            is_stuck = self._is_idle and service.state != "changing"
+            self._added |= {part.name for part in service.parts if part.name not in self._parts}
+            missing = [part for part in service.parts if not part.nodes and (is_stuck or part.name not in self._added)]
+            if missing and (service.is_found_down or service.awaited or is_stuck or name in self._unwatched):
+                self._goes_unobserved(name, missing[0], since, at)
+                self._unconfirmed[name] = nodes
+        if name in self._away and service.is_found_down:
+            outage = self._away[name][1]
+            outage.down_at = outage.down_at or (0 if outage.lost_with else at)
+            if self._is_idle and service.state != "changing":
+                self._unconfirmed.pop(name, None)
 
     def _found_served(self, service: Service, at: int) -> None:
         name, down_until = service.name, self._down_until.get(service.name, 0)
         if name in self._stopped:
             self._is_back(name, max(down_until, self._stopped[name].down_at) or at, at, service.nodes)
+        if name in self._doubted:
+            for part in service.parts:
+                if (before := self._places.get(part.name)) and before.isdisjoint(part.nodes):  # it has moved
+                    self._goes_unobserved(name, part, self._changed_at, at)
         if name not in self._away:
             return
         incident, outage = self._away[name]
+        last_nodes = self._unconfirmed.get(name)
+        if last_nodes is not None and (not last_nodes or last_nodes.intersection(service.nodes)):
+            self._withdraw(name)
         # One that went with a fenced node was away; of this node's own pause nobody else may know.
-        if incident.is_whole or (outage.lost_with and outage.down_at) or outage.lost_with == self._node:
+        elif incident.is_whole or (outage.lost_with and outage.down_at) or outage.lost_with == self._node:
             self._is_back(name, max(down_until, outage.down_at) or at, at, service.nodes)
-        else:  # who was away has not seen when it came back, or whether it ever went; others have
-            incident.outages.remove(outage)
-            del self._away[name]
+        else:  # this node has not seen when the service returned, or whether it ever stopped; others have
+            self._withdraw(name)
 
     def _switched_off(self, name: str, at: int) -> None:
         if name not in self._away:
             return
-        incident, outage = self._away.pop(name)
-        if incident.is_planned or not incident.is_whole:
-            incident.outages.remove(outage)
-            if incident.is_planned:
-                self._stopped[name] = outage
+        incident, outage = self._away[name]
+        if incident.is_planned or (incident.code in (Code.PENDING, Code.UNKNOWN) and len(incident.steps) == 1):
+            self._withdraw(name)
+            self._stopped[name] = outage
+        elif incident.is_whole:
+            self._is_back(name, at, at, ())
         else:
-            outage.rising_at = outage.back_at = at
-
-    def _explain(self, incident: Incident) -> None:
-        """Why a node's services move may be known only afterwards."""
-        if self._occasion.at >= incident.began - TOGETHER_MS:
-            incident.steps[0].text = self._occasion.text
-        causes = (self._services[name].cause for name in incident.services if name in self._services)
-        if cause := next((each for each in causes if each.endswith(("standby", "shuts down", "quorum"))), ""):
-            incident.steps[0].text = cause
+            self._withdraw(name)
 
     def _come_to_rest(self) -> list[Incident]:
-        over = []
+        if not self._is_idle or self._incidents.untraced:
+            return []
         for incident in self.open:
             incident.is_resting = True
-            if all(outage.back_at for outage in incident.outages):
-                last = self._last_at.pop(id(incident), 0)
-                incident.ended = max(last, incident.steps[-1].at, *(each.back_at for each in incident.outages))
-                incident.left = self._left_to_do(incident)
-                incident.is_resting = False
-                over.append(incident)
-        self.open = [each for each in self.open if not each.ended]
-        return [each for each in over if each.outages or (each.is_whole and (each.nodes or not each.is_planned))]
+        over = [each for each in self.open if all(outage.back_at for outage in each.outages)]
+        self._incidents.end(over)
+        for incident in over:
+            incident.left = self._left_to_do(incident)
+        return [each for each in over if each.outages or (each.is_whole and _has_fault(each))]
 
     def _left_to_do(self, incident: Incident) -> list[str]:
+        if incident.is_planned:
+            return []
         troubled = [name for name in incident.services if name in self._services]
         troubled = [name for name in troubled if self._services[name].state == "troubled"]
         return [
-            *(f"start {node} again" for node in incident.nodes if node in self._absent and not incident.is_planned),
-            *(f"'crm resource cleanup {name}'" for name in troubled[:STEPS_MAX] if not incident.is_planned),
+            *(f"start {node} again" for node in incident.nodes if node in self._losses.absent),
+            *(f"'crm resource cleanup {name}'" for name in troubled[:STEPS_MAX]),
         ]
 
-    # incidents
+    # outages
 
     def _goes(self, incident: Incident, outage: Outage) -> None:
-        if outage.service in self._away:
+        name = outage.service
+        if name in self._away:
             return
+        self._unwatched.pop(name, None)
+        if name in self._doubted:
+            outage.well_at = min(outage.well_at, self._doubted.pop(name) - _interval_ms(self._services[name]))
         incident.outages.append(outage)
-        self._away[outage.service] = incident, outage
-        if outage.service not in incident.services:
-            incident.services.append(outage.service)
+        self._away[name] = incident, outage
+        if name not in incident.services:
+            incident.services.append(name)
+
+    def _goes_unobserved(self, name: str, part: ServicePart, since: int, at: int) -> None:
+        """Open an outage for a part that stopped between two times without a recorded result."""
+        if name not in self._away:
+            since = self._doubted.get(name, since)
+            node = min(self._places.get(part.name, ()), default=self._last_nodes.get(part.name, ""))
+            incident = self._incidents.begin_untraced(Interruption(part.name, node, since, at))
+            self._goes(incident, Outage(name, since - _interval_ms(self._services[name])))
+
+    def _withdraw(self, name: str) -> None:
+        incident, outage = self._away.pop(name)
+        incident.outages.remove(outage)
+        self._unconfirmed.pop(name, None)
 
     def _is_back(self, name: str, rising_at: int, at: int, nodes: tuple[str, ...]) -> None:
         if (stopped := self._stopped.pop(name, None)) is not None and name not in self._away:
-            self._goes(
-                self._planned(stopped.down_at or at, name, f"{name} was stopped and started on request"), stopped
-            )
+            self._goes(self._incidents.begin(stopped.down_at or at, Occurrence(Code.RESTARTED, resource=name)), stopped)
+        self._unconfirmed.pop(name, None)
         if name in self._away:
             _, outage = self._away.pop(name)
             outage.rising_at, outage.back_at, outage.nodes = rising_at, at, nodes
 
-    def _current(self, at: int, service: str, node: str) -> Incident | None:
-        """The incident that something about a service, or a node, belongs to."""
-        if service in self._away:
-            return self._away[service][0]
-        for incident in reversed(self.open):
-            is_missed = node in self._absent or any(
-                one.lost_with == node and not one.back_at for one in incident.outages
-            )
-            if node and node in incident.nodes and is_missed and incident.is_whole:
-                return incident
-            is_near = at - self._last_at.get(id(incident), 0) <= TOGETHER_MS
-            if not incident.is_resting and (node or is_near or incident.nodes or service in incident.services):
-                return incident
+
+def _fault(fact: OperationEnded, part: ServicePart, places: set[str]) -> Occurrence | None:
+    """Return the fault that a result reveals, given the nodes on which the part was running."""
+    if fact.has_failed:
+        return fact.failure
+    if fact.task != "probe":
         return None
-
-    def _begin(self, at: int, cause: str) -> Incident:
-        self.open.append(Incident([self._node], [Step(at, cause)]))
-        return self.open[-1]
-
-    def _planned(self, at: int, service: str, cause: str = "") -> Incident:
-        incident = self._current(at, service, "")
-        if incident is None:
-            is_recent = at - self._occasion.at <= RESTART_MS
-            occasion = self._occasion.text if is_recent else _UNEXPLAINED
-            incident = self._begin(at, cause or (self._drill.text if self._drill is not None else occasion))
-            incident.is_planned, self._occasion = True, Occasion(0, "")
-        return incident
-
-    def _trouble(self, at: int, text: str, *, service: str = "", node: str = "", is_meant: bool = False) -> Incident:
-        """`is_meant`: a drill has asked for just this, so that it makes nothing unplanned."""
-        incident = self._current(at, service, node)
-        if incident is None and is_meant:
-            incident = self._planned(at, "")
-        if incident is None:
-            incident = self._begin(at, text)
-        elif (same := next((step for step in incident.steps if step.text == text), None)) is not None:
-            same.times += 1
-        elif len(incident.steps) < STEPS_MAX:
-            incident.steps.append(Step(at, text))
-        incident.is_planned, incident.is_resting = incident.is_planned and is_meant, False
-        self._last_at[id(incident)] = at
-        incident.services += [service] if service and service not in incident.services else []
-        incident.nodes += [node] if node and node not in incident.nodes else []
-        return incident
+    if fact.rc == OcfExit.NOT_RUNNING:
+        return Occurrence(Code.NOT_RUNNING, fact.node, part.name) if fact.node in places else None
+    if part.single and (others := places - {fact.node}):
+        return Occurrence(Code.MULTIPLY_ACTIVE, fact.node, part.name, objects=(min(others),), detail=fact.exit_reason)
+    return None
 
 
-def _failure(fact: OperationEnded) -> str:
-    if fact.task in _ATTEMPTS:
-        return f"attempt to {_ATTEMPTS[fact.task]} {fact.resource} on {fact.node} failed ({fact.failure})"
-    return f"{fact.task} of {fact.resource} failed on {fact.node} ({fact.failure})"
+def _update_places(fact: OperationEnded, part: ServicePart, places: set[str]) -> None:
+    is_stop = fact.task == "stop" or (fact.task == "demote" and part.promoted)
+    if fact.has_failed or is_stop or fact.rc == OcfExit.NOT_RUNNING:
+        places.discard(fact.guest or fact.node)
+    elif fact.task in (("promote",) if part.promoted else ("start", "migrate_from", "probe")):
+        places.add(fact.node)
+
+
+def _has_fault(incident: Incident) -> bool:
+    faults = (Code.OPERATION_FAILED, Code.MULTIPLY_ACTIVE, Code.NOT_RUNNING)
+    return bool(incident.nodes) or any(step.event.code in faults for step in incident.steps)
 
 
 def _interval_ms(service: Service) -> int:

@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from cib.configuration import bundle_nodes, fenceable_nodes
 from cib.document import Document
-from cib.typed.status_view import remote_states
+from cib.typed.status_view import node_states, remote_states
 from cib.values.attribute_names import base_name
 from crmd import drill_mark
 from crmd.alerts.remote_watch import FENCED, RemoteNews, RemoteWatch
@@ -16,8 +16,7 @@ from crmd.events import CibPatched, CibReplaced, Effect, Event, FencingRecorded,
 from crmd.incidents.records import SILENT
 from crmd.remote_messages import silence_ms
 from heartbeat.messages import SettingsChanged, ViewInstalled, ViewLost, Welcome, unheard
-from pengine.explain.service_values import failure_words
-from pengine.wire import Result
+from pengine.causes.occurrence import Code, Occurrence, Result
 from stonith.messages import MANUAL, FenceRecord
 
 CLOCKS_APART_MS = 120_000
@@ -25,7 +24,7 @@ CLOCKS_APART_MS = 120_000
 
 
 class OperationEnded(Struct, frozen=True):
-    """An operation has ended."""
+    """An operation has ended, or a stop or demotion has been recorded as pending."""
 
     at: int
     began: int
@@ -33,23 +32,41 @@ class OperationEnded(Struct, frozen=True):
     node: str
     resource: str
     task: str
-    """`probe`: one has found it running, or failed."""
     interval_ms: int
-    failure: str
-    """Empty: it did as it should."""
-    said: str
+    has_failed: bool
+    exit_reason: str
     key: str
+    rc: int = 0
+    status: int = 0
+    bundle: str = ""
+    part: str = ""
+    guest: str = ""
+    has_sibling: bool = False
+    """See `Result` for these four."""
+
+    @property
+    def failure(self) -> Occurrence:
+        """The description of the operation, if it failed."""
+        code = Code.OPERATION_FAILED
+        return Occurrence(code, self.node, self.resource, self.task, self.rc, self.status, detail=self.exit_reason)
 
 
 class NodeLost(Struct, frozen=True):
-    """A node is gone without a goodbye."""
+    """A node has left without a clean shutdown."""
 
     at: int
     node: str
     heard_at: int
-    why: str
+    why: str = ""
+    """For display. Empty if nothing is known except that its heartbeats stopped."""
     inside: tuple[str, ...] = ()
     """The nodes of bundles whose containers ran there."""
+    is_guest: bool = False
+
+    @property
+    def event(self) -> Occurrence:
+        """The description of the loss."""
+        return Occurrence(Code.NODE_LOST, self.node, value=None if self.why else SILENT, detail=self.why)
 
 
 class OutOfView(Struct, frozen=True):
@@ -65,9 +82,22 @@ class Fenced(Struct, frozen=True):
     """An attempt to fence a node has ended."""
 
     at: int
+    event: Occurrence
+    inside: tuple[str, ...] = ()
+    """See `NodeLost`."""
+
+    @property
+    def is_off(self) -> bool:
+        """Whether it succeeded."""
+        return self.event.code != Code.FENCING_FAILED
+
+
+class FencingBegan(Struct, frozen=True):
+    """An attempt to fence a node has begun. `user` is empty if the scheduler ordered it."""
+
+    at: int
     node: str
-    text: str
-    is_off: bool
+    user: str = ""
 
 
 class Came(Struct, frozen=True):
@@ -77,11 +107,10 @@ class Came(Struct, frozen=True):
     node: str
 
 
-class Occasion(Struct, frozen=True):
-    """Something for which the cluster may move services though nothing has failed."""
+class PeersRan(Struct, frozen=True):
+    """The controller of another member has been running since this time."""
 
     at: int
-    text: str
 
 
 class Drilled(Struct, frozen=True):
@@ -91,7 +120,7 @@ class Drilled(Struct, frozen=True):
     mark: drill_mark.DrillMark | None
 
 
-Fact = OperationEnded | NodeLost | OutOfView | Fenced | Came | Occasion | Drilled
+Fact = OperationEnded | NodeLost | OutOfView | FencingBegan | Fenced | Came | PeersRan | Drilled
 
 
 def of_result(result: Result) -> OperationEnded:
@@ -100,12 +129,12 @@ def of_result(result: Result) -> OperationEnded:
     latest, named = result.at_ms - entry.exec_ms, entry.last_rc_change * 1000
     began = min(latest, named) if abs(latest - named) < CLOCKS_APART_MS else latest - 1000
     task = "probe" if entry.operation == "monitor" and not entry.interval_ms else entry.operation
-    failure = failure_words(entry.exit_reason, entry.rc, entry.status) if entry.has_failed else ""
     key = f"{entry.node} {entry.resource} {entry.call_id} {entry.last_rc_change}"  # calls count anew at a boot
     resource = base_name(entry.resource)
     return OperationEnded(
-        result.at_ms, began, entry.node, resource, task, entry.interval_ms, failure, entry.exit_reason, key
-    )
+        result.at_ms, began, entry.node, resource, task, entry.interval_ms, entry.has_failed, entry.exit_reason, key,
+        entry.rc, entry.status, result.bundle, result.part, result.guest, result.has_sibling,
+    )  # fmt: skip
 
 
 class FactCollector:
@@ -137,11 +166,7 @@ class FactCollector:
             self._deadtime_ms = event.message.settings.deadtime_ms
         for effect in effects:
             if isinstance(effect, FencingRecorded):
-                yield from self._of_fencing(effect.record, at)
-            elif isinstance(effect, CibPatched) and effect.patch.changes_configuration:
-                user, program = (document.root.get(name, "") for name in ("update-user", "update-client"))
-                if user and program not in ("", "crmd"):
-                    yield Occasion(at, f"{user} changed the configuration with {program}")
+                yield from self._of_fencing(effect.record, document, at)
             may_differ = isinstance(effect, CibReplaced) or (
                 isinstance(effect, CibPatched) and effect.patch.changes_configuration
             )
@@ -162,36 +187,45 @@ class FactCollector:
             return  # the record of its fencing tells it
         if news.what == "lost":
             # It was silent for so long, and then sought as long again.
-            yield NodeLost(at, node, at - 2 * silence_ms(self._deadtime_ms), news.why, _inside(document, node))
-        else:
-            yield Occasion(at, f"{node} {'joined' if news.what == 'came' else 'was stopped'}")
+            heard_at, is_guest = at - 2 * silence_ms(self._deadtime_ms), node not in fenceable_nodes(document)
+            yield NodeLost(at, node, heard_at, news.why, _inside(document, node), is_guest)
 
     def _of_view(self, message: ViewInstalled, document: Document, at: int, now: int) -> Iterator[Fact]:
         before, self._members = self._members, frozenset(message.view.names)
         heard_at = at - (now - (message.detected_at or now)) - self._deadtime_ms
         for node in message.lost:
-            why = unheard(node, message.deaf) or ("it began anew" if node in self._members else SILENT)
+            if _was_released(document, node):
+                continue
+            why = unheard(node, message.deaf) or ("it began anew" if node in self._members else "")
             yield NodeLost(at, node, heard_at, why, _inside(document, node))
-        yield from (Occasion(at, f"{node} was stopped") for node in message.left)
         for node in sorted(self._members - (before - set(message.lost) if before is not None else self._members)):
             yield Came(at, node)
-            yield Occasion(at, f"{node} joined")
 
-    def _of_fencing(self, record: FenceRecord, at: int) -> Iterator[Fact]:
+    def _of_fencing(self, record: FenceRecord, document: Document, at: int) -> Iterator[Fact]:
+        if record.action == "on":
+            return
+        node, user = record.target, "" if record.why else record.client
         if not record.state.is_over:
             self._fencing.add(record.key)
+            yield FencingBegan(at, node, user)
             return
         is_new = record.key in self._fencing or abs(record.completed_at * 1000 - at) < 2000
         self._fencing.discard(record.key)
-        if not is_new or record.action == "on":
+        if not is_new:
             return
         if not record.state.succeeded:
-            text = f"attempt to fence {record.target} {record.state.value} ({record.reason or 'no reason was told'})"
+            event = Occurrence(Code.FENCING_FAILED, node, user=user, value=record.state.value, detail=record.reason)
         elif record.device == MANUAL:
-            text = f"{record.target} confirmed to be off by {record.client}"
+            event = Occurrence(Code.CONFIRMED_OFF, node, user=record.client)
         else:
-            text = f"{record.target} fenced{'' if record.why else f' for {record.client}'}"
-        yield Fenced(at, record.target, text, record.state.succeeded)
+            event = Occurrence(Code.FENCED, node, user=user)
+        yield Fenced(at, event, _inside(document, node))
+
+
+def _was_released(document: Document, node: str) -> bool:
+    """Return whether the DC has confirmed a node's shutdown. The next view can overtake that node's goodbye."""
+    rows = (row for row in node_states(document) if row.uname == node)
+    return any(row.in_ccm and row.expected == "down" and row.join != "pending" for row in rows)
 
 
 def _inside(document: Document, host: str) -> tuple[str, ...]:

@@ -15,6 +15,7 @@ import msgspec
 
 from crmd.incidents.chronicle import UnfinishedIncidents
 from crmd.incidents.records import Incident
+from crmd.incidents.released import bring_up_to_date
 from crmd.incidents.starts import Starts
 from ipc.decoding import from_json
 from ipc.digits import is_number
@@ -36,6 +37,9 @@ class NodeIncidents(msgspec.Struct, omit_defaults=True):
     incidents: list[Incident]
     starts: Starts | None = None
     """Told only to who asks for a time after which there are no incidents: `ONLY_STARTS`."""
+
+    def __post_init__(self) -> None:
+        bring_up_to_date(self.incidents)
 
 
 class IncidentFiles:

@@ -7,8 +7,10 @@ from collections.abc import Iterable
 from msgspec import Struct
 from msgspec.structs import replace
 
-SILENT = "no answer on any link"
-"""All that a node can say of one that it does not hear; another node may know that it spoke to the end."""
+from pengine.causes.occurrence import Code, Occurrence, StopReason
+
+SILENT = "silent"
+"""The `value` of a node loss about which the observer knows only that no heartbeats arrived."""
 _HOUR_MS = 3_600_000
 _MARGIN_MS = 1000
 
@@ -18,7 +20,9 @@ class Step(Struct, omit_defaults=True):
 
     at: int
     text: str
+    """For display only. It is rendered from `event` again when the incident is read."""
     times: int = 1
+    event: Occurrence = Occurrence()
 
 
 class Outage(Struct, omit_defaults=True):
@@ -37,6 +41,8 @@ class Outage(Struct, omit_defaults=True):
     """Where it came back; none: it was stopped on request instead."""
     lost_with: str = ""
     """The node whose loss began it."""
+    stop: StopReason | None = None
+    """Why the scheduler stopped the service, if the service did not fail itself."""
 
     def bounds(self, since: int, until: int) -> tuple[int, int]:
         """For how long it was away within a time frame, at least and at most."""
@@ -76,14 +82,21 @@ class Incident(Struct, omit_defaults=True):
         """What it began with."""
         return self.steps[0].text
 
+    @property
+    def code(self) -> str:
+        """The code of the cause."""
+        return self.steps[0].event.code
+
 
 def merged(accounts: Iterable[Incident], now: int) -> list[Incident]:
     """Return each incident once, oldest first, as the node tells it that knows best."""
 
-    def doubt(one: Incident) -> tuple[bool, bool, bool, bool, int, int]:
+    def doubt(one: Incident) -> tuple[int, ...]:
         widths = [most - least for least, most in (each.bounds(0, now) for each in one.outages)]
-        is_silent = SILENT in one.cause
-        return not one.is_whole, not one.ended, not _proven(one), is_silent, -len(widths), max(widths, default=0)
+        is_unexplained = one.code in ("", Code.PENDING, Code.UNKNOWN)
+        is_silent = one.code == Code.NODE_LOST and one.steps[0].event.value == SILENT
+        gaps = not one.is_whole, not one.ended, not _proven(one), is_unexplained, is_silent
+        return *gaps, -len(widths), max(widths, default=0)
 
     found: list[Incident] = []
     by_hour: dict[int, list[Incident]] = {}
@@ -124,6 +137,8 @@ def _is_same(one: Incident, other: Incident, now: int) -> bool:
     if any(not _tells_of(one, each, now) for each in other.outages if each.service in _proven(other)):
         return False
     overlaps = max(one.began, other.began) <= min(one.ended or now, other.ended or now) + _MARGIN_MS
+    if overlaps and one.is_whole and not other.is_whole and other.seen_by[0] in one.nodes:
+        return True  # an isolated node reports its own isolation as the loss of the others
     return overlaps and not {*one.services, *one.nodes}.isdisjoint({*other.services, *other.nodes})
 
 

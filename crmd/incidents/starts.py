@@ -10,7 +10,8 @@ from collections.abc import Iterable
 from msgspec import Struct
 
 from cib.values.attribute_names import base_name
-from pengine.wire import Result
+from lrmd.messages import OperationStatus
+from pengine.causes.occurrence import Result
 
 TASKS = ("start", "promote", "stop")
 KEPT_MAX = 100_000
@@ -38,7 +39,7 @@ class Starts(Struct):
         new = [
             Timed(base_name(entry.resource), entry.node, entry.operation, at_ms // 1000, entry.exec_ms)
             for at_ms, entry in ((each.at_ms, each.entry) for each in results)
-            if entry.operation in TASKS and not entry.has_failed
+            if entry.operation in TASKS and entry.status == OperationStatus.DONE and not entry.has_failed
         ]
         if new:
             self.operations = list(newest((*self.operations, *new)).values())

@@ -10,38 +10,36 @@ from contextlib import suppress
 import msgspec
 
 from cib.document import Document
-from cib.patches.patch import Patch
 from crmd.alerts.events import AlertEvent, service_event
-from crmd.events import CibPatched, CibReplaced, Effect, Event, StateChanged
+from crmd.events import Effect, Event
 from crmd.incidents.chronicle import Chronicle, UnfinishedIncidents
-from crmd.incidents.facts import Fact, FactCollector, of_result
 from crmd.incidents.files import IncidentFiles
+from crmd.incidents.recorder import PAUSE_MS, IncidentRecorder
 from crmd.incidents.starts import Starts
-from crmd.messages import ClusterState
 from ipc.counted_notes import CountedNotes
 from ipc.note import Note
+from pengine.causes.occurrence import Result
 from pengine.explain.service_values import Service
-from pengine.wire import Result, Seen
+from pengine.wire import Look, Seen, Trace
 
-PAUSE_S = 0.25
-"""After a change: what follows at once is looked at with it, and the decision about it goes first."""
+PAUSE_S = PAUSE_MS / 1000
 RESTS = 10
 """In a large cluster so many times as long as the last look took."""
 ALIVE_S = 60.0
 """How often it is noted that this node runs: after a crash of all nodes that is the last good look."""
 
-Look = Callable[[], Awaitable[Seen | None]]
+Ask = Callable[[Look | Trace], Awaitable[Seen | None]]
 
 
 class IncidentTracker:
-    """Owns the facts that no look has followed yet."""
+    """The shell around `IncidentRecorder`."""
 
     def __init__(
         self,
         node: str,
         deadtime_ms: int,
         files: IncidentFiles,
-        look: Look,
+        look: Ask,
         tell: Callable[[list[AlertEvent]], None],
         note: Callable[[Note], None],
     ) -> None:
@@ -51,32 +49,20 @@ class IncidentTracker:
         self._look = look
         self._tell = tell
         self._counted = CountedNotes(note)
-        self._listener = FactCollector(deadtime_ms)
-        self._facts: list[Fact] = []
-        self._state: ClusterState | None = None
+        self._recorder = IncidentRecorder(node, deadtime_ms)
         self._changed = asyncio.Event()
-        self._changed_at = 0
         self._told: dict[str, tuple[str, bool]] | None = None
         self._written = b""
-        self._has_open = False
         self._starts = Starts(_wall_ms() // 1000)
-        self.seen: Seen | None = None
-        """The last look."""
+
+    @property
+    def seen(self) -> Seen | None:
+        """The last known state of the services."""
+        return self._recorder.seen
 
     def saw(self, event: Event, effects: Sequence[Effect], document: Document, now: int) -> None:
         """The controller dealt with an event, at this time of its clock."""
-        before = len(self._facts)
-        self._facts += self._listener.facts(event, effects, document, _wall_ms(), now)
-        is_due = len(self._facts) > before
-        for effect in effects:
-            if isinstance(effect, StateChanged):
-                was_idle = self._state is not None and self._state.idle
-                is_due = is_due or (self._has_open and effect.state.idle and not was_idle)
-                self._state = effect.state
-            elif isinstance(effect, CibReplaced) or (isinstance(effect, CibPatched) and _matters(effect.patch)):
-                is_due = True
-        if is_due:
-            self._changed_at = self._changed_at or _wall_ms()
+        if self._recorder.saw(event, effects, document, _wall_ms(), now):
             self._changed.set()
 
     async def run(self) -> None:
@@ -91,23 +77,23 @@ class IncidentTracker:
                 await asyncio.wait_for(self._changed.wait(), ALIVE_S)
             if not self._changed.is_set():
                 await self._keep([], chronicle if looked else None)
+                if self._recorder.state is not None and self._recorder.state.idle and not chronicle.untraced:
+                    await self._look(Trace((), forget_before=_wall_ms() - int(ALIVE_S * 1000)))
                 continue
             await asyncio.sleep(pause_s)
             begun = time.monotonic()
             looked = await self._look_once(chronicle) or looked
             pause_s = max(PAUSE_S, RESTS * (time.monotonic() - begun)) if self._changed.is_set() else PAUSE_S
+            await self._trace(chronicle)
 
     async def _look_once(self, chronicle: Chronicle) -> bool:
-        state, at, count, changed_at = self._state, _wall_ms(), len(self._facts), self._changed_at
-        if state is None or not state.dc:  # the document may be of another time
-            self._changed.clear()
-            self._has_open = True
-            return False
         self._changed.clear()
-        self._changed_at, self._has_open = 0, True
-        seen = await self._look()
-        if seen is None or seen.trouble:
-            self._changed_at = changed_at
+        state, request = self._recorder.state, self._recorder.look(_wall_ms())
+        if state is None or request is None:
+            return False
+        seen = await self._look(request)
+        ended = self._recorder.looked(chronicle, seen)
+        if seen is None or ended is None:
             if seen is None:
                 self._changed.set()
             else:
@@ -115,17 +101,22 @@ class IncidentTracker:
                     "look", Note("warning", "incidents.unseen", f"services are not followed: {seen.trouble}")
                 )
             return False
-        self.seen = seen
-        facts, self._facts = [*self._facts[:count], *map(of_result, seen.results)], self._facts[count:]
-        ended = chronicle.take(
-            facts, seen.services, at, changed_at=changed_at or at, is_idle=state.idle, quorate=state.quorate
-        )
-        self._has_open = any(not each.is_resting for each in chronicle.open)
         self._tell_changes(seen.services, seen.state, is_dc=state.dc == self._node)
         await self._keep([msgspec.json.encode(each) for each in ended], chronicle)
         if seen.results:
             await asyncio.to_thread(self._keep_starts, seen.results)
         return True
+
+    async def _trace(self, chronicle: Chronicle) -> None:
+        while (request := self._recorder.trace(chronicle)) is not None:
+            if (answer := await self._look(request)) is None:
+                self._changed.set()
+                return
+            if answer.trouble:
+                text = f"the cause of an incident could not be determined: {answer.trouble}"
+                self._counted.tell("trace", Note("warning", "incidents.untraced", text))
+            if answer.causes:
+                await self._keep([msgspec.json.encode(each) for each in chronicle.traced(answer.causes)], chronicle)
 
     def _keep_starts(self, results: Sequence[Result]) -> None:
         if self._starts.take(results):
@@ -150,12 +141,6 @@ class IncidentTracker:
         except OSError as error:
             self._written = b""
             self._counted.tell("disk", Note("info", "incidents.lost", f"incidents can't be kept: {error}"))
-
-
-def _matters(patch: Patch) -> bool:
-    """Not what agents note of their nodes all the time: what comes of that has patches of its own."""
-    paths = [change.path for change in patch.changes if change.path != "/cib"]
-    return not paths or not all("/transient_attributes" in path for path in paths)
 
 
 def _wall_ms() -> int:

@@ -12,10 +12,12 @@ from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 
 import msgspec
+from msgspec.structs import replace
 
 from crmd.client import Client, ClientError
 from crmd.incidents.files import DIRECTORY, IncidentFiles, NodeIncidents
 from crmd.incidents.records import Incident, Outage, merged
+from crmd.incidents.wording import describe
 from ipc import exit_codes
 from ipc.decoding import from_json
 from manage.actions.other_nodes import AT_ONCE
@@ -23,6 +25,7 @@ from manage.ground.durations import in_words
 from manage.ground.failure import Failure
 from manage.history.source import INCIDENTS, HistorySource, NodeLogs
 from manage.history.transition_words import listed
+from pengine.causes.occurrence import Code
 
 
 class Incidents(msgspec.Struct, frozen=True):
@@ -117,8 +120,8 @@ def story(incident: Incident, now: int) -> str:
     """`node3 lost (no answer on any link); fenced after 1 s; mail on node2 after 3 s, away for 2 to 4 s`."""
     clauses = [incident.cause + _times(incident.steps[0].times)]
     for step in incident.steps[1:]:
-        node, _, rest = step.text.partition(" ")
-        text = rest if incident.cause.startswith(f"{node} lost") and rest.startswith("fenced") else step.text
+        is_same_node = incident.code == Code.NODE_LOST and step.event.node == incident.steps[0].event.node
+        text = describe(replace(step.event, node="")) if is_same_node and step.event.code == Code.FENCED else step.text
         clauses.append(f"{text} after {_span(step.at - incident.began)}{_times(step.times)}")
     together: dict[str, list[str]] = {}
     for outage in incident.outages:

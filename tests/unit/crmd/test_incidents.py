@@ -7,17 +7,19 @@ import msgspec
 import pytest
 
 from cib.typed.changes import OperationRecorded
+from crmd.drill_mark import DrillMark
 from crmd.events import FromHeartbeat, Paused
 from crmd.incidents import files
 from crmd.incidents.chronicle import Chronicle, UnfinishedIncidents
-from crmd.incidents.facts import Came, FactCollector, Fenced, NodeLost, Occasion, OperationEnded, of_result
+from crmd.incidents.facts import Came, Drilled, FactCollector, Fenced, NodeLost, OperationEnded, of_result
 from crmd.incidents.files import IncidentFiles
-from crmd.incidents.records import SILENT, Incident, Outage, Step, merged
+from crmd.incidents.records import Incident, Outage, Step, merged
+from crmd.incidents.wording import describe, step_of
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, Quorum, View, ViewInstalled, ViewLost, Welcome
 from lab.soak.soak import compare
 from manage.history.incidents import Incidents, availability, bounds_in_words, story
+from pengine.causes.occurrence import Code, Occurrence, Result
 from pengine.explain.service_values import Service, ServicePart
-from pengine.wire import Result
 from tests.unit.crmd.test_alerts import document
 
 
@@ -28,7 +30,11 @@ def mail(node="", state="", **more):
 
 def done(at, task, node, failure="", took=100):
     interval = 2000 if task == "monitor" else 0
-    return OperationEnded(at, at - took, node, "mail", task, interval, failure, failure, f"{node} mail {at}")
+    return OperationEnded(at, at - took, node, "mail", task, interval, bool(failure), failure, f"{node} mail {at}")
+
+
+def fenced(at, node="n3"):
+    return Fenced(at, Occurrence(Code.FENCED, node))
 
 
 def watching(node="n1"):
@@ -38,16 +44,17 @@ def watching(node="n1"):
 
 
 def look(chronicle, facts, service, at, idle=True):
-    return chronicle.take(facts, [service], at, changed_at=at - 250, is_idle=idle, quorate=True)
+    ended = chronicle.take(facts, [service], at, changed_at=at - 250, is_idle=idle, quorate=True)
+    return ended + chronicle.traced([None] * len(chronicle.untraced))
 
 
 def test_a_lost_node_is_told_with_its_fencing_and_what_was_away():
     chronicle = watching()
-    lost = NodeLost(100_000, "n3", 99_000, "no answer on any link")
+    lost = NodeLost(100_000, "n3", 99_000)
     assert look(chronicle, [lost], mail(state="waits", awaited=("n3",)), 100_250, idle=False) == []
     assert story(chronicle.open[0], 100_500).endswith("mail still away, for at most 4 s so far")
 
-    facts = [Fenced(101_000, "n3", "n3 fenced", True), done(103_000, "start", "n2", took=500)]
+    facts = [fenced(101_000), done(103_000, "start", "n2", took=500)]
     (incident,) = look(chronicle, facts, mail("n2"), 103_250)
     assert story(incident, 200_000) == (
         "n3 lost (no answer on any link); fenced after 1.0 s; mail on n2 after 3.0 s, away for 1 to 6 s. "
@@ -58,9 +65,9 @@ def test_a_lost_node_is_told_with_its_fencing_and_what_was_away():
 
 def test_a_node_that_is_fenced_before_it_is_missed_is_one_outage():
     chronicle = watching()
-    assert look(chronicle, [Fenced(100_000, "n3", "n3 fenced", True)], mail("n3"), 100_250) == []
+    assert look(chronicle, [fenced(100_000)], mail("n3"), 100_250) == []
     assert look(chronicle, [], mail("n3"), 101_000) == []
-    facts = [NodeLost(102_000, "n3", 99_000, SILENT), done(103_000, "start", "n2", took=500)]
+    facts = [NodeLost(102_000, "n3", 99_000), done(103_000, "start", "n2", took=500)]
     (incident,) = look(chronicle, facts, mail("n2"), 103_250)
     assert incident.outages == [Outage("mail", 93_000, 100_000, 102_500, 103_000, ("n2",), "n3")]
 
@@ -84,7 +91,7 @@ def test_attempts_are_called_attempts_and_the_incident_lasts_until_somebody_help
 @pytest.mark.parametrize(("back_at", "outages"), [(70_000, 1), (900_000, 0)])
 def test_a_short_stop_on_request_is_a_planned_outage_and_a_long_one_none(back_at, outages):
     chronicle = watching()
-    stop = [Occasion(9000, "root changed the configuration with crm"), done(10_000, "stop", "n3")]
+    stop = [done(10_000, "stop", "n3")]
     off = Service("mail", "off", False, "", ("mail",))
     assert look(chronicle, stop, off, 10_250) == look(chronicle, [], off, back_at - 5000) == []
     over = look(chronicle, [done(back_at, "start", "n3")], mail("n3"), back_at + 250)
@@ -103,7 +110,7 @@ def test_when_all_nodes_were_off_that_is_an_outage_from_the_last_sign_of_life():
     chronicle = Chronicle("n1", watching().unfinished, 60_000)
     look(chronicle, [], mail(), 300_000, idle=False)
     (incident,) = look(chronicle, [done(301_000, "start", "n1")], mail("n1"), 301_250)
-    assert (incident.cause, incident.outages[0].bounds(0, 400_000)[1]) == ("the cluster software did not run", 241_000)
+    assert (incident.code, incident.outages[0].bounds(0, 400_000)[1]) == ("software_stopped", 241_000)
 
 
 def test_a_node_that_was_away_alone_makes_no_outage_of_that():
@@ -125,7 +132,8 @@ def test_each_incident_is_told_once_by_who_knows_best_whatever_the_clocks_say():
 
 def test_the_node_that_did_not_hear_is_not_the_one_to_tell_why():
     deaf, witness = seen("n2", 10_000, most=2000), seen("n3", 10_000)
-    deaf.steps[0].text, witness.steps[0].text = "n1 lost (no answer on any link)", "n1 lost (n2 did not hear n1)"
+    deaf.steps[0] = step_of(10_000, NodeLost(0, "n1", 0).event)
+    witness.steps[0] = step_of(10_000, NodeLost(0, "n1", 0, "n2 did not hear n1").event)
     assert [each.cause for each in merged([deaf, witness], 20_000)] == ["n1 lost (n2 did not hear n1)"]
 
 
@@ -164,7 +172,7 @@ def test_at_least_does_not_begin_with_a_look_that_has_found_nothing_out():
     chronicle = watching()
     for at in (10_000, 18_000):
         look(chronicle, [], mail(state="waits"), at, idle=False)
-    (incident,) = look(chronicle, [], mail("n3"), 19_000)
+    (incident,) = look(chronicle, [], mail("n2"), 19_000)
     assert incident.outages[0].bounds(0, 20_000) == (0, 11_250)
 
 
@@ -189,7 +197,7 @@ def test_two_incidents_are_not_one_because_a_node_counts_its_calls_anew_after_a_
     def seen(by, at):
         entry = OperationRecorded("n2", "mail", "mail_last_0", "start", 0, "", "", "", 0, 0, 8, at // 1000, "")
         chronicle = watching(by)
-        facts = [NodeLost(at - 2000, "n3", at - 3000, SILENT), of_result(Result(at, entry))]
+        facts = [NodeLost(at - 2000, "n3", at - 3000), of_result(Result(at, entry))]
         (incident,) = look(chronicle, facts, mail("n2"), at + 250)
         return incident
 
@@ -199,12 +207,12 @@ def test_two_incidents_are_not_one_because_a_node_counts_its_calls_anew_after_a_
 
 def test_a_node_that_is_back_before_its_device_answers_hides_no_outage():
     chronicle = watching("n2")
-    look(chronicle, [NodeLost(100_000, "n3", 99_000, SILENT), Came(103_000, "n3")], mail(state="waits"), 103_250)
-    facts = [Fenced(104_000, "n3", "n3 fenced", True), done(106_000, "start", "n2")]
+    look(chronicle, [NodeLost(100_000, "n3", 99_000), Came(103_000, "n3")], mail(state="waits"), 103_250)
+    facts = [fenced(104_000), done(106_000, "start", "n2")]
     (survivor,) = look(chronicle, facts, mail("n2"), 106_250)
     of_the_victim = Incident(["n3"], [Step(104_002, "n3 fenced")], nodes=["n3"], ended=104_002)
     (told,) = merged([of_the_victim, survivor], 200_000)
-    assert [step.text for step in told.steps] == [f"n3 lost ({SILENT})", "n3 fenced"]
+    assert [step.text for step in told.steps] == ["n3 lost (no answer on any link)", "n3 fenced"]
     assert told.outages[0].bounds(0, 200_000) == (1900, 9000)
 
 
@@ -234,8 +242,8 @@ def test_what_a_probe_has_found_counts_for_a_service_that_comes_and_goes_between
 
     chronicle = Chronicle("n1", UnfinishedIncidents(0, ["site"]), 1000)
     look(chronicle, [], site(), 5000, idle=False)
-    facts = [of_disk(6000, "probe", "n3"), done(7000, "start", "n3"), NodeLost(20_000, "n3", 19_000, SILENT)]
-    facts += [Fenced(21_000, "n3", "n3 fenced", True), of_disk(22_000, "start", "n2"), done(23_000, "start", "n2")]
+    facts = [of_disk(6000, "probe", "n3"), done(7000, "start", "n3"), NodeLost(20_000, "n3", 19_000)]
+    facts += [fenced(21_000), of_disk(22_000, "start", "n2"), done(23_000, "start", "n2")]
     over = look(chronicle, facts, site("n2"), 23_250)
     assert [(each.well_at, each.back_at) for one in over for each in one.outages] == [(1000, 7000), (17_000, 23_000)]
 
@@ -248,8 +256,8 @@ def test_a_long_account_is_not_dropped_for_one_of_an_earlier_outage():
 
 @pytest.mark.parametrize("node", ["n1", "n3"])
 def test_nobody_is_told_to_start_a_node_that_was_back_before_its_device_answered(node):
-    facts = [NodeLost(10_000, "n3", 9000, SILENT), Came(15_000, "n3")] if node == "n1" else []
-    facts += [Fenced(16_000, "n3", "n3 fenced", True), done(17_000, "start", "n2")]
+    facts = [NodeLost(10_000, "n3", 9000), Came(15_000, "n3")] if node == "n1" else []
+    facts += [fenced(16_000), done(17_000, "start", "n2")]
     (incident,) = look(watching(node), facts, mail("n2"), 17_250)
     assert incident.left == []
 
@@ -271,4 +279,75 @@ def test_a_controller_that_was_restarted_knows_who_is_new_in_the_next_view() -> 
 
     facts = [fact for each in (welcome, grown) for fact in collector.facts(FromHeartbeat(each), [], document(), 5, 5)]
 
-    assert facts == [Came(5, "n2"), Occasion(5, "n2 joined")]
+    assert facts == [Came(5, "n2")]
+
+
+@pytest.mark.parametrize(
+    ("kind", "node", "more", "is_planned"),
+    [
+        ("reset", "n3", [], True),
+        ("reset", "n2", [], False),
+        ("move", "n3", [], False),
+        ("reset", "n3", [done(11_500, "start", "n1", "no disk")], False),
+        ("reset", "n3", [Came(11_200, "n3"), NodeLost(11_400, "n3", 11_300, "again")], False),
+    ],
+)
+def test_only_what_a_drill_requested_is_planned(kind, node, more, is_planned):
+    reset = [Drilled(5000, DrillMark("k", kind, node, "root", "n1", 5)), NodeLost(10_000, "n3", 9000), fenced(11_000)]
+    incidents = look(watching(), [*reset, *more, done(12_000, "start", "n2")], mail("n2"), 12_250)
+    assert all(each.is_planned for each in incidents) == is_planned
+    assert (incidents[0].code == "drill") == ((kind, node) == ("reset", "n3"))
+
+
+def test_a_stop_that_cannot_be_traced_has_an_unknown_cause_and_is_not_planned():
+    facts = [Came(9900, "n2"), done(10_000, "stop", "n3"), done(10_200, "start", "n2")]
+    (incident,) = look(watching(), facts, mail("n2"), 10_250)
+    assert (incident.cause, incident.is_planned) == ("cause unknown", False)
+
+
+def test_the_late_loss_of_a_fenced_node_is_no_second_incident():
+    chronicle = watching()
+    (incident,) = look(chronicle, [fenced(10_000), done(10_200, "start", "n2")], mail("n2"), 10_250)
+    assert (incident.code, look(chronicle, [NodeLost(21_000, "n3", 9000)], mail("n2"), 21_250)) == ("fenced", [])
+    (second,) = look(chronicle, [Came(50_000, "n3"), NodeLost(60_000, "n3", 59_000)], mail("n2"), 60_250)
+    assert second.code == "node_lost"
+
+
+def test_an_isolated_node_does_not_report_the_majority_as_lost():
+    majority = Incident(["n2"], [step_of(1000, NodeLost(0, "n1", 0).event)], nodes=["n1"], ended=3000)
+    outage = Outage("mail", 0, 0, 15_000, 15_000, ("n3",), "n3")
+    isolated = Incident(["n1"], [step_of(1100, NodeLost(0, "n3", 0).event)], [outage], ended=15_000, is_whole=False)
+    assert merged([isolated, majority], 20_000) == [majority]
+
+
+@pytest.mark.parametrize(
+    ("text", "code", "node"),
+    [
+        ("n3 lost (no answer on any link)", "node_lost", "n3"),
+        ("n3 lost (it paused)", "node_lost", "n3"),
+        ("n3 fenced for root on n1", "fenced", "n3"),
+        ("n3 confirmed to be off by root", "confirmed_off", "n3"),
+        ("attempt to fence n3 failed (no route (113))", "fencing_failed", "n3"),
+        ("attempt to migrate vm on n2 failed (exit code 1)", "operation_failed", "n2"),
+        ("monitor of db failed on n2 (it does not run)", "operation_failed", "n2"),
+        ("root changed the configuration with crm", "", ""),
+    ],
+)
+def test_steps_of_released_versions_get_codes(tmp_path: Path, text, code, node):
+    line = {"seen_by": ["n1"], "steps": [{"at": 1, "text": text}], "ended": 2}
+    (tmp_path / files.ENDED).write_bytes(msgspec.json.encode(line))
+    (incident,) = IncidentFiles(tmp_path).account(0).incidents
+    assert (incident.cause, incident.code, incident.steps[0].event.node) == (text, code, node)
+
+
+def test_text_is_rendered_from_the_code_unless_the_code_is_from_a_later_version():
+    steps = [Step(1, "old wording", event=Occurrence("fenced", "n3")), Step(2, "a flood", event=Occurrence("flood"))]
+    data = msgspec.json.encode({"since": 0, "incidents": [Incident(["n1"], steps)]})
+    (incident,) = msgspec.json.decode(data, type=files.NodeIncidents).incidents
+    assert [each.text for each in incident.steps] == ["n3 fenced", "a flood"]
+
+
+@pytest.mark.parametrize("code", Code)
+def test_every_code_has_a_text_and_is_documented(code):
+    assert describe(Occurrence(code))
+    assert f"`{code}`" in (Path(__file__).parents[3] / "docs/user/incidents.md").read_text()

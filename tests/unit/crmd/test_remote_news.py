@@ -6,12 +6,12 @@ from cib.document import Document
 from cib.patchset import diff
 from crmd.alerts.watching import AlertWatch
 from crmd.events import CibPatched, CibReplaced, ExecutorGone, FromExecutor, FromHeartbeat, FromLink, Link
-from crmd.incidents.facts import Came, FactCollector, Fenced, NodeLost
+from crmd.incidents.facts import Came, FactCollector, NodeLost
 from crmd.peer_messages import Results
 from heartbeat.messages import NO_QUORUM, Member, View, ViewInstalled
 from manage.history.incidents import story
 from tests.unit.crmd.test_alerts import finished
-from tests.unit.crmd.test_incidents import done, look, mail, watching
+from tests.unit.crmd.test_incidents import done, fenced, look, mail, watching
 from tests.unit.crmsh.remote_samples import ABSENT, CONNECTED, LOST, cluster
 
 FENCED = "state db7 in_ccm=0 node_fenced=950"
@@ -68,7 +68,7 @@ def test_an_outage_on_a_remote_node_begins_with_its_loss():
     ]
     assert [type(each) for each in facts[:2]] == [NodeLost, Came]
     look(chronicle, [], mail("db7"), 2000)
-    recovery = [facts[0], Fenced(101_000, "db7", "db7 fenced", True), done(103_000, "start", "n2")]
+    recovery = [facts[0], fenced(101_000, "db7"), done(103_000, "start", "n2")]
     (incident,) = look(chronicle, recovery, mail("n2"), 103_250)
     assert story(incident, 200_000).startswith("db7 lost (silent); fenced after 1.0 s; mail on n2 after 3.0 s")
 

@@ -1,0 +1,111 @@
+"""Records the loss of a node and its fencing as one incident, in whichever order they are reported."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from crmd.drill_mark import DrillMark
+from crmd.incidents.facts import Fenced, FencingBegan, NodeLost
+from crmd.incidents.grouping import OpenIncidents
+from crmd.incidents.records import Incident
+from pengine.causes.occurrence import Cause, Code, Interruption, Occurrence
+
+
+class NodeLosses:
+    """Tracks which nodes are absent or being fenced, and what a drill has requested."""
+
+    def __init__(self, node: str, incidents: OpenIncidents) -> None:
+        self._node = node
+        self._incidents = incidents
+        self.absent: set[str] = set()
+        self.loss_expected: set[str] = set()
+        """Nodes that have been fenced, and that the membership has not yet reported as lost."""
+        self._fencing: dict[str, FencingBegan] = {}
+        self._unfenced: set[str] = set()
+        """Nodes that were lost and have not been fenced since. They may have returned."""
+        self._drills: dict[str, Occurrence] = {}
+        """The last drill of each node."""
+        self._to_be_reset = ""
+        """The node that a drill resets, until it is back. A second loss is not planned."""
+
+    def drill_changed(self, mark: DrillMark | None) -> None:
+        """Note the start of a drill, or with None its end."""
+        self._to_be_reset = mark.node if mark is not None and mark.kind == "reset" else ""
+        if mark is not None:
+            self._drills[mark.node] = Occurrence(Code.DRILL, mark.node, task=mark.kind, user=mark.user)
+
+    def with_drill(self, cause: Cause) -> Cause:
+        """Name the drill as the cause, if the drill made the change."""
+        drill = self._drills.get(cause.event.node)
+        if not cause.by_drill or drill is None or (cause.event.code == Code.SHUTDOWN and drill.task != "stop"):
+            return cause
+        return replace(cause, event=drill)
+
+    def came(self, node: str) -> None:
+        """Note that a node has joined."""
+        if node == self._to_be_reset and node in self.absent:
+            self._to_be_reset = ""
+        self.absent.discard(node)
+        self._fencing.pop(node, None)
+        self.loss_expected.discard(node)
+
+    def fencing_began(self, fact: FencingBegan) -> None:
+        """Note a fencing operation in progress."""
+        self._fencing.setdefault(fact.node, fact)
+
+    def lost(self, fact: NodeLost) -> Incident | None:
+        """Return the incident of a node's loss, or None if the loss only confirms a recorded fencing."""
+        node = fact.node
+        if node in self.loss_expected:
+            self.loss_expected.discard(node)
+            return None
+        began, incident = self._fencing.get(node), self._current(node, fact.at)
+        if incident is None and began is not None and began.user:
+            incident = self._incidents.begin(began.at, Occurrence(Code.FENCING_REQUESTED, node, user=began.user))
+        is_new = incident is None
+        incident = self._add(incident, fact.at, fact.event, is_planned=node == self._to_be_reset)
+        if is_new and (began is not None or fact.is_guest):
+            since = began.at if began is not None else fact.heard_at
+            self._incidents.untraced.append((Interruption("", node, since, fact.at), incident))
+        self._incidents.of_node |= dict.fromkeys(fact.inside, incident)
+        self._unfenced.add(node)
+        self.absent |= {node} - {self._node}
+        return incident
+
+    def fenced(self, fact: Fenced) -> Incident:
+        """Return the incident to which the outcome of a fencing operation belongs."""
+        node = fact.event.node
+        began, current = self._fencing.pop(node, None), self._current(node, fact.at)
+        incident = self._add(current, fact.at, fact.event, is_planned=fact.is_off and self._is_reset(current, node))
+        if current is None and not fact.event.user:
+            since = began.at if began is not None else fact.at
+            self._incidents.untraced.append((Interruption("", node, since, fact.at), incident))
+        if fact.is_off:
+            was_lost = node in self.absent or (current is not None and node in self._unfenced)
+            if not was_lost and node != self._node:
+                self.loss_expected.add(node)
+                self.absent.add(node)
+            self._unfenced.discard(node)
+        return incident
+
+    def _is_reset(self, incident: Incident | None, node: str) -> bool:
+        return incident is not None and incident.steps[0].event == self._drills.get(node)
+
+    def _current(self, node: str, at: int) -> Incident | None:
+        incident = self._incidents.of_node.get(node)
+        if incident is not None:
+            has_failed = incident.steps[-1].event.code == Code.FENCING_FAILED
+            is_awaited = any(each.lost_with == node and not each.down_at for each in incident.outages)
+            if (
+                node in self.absent
+                or has_failed
+                or (node in self._unfenced and (is_awaited or not incident.is_resting))
+            ):
+                return incident
+        return self._incidents.begin(at, self._drills[node]) if node == self._to_be_reset else None
+
+    def _add(self, incident: Incident | None, at: int, event: Occurrence, *, is_planned: bool) -> Incident:
+        incident = self._incidents.of_node[event.node] = self._incidents.add(incident, at, event, is_planned=is_planned)
+        if event.node not in incident.nodes:
+            incident.nodes.append(event.node)
+        return incident

@@ -1,0 +1,96 @@
+"""The pure core of incident tracking, which the daemon and the simulator both drive.
+
+The shell reports each event of the controller. Soon after a relevant one it sends the scheduler's worker a `Look`, and
+then `Trace` requests until no cause is wanted. Times are milliseconds since the epoch.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from cib.document import Document
+from cib.patches.patch import Patch
+from cib.typed.status_view import node_states
+from crmd.events import CibPatched, CibReplaced, Effect, Event, StateChanged
+from crmd.incidents.chronicle import Chronicle
+from crmd.incidents.facts import Fact, FactCollector, PeersRan, of_result
+from crmd.incidents.records import Incident
+from crmd.messages import ClusterState
+from pengine.wire import Look, Seen, Trace
+
+PAUSE_MS = 250
+"""The delay between a change and the next `Look`. It lets the decision about the change go first."""
+SMALL = 100
+"""In a cluster with more services than this, causes are traced only while it is idle."""
+
+
+class IncidentRecorder:
+    """Collects facts until the next `Look` is answered, and passes them to the chronicle."""
+
+    def __init__(self, node: str, deadtime_ms: int) -> None:
+        self._node = node
+        self._collector = FactCollector(deadtime_ms)
+        self._facts: list[Fact] = []
+        self._document: Document | None = None
+        self._changed_at = 0
+        self._has_open = False
+        self._asked: tuple[ClusterState, int, int, int] | None = None
+        """The state, the time, the time of the first change, and the number of facts at the last `Look`."""
+        self.state: ClusterState | None = None
+        self.seen: Seen | None = None
+        """The last answer to a `Look`."""
+
+    def saw(self, event: Event, effects: Sequence[Effect], document: Document, at: int, now: int) -> bool:
+        """Take an event and its effects; returns whether a `Look` is due. `now` is `at` on the controller's clock."""
+        before, self._document = len(self._facts), document
+        self._facts += self._collector.facts(event, effects, document, at, now)
+        is_due = len(self._facts) > before
+        for effect in effects:
+            if isinstance(effect, StateChanged):
+                was_idle = self.state is not None and self.state.idle
+                is_due = is_due or (self._has_open and effect.state.idle and not was_idle)
+                self.state = effect.state
+            elif isinstance(effect, CibReplaced) or (isinstance(effect, CibPatched) and _matters(effect.patch)):
+                is_due = True
+        if is_due:
+            self._changed_at = self._changed_at or at
+        return is_due
+
+    def look(self, at: int) -> Look | None:
+        """Return the request to send, or None without a DC, when the CIB may be outdated."""
+        self._has_open = True
+        if self.state is None or not self.state.dc or self._document is None:
+            return None
+        if self.seen is None:
+            peers = (each for each in node_states(self._document) if each.uname != self._node and each.crmd)
+            self._facts += [PeersRan(each.crmd * 1000) for each in peers if each.uname in self.state.members]
+        self._asked, self._changed_at = (self.state, at, self._changed_at or at, len(self._facts)), 0
+        return Look(at // 1000)
+
+    def looked(self, chronicle: Chronicle, seen: Seen | None) -> list[Incident] | None:
+        """Take the answer to `look`. Returns the incidents that have ended, or None if the answer is unusable."""
+        assert self._asked is not None
+        state, at, changed_at, count = self._asked
+        if seen is None or seen.trouble:
+            self._changed_at = changed_at
+            return None
+        self.seen = seen
+        facts, self._facts = [*self._facts[:count], *map(of_result, seen.results)], self._facts[count:]
+        ended = chronicle.take(
+            facts, seen.services, at, changed_at=changed_at, is_idle=state.idle, quorate=state.quorate
+        )
+        self._has_open = any(not each.is_resting for each in chronicle.open)
+        return ended
+
+    def trace(self, chronicle: Chronicle) -> Trace | None:
+        """Return the next request for causes. Returns None if none is wanted, or if tracing could delay a failover."""
+        if self.state is None or self.seen is None or not chronicle.untraced:
+            return None
+        may_delay = chronicle.is_recovering or bool(self._facts) or len(self.seen.services) > SMALL
+        return Trace(chronicle.untraced) if self.state.idle or not may_delay else None
+
+
+def _matters(patch: Patch) -> bool:
+    """Return False if only transient attributes changed. Any consequence of that has its own patches."""
+    paths = [change.path for change in patch.changes if change.path != "/cib"]
+    return not paths or not all("/transient_attributes" in path for path in paths)
