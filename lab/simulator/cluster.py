@@ -20,7 +20,9 @@ from lab.simulator.tempo import Tempo
 from lab.simulator.third_party import ARBITER, ROUTER, ArbiterMachine, Router
 
 if TYPE_CHECKING:
-    from crmd.events import Scheduled
+    from collections.abc import Callable, Sequence
+
+    from crmd.events import Effect, Event, Scheduled
     from crmd.messages import ClientReply
     from ipc.note import Note
     from lab.simulator.agents import AgentFault
@@ -44,6 +46,8 @@ class SimulatedCluster:
         self.tempo = tempo or Tempo(event_us=scenario.event_us)
         self.world = world
         self.scenario = scenario
+        self.observers: list[Callable[[ControllerProcess], Callable[[Event, Sequence[Effect]], None]]] = []
+        """Each is called for every new controller, and returns a function that receives its events and effects."""
         self.network = Network(world)
         self.invariants = Invariants(world, scenario, content)
         self.power = Power(self)

@@ -99,6 +99,7 @@ class ControllerProcess(SimulatedProcess):
             settings, replica, Fencer(machine.name, machine.world.rng, machine.world.now), machine.world.now
         )
         self._watch = TransitionWatch(self, settings.uuid)
+        self._observers = [attach(self) for attach in machine.cluster.observers]
         self._policy = PolicyProcess(
             machine.name, lambda: self.core.document.to_compact_bytes(), machine.cluster.invariants.cib
         )
@@ -196,7 +197,10 @@ class ControllerProcess(SimulatedProcess):
             self._watch.decided(event.graph)
         elif isinstance(event, ApartResult):
             self.works_apart -= 1
-        for effect in self.core.handle(_event(event), self.world.now):
+        effects = self.core.handle(_event(event), self.world.now)
+        for observer in self._observers:
+            observer(_event(event), effects)
+        for effect in effects:
             self._perform(effect)
             if not self.alive:
                 return

@@ -1,0 +1,244 @@
+"""Whole clusters record the true cause of each outage, whatever else happens at the same time."""
+
+from datetime import UTC, datetime
+
+import pytest
+
+from cib.requests import Request
+from cib.settings import set_property
+from crmd import drill_mark
+from crmd.events import ClientAsked
+from crmd.messages import ApplyCib, Fence, UpdateAttribute
+from lab.simulator.incidents.actions import Action
+from lab.simulator.incidents.cluster import run_seed
+from lab.simulator.incidents.observer import IncidentLog
+from lab.simulator.incidents.oracle import Episode, Tally
+from lab.simulator.scenario import connection, primitive
+from lab.simulator.stage import DEVICE, Stage
+from lab.simulator.world import BOOT_OFFSET_MS
+from pengine.causes import timeline, tracing
+from tests.simulation.remote_stage import location
+
+pytestmark = pytest.mark.simulation
+
+MEMBERS = ("a", "b", "c")
+ORDER = '<rsc_order id="db-first" first="db" then="site"/>'
+
+
+class Site(Stage):
+    """a is the DC. The group `site` prefers `home`, and `db` prefers c."""
+
+    def __init__(self, constraints="", resources="", home="b"):
+        remotes = ("r1",) * (home == "r1")
+        cib = f"""<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
+<crm_config><cluster_property_set id="cib-bootstrap-options">
+<nvpair id="fencing" name="stonith-enabled" value="true"/></cluster_property_set></crm_config>
+<nodes>{"".join(f'<node id="{name}" uname="{name}"/>' for name in MEMBERS)}</nodes>
+<resources><primitive id="{DEVICE}" class="stonith" type="fence_sim"><instance_attributes id="fence-ia">
+<nvpair id="hosts" name="pcmk_host_list" value="a b c r1"/><nvpair id="outlet" name="outlet" value="1"/>
+</instance_attributes></primitive>{"".join(map(connection, remotes))}
+<group id="site">{primitive("ip")}{primitive("web")}</group>{primitive("db")}{resources}</resources>
+<constraints>{location("site", home, 100)}{location("db", "c", 100)}{constraints}</constraints>
+</configuration><status/></cib>"""
+        super().__init__(*MEMBERS, cib=cib, remotes=remotes)
+        self.recorded = IncidentLog(self)
+        self.boot(*MEMBERS, *remotes)
+        self.run(10)
+        self.install(*MEMBERS)
+        self.run(3000)
+
+    def change(self, *requests, user="alice"):
+        self.give("a", ClientAsked(1, ApplyCib(1, requests), user, "crm"))
+        self.run(20)
+
+    def add(self, section, xml):
+        self.change(Request("modify", section, xml=xml.encode(), allow_create=True))
+
+    def decoy(self):
+        self.change(set_property("remark", str(self.now)), user="bob")
+
+    def history(self):
+        """Let the cluster recover, and return each incident's cause, whether it was planned, and its outages."""
+        self.run(8000)
+        found = self.recorded.incidents()
+        return [(each.cause, each.is_planned, sorted(one.service for one in each.outages)) for each in found]
+
+
+def ban_if(expression):
+    return f'<rsc_location id="ban" rsc="site"><rule id="rule" score="-INFINITY">{expression}</rule></rsc_location>'
+
+
+@pytest.mark.parametrize("node", ["a", "b", "r1"])
+def test_a_shutdown_is_not_blamed_on_the_last_change(node):
+    site = Site(home=node)
+    site.results[node, "web", "stop"] = (-1, 2000)
+    site.decoy()
+    site.remotes[node].stop_messaging() if node in site.remotes else site.stop_node(node)
+    site.decoy()
+    assert site.history() == [(f"{node} was shut down", True, ["site"])]
+
+
+def test_a_view_that_overtakes_the_goodbye_is_no_node_loss():
+    site = Site()
+    site.goodbye_ms = 1000
+    site.stop_node("b")
+    site.run(500)
+    site.crash_and_view("b", 0)
+    assert site.history() == [("b was shut down", True, ["site"])]
+
+
+def test_a_move_names_its_author_and_includes_dependent_services():
+    site = Site(ORDER)
+    site.decoy()
+    site.add("constraints", location("db", "a", 500))
+    site.decoy()
+    assert site.history() == [("alice changed the configuration with crm (at-db-a)", True, ["db", "site"])]
+    reasons = {each.service: each.stop.reason for each in site.recorded.incidents()[0].outages}
+    assert reasons == {"db": "moves-away", "site": "required"}
+
+
+def test_changes_that_are_observed_together_are_not_blamed_on_the_last_author(monkeypatch):
+    site = Site()
+    monkeypatch.setattr(timeline, "RESOURCES_PER_SECOND", 0)
+    site.decoy()
+    site.add("constraints", location("db", "b", 1))
+    site.add("constraints", location("db", "a", 500))
+    site.decoy()
+    assert site.history() == [("the configuration was changed (at-db-a)", True, ["db"])]
+
+
+def test_a_failed_check_is_unplanned_and_names_the_attribute():
+    site = Site(ban_if('<expression id="e" attribute="check" operation="eq" value="0"/>'))
+    site.decoy()
+    for node, name in (("b", "load"), ("b", "check"), ("c", "check")):
+        site.ask("a", UpdateAttribute(2, node, name, "0", "reboot"))
+    assert site.history() == [("attribute check on b changed to 0", False, ["site"])]
+
+
+def test_a_time_based_rule_is_not_blamed_on_a_change():
+    start = datetime.fromtimestamp(BOOT_OFFSET_MS // 1000 + 4, UTC).isoformat()
+    site = Site(ban_if(f'<date_expression id="e" operation="gt" start="{start}"/>'))
+    site.decoy()
+    assert site.history() == [("a time-based rule or a timeout took effect", True, ["site"])]
+
+
+def test_simultaneous_failures_are_separate_incidents():
+    site = Site()
+    site.process_dies("b", "web")
+    site.process_dies("c", "db")
+    assert sorted(site.history()) == [
+        ("monitor of db failed on c (it does not run)", False, ["db"]),
+        ("monitor of web failed on b (it does not run)", False, ["site"]),
+    ]
+
+
+def test_a_dependent_joins_the_incident_and_is_traced_only_after_the_failover(monkeypatch):
+    site, decide, states = Site(ORDER), tracing._decide, []  # noqa: SLF001
+    monkeypatch.setattr(tracing, "_decide", lambda *given: states.append(site.state("a").idle) or decide(*given))
+    site.results["b", "web", "start"] = (-1, 2000)
+    site.crash_and_view("c")
+    assert site.history() == [("c lost (no answer on any link)", False, ["db", "site"])]
+    assert set(states) == {True}
+
+
+@pytest.mark.parametrize("resource", ["web", ""])
+def test_a_refresh_is_no_outage(resource):
+    site = Site()
+    site.results["b", "web", "monitor"] = (-1, 2000)
+    site.clients.refresh(resource)
+    site.run(1500)
+    assert site.recorded.incidents() == site.history() == []
+
+
+def test_a_refresh_that_finds_the_service_stopped_is_an_outage():
+    site = Site()
+    site.process_dies("c", "db")
+    site.clients.refresh("db")
+    assert site.history() == [("a probe found db not running on c", False, ["db"])]
+
+
+def test_a_new_group_member_is_no_outage():
+    site = Site()
+    site.results["b", "cache", "start"] = (-1, 2000)
+    site.add("resources", f'<group id="site">{primitive("cache")}</group>')
+    assert (site.history(), site.where("cache")) == ([], ["b"])
+
+
+@pytest.mark.parametrize("report_ms", [0, 3000], ids=["fenced first", "lost first"])
+def test_a_failed_stop_and_its_fencing_are_one_incident(report_ms):
+    site = Site(home="c")
+    site.fence_report_ms = report_ms
+    site.results["c", "db", "stop"] = (1, 10)
+    site.process_dies("c", "db")
+    assert site.history() == [("monitor of db failed on c (it does not run)", False, ["db", "site"])]
+    assert site.recorded.incidents()[0].steps[-1].event.code == "fenced"
+
+
+@pytest.mark.parametrize(("report_ms", "cause"), [(0, "c fenced for alice"), (3000, "fencing of c requested by alice")])
+def test_a_manual_fencing_is_one_incident(report_ms, cause):
+    site = Site(ORDER)
+    site.fence_report_ms = report_ms
+    site.give("a", ClientAsked(1, Fence(1, "c", "reboot"), asker="alice"))
+    assert site.history() == [(cause, False, ["db", "site"])]
+
+
+def test_a_returning_node_does_not_report_its_own_absence_as_an_outage():
+    site = Site()
+    site.crash_and_view("b")
+    site.run(6000)
+    site.results["b", "web", "start"] = (-1, 3000)
+    site.boot("b")
+    site.run(10)
+    site.install(*MEMBERS)
+    assert site.history() == [("b lost (no answer on any link)", False, ["site"]), ("b joined", True, ["site"])]
+    assert "software_stopped" not in [each.code for each in site.recorded.ended["b"]]
+
+
+def test_a_drill_is_the_cause_of_its_own_moves_only():
+    site, mark = Site(), drill_mark.DrillMark("k", "move", "b", "root", "a", BOOT_OFFSET_MS // 1000)
+    for step in (drill_mark.write, drill_mark.hold, drill_mark.erase):
+        site.change(*step(site.controller("a").document, mark))
+        site.run(1000)
+    site.clients.set_standby("b", on=True)
+    assert [each[0] for each in site.history()] == ["drill --move b by root"] * 2 + ["b was put in standby"]
+
+
+@pytest.mark.parametrize("inside", ["", primitive("app")], ids=["container only", "with a primitive"])
+@pytest.mark.parametrize(("replicas", "per_host", "away"), [(1, 1, ["shop"]), (2, 1, []), (2, 2, [])])
+def test_a_bundle_is_served_while_one_replica_serves(inside, replicas, per_host, away):
+    runtime = f'<podman image="shop" replicas="{replicas}" replicas-per-host="{per_host}"/>'
+    bans = "".join(location("shop", node, "-INFINITY") for node in MEMBERS[:per_host])
+    site = Site(bans, f'<bundle id="shop">{runtime}{inside}</bundle>')
+    assert site.where(f"shop-podman-{replicas - 1}")
+    site.clients.refresh("shop")
+    assert site.history() == []
+    site.process_dies(site.where("shop-podman-0")[0], "shop-podman-0")
+    site.run_until(lambda: bool(site.where("shop-podman-0")), 70_000)
+    assert [each[1:] for each in site.history()] == [(False, away)]
+    assert [(each.code, each.services) for each in site.recorded.incidents()] == [("operation_failed", ["shop"])]
+
+
+@pytest.mark.parametrize("seed", [3, 6])
+def test_random_incidents_have_true_causes(seed):
+    tally = Tally()
+    run_seed(seed, 3, tally)
+    assert tally.counts["incidents"] >= 3
+    assert tally.has_passed, tally.remarks
+
+
+def test_the_oracle_rejects_the_cause_of_another_service():
+    site, tally = Site(), Tally()
+    site.process_dies("c", "db")
+    site.history()
+    other = Action("crash", lambda: None, [{"code": "operation_failed"}], "mail")
+    tally.judge("", Episode(0, [other], ended={("c", "mail")}), site.recorded.incidents(), 0)
+    assert tally.counts == {"incidents": 1, "false cause": 1, "false outage": 1, "missed outage": 1}
+
+
+def test_the_decisive_part_of_one_update_is_the_cause():
+    site = Site('<rsc_ticket id="needs" rsc="db" ticket="T" loss-policy="stop"/>')
+    for granted in ("true", "false"):
+        states = "".join(f'<ticket_state id="{name}" granted="{granted}"/>' for name in "STU")
+        site.add("status", f"<tickets>{states}</tickets>")
+        site.run(1000)
+    assert site.history() == [("ticket T was revoked", False, ["db"])]
