@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import os
+
 from cib.tree.xml import Element, descendants
 from cib.values.scalars import interval_ms_or
 from crmd.messages import Done
 from crmsh.caller.frame import ToolCall
 from ipc import exit_codes
+from ipc.bundle_mounts import ASKER_VARIABLE
 from manage.actions.editing import ActionError, read_copy
 from manage.actions.leftovers import clean_up, known_node, resources_left
 from manage.actions.parameters import found_resource
@@ -27,6 +30,7 @@ def cleanup(call: ToolCall, backend: Backend) -> int:
 
     resource, done = clean_up(copy, resource, ask, alone=given.has("force") or not resource)
     element = check_known(copy, resource) if resource else None
+    node = node or _only_permitted_node(backend)
     told = []
     if element is not None:
         told = cleaned_up(element, [node] if node else copy.all_node_names())
@@ -36,6 +40,15 @@ def cleanup(call: ToolCall, backend: Backend) -> int:
         told.append(done.text)  # what became of resources that are no longer configured
     call.inform("".join(f"{line}\n" for line in told))
     return exit_codes.OK
+
+
+def _only_permitted_node(backend: Backend) -> str:
+    """Return the remote, guest or bundle node that runs this tool, or an empty string on a cluster member.
+
+    The controller limits a cleanup request from such a node to that node.
+    """
+    state = backend.client().state()
+    return os.environ.get(ASKER_VARIABLE) or ("" if state.node in state.members else state.node)
 
 
 def cleaned_up(resource: Element, nodes: list[str]) -> list[str]:
