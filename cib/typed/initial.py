@@ -12,8 +12,21 @@ _EMPTY = (
     '<cib crm_feature_set="{feature_set}" validate-with="{schema}" epoch="0" num_updates="0" admin_epoch="0">'
     "<configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"
 )
+_AUTOMATIC_ELEMENTS = ("cluster_property_set", "node")
+_AUTOMATIC_PROPERTIES = ("cluster-infrastructure", "dc-version", "have-watchdog", "last-node-id")
 
 
 def empty_document() -> Document:
     """Return an empty CIB at version 0.0.0."""
     return Document.from_bytes(_EMPTY.format(feature_set=FEATURE_SET, schema=NEWEST_SCHEMA).encode())
+
+
+def is_unconfigured(document: Document) -> bool:
+    """Return whether the configuration holds nothing but the entries that a DC writes by itself.
+
+    A new node has such a document if it was its own DC for a moment before it joined the cluster.
+    """
+    return all(
+        each.get("name") in _AUTOMATIC_PROPERTIES if each.tag == "nvpair" else each.tag in _AUTOMATIC_ELEMENTS
+        for each in document.root.iterfind("configuration/*//*")
+    )
