@@ -502,7 +502,11 @@ class Fencer:
         """Look whether the target must have reset itself by now."""
         if self._is_here(job.target):
             if not job.begun or self._is_outlived(job.target, job.life):
-                self._finish(job, ok=False, device="", by=self._node, reason="it is back", needless=True)
+                why = "it is back"
+                if self._is_outlived(job.target, job.life):
+                    # A restart of the cluster software looks the same as a reboot, so this is no confirmation.
+                    why = "it restarted and rejoined before the watchdog timeout, so its reset is unconfirmed"
+                self._finish(job, ok=False, device="", by=self._node, reason=why, needless=True)
             return
         try:
             at = self._own_resets.down_at(job.target, job.life)

@@ -10,30 +10,64 @@ from crmd.messages import FenceRecord
 from ipc import exit_codes
 from manage.actions.editing import ActionError
 from manage.backend import Backend
-from manage.status.reader import read_status
+from stonith.device import FenceAction
 
 _OUTCOME_S = 180
 """How long a device may go on after the node is gone,"""
 _LOOK_S = 0.5
 """and how often it is looked whether it has ended."""
+_CLOCK_SKEW_S = 5
+"""The tolerance for another node's timestamps. Older records may arrive late, and confirm nothing."""
 _NOTICED_S = 300
 """Longer than any deadtime: then the others know that it is gone."""
 
 
+def request_fencing(client: Client, target: str, action: FenceAction = "reboot", timeout_ms: int = 60_000) -> str:
+    """Fence a node, and return a description of the confirmed result. Raises ClientError.
+
+    If the DC is lost during the request, usually because it is the target, the reply is lost too. The result is then
+    taken from the fencing history.
+    """
+    earlier = {record for record in client.fence_history(target) if record.state.is_over}
+    since = time.time() - _CLOCK_SKEW_S
+    try:
+        return client.fence(target, action, timeout_ms).text
+    except ClientError as error:
+        if error.rc != exit_codes.NO_SUCH:
+            raise
+    return _result_from_history(client, target, action, earlier, since)
+
+
+def _result_from_history(
+    client: Client, target: str, action: FenceAction, earlier: set[FenceRecord], since: float
+) -> str:
+    """Wait for a new record of the action. Only a successful record counts as confirmation. Raises ClientError."""
+    for _ in range(int(_OUTCOME_S / _LOOK_S)):
+        records = [each for each in client.fence_history(target) if each.action == action and each not in earlier]
+        if done := next((each for each in records if each.state.succeeded and each.completed_at >= since), None):
+            return f"{target} was fenced ({action}) by {done.device}"
+        # The target's own request may be recorded as failed merely because the target is gone.
+        failed = next((each for each in records if each.state.failed and each.origin != target), None)
+        if failed is not None and all(each.state.is_over for each in records):
+            raise ClientError(exit_codes.ERROR, f"{target} could not be fenced: {failed.reason}")
+        time.sleep(_LOOK_S)
+    text = f"The DC was lost before it replied, and it is unknown whether {target} was fenced"
+    raise ClientError(exit_codes.NO_SUCH, text, (f"Check the result with: stonith_admin --history {target}",))
+
+
 def fence_now(backend: Backend, target: str, wait_until_idle: Callable[[], None]) -> str:
-    """Have a node reset; returns what is told of it once the others have noticed. Raises ActionError."""
-    client, since = backend.client(), int(time.time())
+    """Reset a node, and return a description of the result once the other nodes have noticed. Raises ActionError."""
+    client = backend.client()
     before = client.state()
     try:
-        told = client.fence(target, "reboot").text
+        result = request_fencing(client, target)
     except ClientError as error:
-        if error.rc != exit_codes.NO_SUCH or target not in before.members:
-            raise ActionError(error.rc, f"{target} was not reset: {error.text}", error.details) from error
-        # The node was gone before the device had answered, and with the view the way of the answer.
-        return _told_later(backend, target, since, wait_until_idle)
+        raise ActionError(error.rc, error.text, error.details) from error
     if target in before.members:
         _wait_for_another_view(client, before.view)
-    return told
+    if target == before.dc:
+        wait_until_idle()  # The callers' next requests need the new DC.
+    return result
 
 
 def _wait_for_another_view(client: Client, view: int) -> None:
@@ -41,27 +75,3 @@ def _wait_for_another_view(client: Client, view: int) -> None:
     until = time.monotonic() + _NOTICED_S
     while client.state().view == view and time.monotonic() < until:
         time.sleep(_LOOK_S)
-
-
-def _told_later(backend: Backend, target: str, since: int, wait_until_idle: Callable[[], None]) -> str:
-    record = _record(backend.client(), target, since)
-    if record is not None and record.state.succeeded:
-        return f"{target} was fenced ({record.action}) by {record.device}"
-    if record is not None and record.origin != target:
-        raise ActionError(exit_codes.ERROR, f"{target} was not reset: {record.reason}")
-    # It was the DC itself. The others recover nothing before they know that it is down.
-    wait_until_idle()
-    if any(node.name == target and node.unclean for node in read_status(backend.parsed()).nodes):
-        raise ActionError(exit_codes.ERROR, f"{target}, which was the DC, is lost and was not fenced")
-    return f"{target}, which was the DC, was reset"
-
-
-def _record(client: Client, target: str, since: int) -> FenceRecord | None:
-    """What the history says of this reset, when that is over; None where it says nothing in time."""
-    until = time.monotonic() + _OUTCOME_S
-    while time.monotonic() < until:
-        for record in client.fence_history(target):
-            if record.state.is_over and record.completed_at >= since:
-                return record
-        time.sleep(_LOOK_S)
-    return None

@@ -42,5 +42,5 @@ def test_all_devices_are_asked_and_a_node_is_reset_where_nothing_speaks_against_
     assert (asked.returncode, cluster.lab.fencings) == (1, []), "nobody said yes"
     assert f"  move three from {dc} to {other.name}" in asked.stdout or dc == "node1"
     shot = other.run(["crm", "cluster", "fence-test", "--reset", dc.upper(), "-y"])
-    assert f"{dc}, which was the DC, was reset" in shot.stdout or f"{dc} was fenced (reboot) by power" in shot.stdout
+    assert f"{dc} was fenced (reboot) by power" in shot.stdout
     assert len(cluster.lab.fencings) == 1

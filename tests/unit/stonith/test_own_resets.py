@@ -96,6 +96,17 @@ def test_who_is_back_has_not_reset_itself() -> None:
     assert [(done.ok, done.reason) for done in made.done()] == [(False, "it is back")]
 
 
+def test_a_node_that_restarts_before_the_watchdog_timeout_is_reported_as_restarted() -> None:
+    made = bench()
+    made.give(FencerMembers(("n1", "n2"), LIVES), OwnResetsKnown((OwnReset("n2", 7, WATCHDOG_MS, None),)))
+    made.ask("reboot")
+    lives = type(LIVES)((dict(LIVES) | {"n2": 8}).items())
+    made.give(FencerMembers(("n1", "n2"), lives), OwnResetsKnown((OwnReset("n2", 8, WATCHDOG_MS, None),)))
+    (done,) = made.done()
+    assert not done.ok
+    assert "it restarted and rejoined" in done.reason
+
+
 def test_a_majority_that_falls_apart_does_not_wait_on() -> None:
     made = bench()
     made.ask("reboot")
