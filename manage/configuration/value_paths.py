@@ -31,6 +31,9 @@ def find_value(copy: HasNames, path: str) -> tuple[Element, str]:
                     return pair, "value"
         if words[0] in element.attrib and words[0] not in ("id", "class", "provider", "type"):
             return element, words[0]
+        for part in _bundle_settings(element):
+            if words[0] in part.attrib:
+                return part, words[0]
     else:
         for operation in descendants(element):
             interval = words[1] if len(words) == 3 else operation.get("interval")
@@ -43,7 +46,13 @@ def find_value(copy: HasNames, path: str) -> tuple[Element, str]:
                     if pair.tag == "nvpair" and pair.get("name") == words[-1]:
                         return pair, "value"
     names = [e.get("name", "") for e in descendants(element) if e.tag == "nvpair"]
+    names += [str(name) for part in _bundle_settings(element) for name in part.attrib]
     raise LanguageError("set", f"'{object_id(element)}' has no '{'.'.join(words)}'{did_you_mean(words[-1], names)}")
+
+
+def _bundle_settings(element: Element) -> list[Element]:
+    """Return the children of a bundle whose attributes are its container and network settings."""
+    return [child for child in children(element) if child.tag in ("docker", "podman", "rkt", "network")]
 
 
 def _longest_id(copy: HasNames, path: str) -> tuple[Element | None, list[str]]:
