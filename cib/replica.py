@@ -43,6 +43,7 @@ from cib.replication.apart import (
     is_about_configuration,
     read_document,
 )
+from cib.replication.dry_run import WriteConditions
 from cib.replication.events import (
     TIMER_PREFIX,
     Adopt,
@@ -150,6 +151,11 @@ class Replica:
     def in_step(self) -> bool:
         """Whether the document is the DC's."""
         return self._in_step
+
+    def write_conditions(self, assumed: RoleChanged) -> WriteConditions:
+        """Return a snapshot for a dry run. `assumed` stands in for the DC's role if another node is the DC."""
+        role = self._role if self._role.role == "dc" else assumed
+        return WriteConditions(self.document.to_compact_bytes(), self.point, role, self._settings, self.disk_failure)
 
     def handle(self, event: Event, now: Milliseconds) -> list[Effect]:
         """Take an event; the effects are to be performed in their order."""

@@ -32,3 +32,10 @@ class Request(msgspec.Struct, frozen=True, tag=True):
     """query: elements with their attributes only."""
     node_path: bool = False
     """query by XPath: the paths of the matches instead of the matches."""
+
+
+class Write(msgspec.Struct, frozen=True):
+    """Requests that are applied as one transaction. `force` allows the write without quorum."""
+
+    requests: tuple[Request, ...]
+    force: bool = False

@@ -6,10 +6,11 @@ import os
 import time
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
+from itertools import count
 from types import TracebackType
 from typing import TYPE_CHECKING, BinaryIO, Literal, TypeVar
 
-from cib.requests import Request
+from cib.requests import Request, Write
 from crmd.client_errors import ClientError, NotConnected
 from crmd.messages import (
     ApplyCib,
@@ -25,6 +26,7 @@ from crmd.messages import (
     ClientRequest,
     ClusterState,
     ConfirmFenced,
+    DevicesQueried,
     Divergence,
     Divergences,
     Done,
@@ -43,6 +45,7 @@ from crmd.messages import (
     Output,
     PrivateValues,
     QueryCib,
+    QueryDevices,
     QueryNode,
     QueryPrivate,
     ReadIncidents,
@@ -50,8 +53,10 @@ from crmd.messages import (
     ReadOutput,
     RunCommand,
     Subscribe,
+    TryWrites,
     UpdateAttribute,
     WaitIdle,
+    WritesTried,
 )
 from crmd.wire import MalformedClientMessage, decode_reply, encode
 from heartbeat.file_changes import FileChange
@@ -90,6 +95,8 @@ CHANGE_FILES_MS = 150_000
 
 ReplyType = TypeVar(
     "ReplyType",
+    WritesTried,
+    DevicesQueried,
     CibContent,
     CibApplied,
     ClusterState,
@@ -125,7 +132,9 @@ class Client:
         """How long an answer is waited for that has no limit of its own."""
         self._user = user
         """For whom the CIB is read and changed; see `QueryCib`."""
-        self._last = 0
+        self._numbers = count(1)
+        self.intercept: Callable[[ClientRequest], ClientReply | None] = lambda request: None
+        """Sees each request before it is sent. If it returns a reply or raises, the request is not sent."""
 
     @classmethod
     def connect(
@@ -155,6 +164,17 @@ class Client:
     def apply(self, requests: Sequence[Request], *, force: bool = False) -> CibApplied:
         """Change the CIB, all requests or none; returns when the change is in force and kept."""
         return self._ask(lambda n: ApplyCib(n, tuple(requests), force, self._user), CibApplied)
+
+    def try_writes(self, writes: Sequence[Write]) -> WritesTried:
+        """Return what the writes would make of the CIB, or raise the error that `apply` would raise."""
+        return self._ask(lambda n: TryWrites(n, tuple(writes), self._user), WritesTried)
+
+    def query_devices(
+        self, question: Literal["devices", "targets", "monitor"], name: str, timeout_ms: int = 0
+    ) -> DevicesQueried:
+        """See `QueryDevices`."""
+        limit_ms = max(CHECK_FENCING_MS, 5 * timeout_ms)
+        return self._ask(lambda n: QueryDevices(n, question, name, timeout_ms), DevicesQueried, limit_ms)
 
     def state(self) -> ClusterState:
         """The state of this node's controller."""
@@ -295,12 +315,14 @@ class Client:
         self.close()
 
     def _ask(self, make: Callable[[int], ClientRequest], kind: type[ReplyType], limit_ms: int = 0) -> ReplyType:
-        self._last += 1
-        _send(self._connection, make(self._last))
+        request = make(next(self._numbers))
+        if (local := self.intercept(request)) is not None:
+            return _expect(local, kind)
+        _send(self._connection, request)
         timeout_s = max(self._timeout_s, limit_ms / 1000 + _GRACE_S if limit_ms else 0)
         while True:
             reply = _receive(self._connection, timeout_s)
-            if reply.id == self._last or _ends(reply):
+            if reply.id == request.id or _ends(reply):
                 return _expect(reply, kind)
 
 

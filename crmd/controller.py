@@ -19,6 +19,7 @@ from msgspec.structs import replace
 from cib.document import Document
 from cib.replica import Replica
 from cib.replication.apart import DocumentRead, Examined, TriedOut
+from cib.replication.dry_run import WriteConditions
 from cib.replication.events import TIMER_PREFIX, Persisted, PersistFailed, RoleChanged
 from crmd import advice
 from crmd.dc import emptying
@@ -173,6 +174,10 @@ class Controller:
     def document(self) -> Document:
         """The CIB as it is here."""
         return self._member.cib.document
+
+    def write_conditions(self) -> WriteConditions:
+        """Return the state that decides whether a write is accepted now, for a dry run."""
+        return self._member.write_conditions()
 
     @property
     def state(self) -> State:

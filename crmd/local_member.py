@@ -13,6 +13,7 @@ from typing import assert_never
 import msgspec
 
 from cib.replica import Replica
+from cib.replication.dry_run import WriteConditions
 from crmd.dc.outbox import Happened
 from crmd.events import (
     ClientAsked,
@@ -27,9 +28,11 @@ from crmd.leaving import Leaving
 from crmd.local_replica import (
     CibEffect,
     LocalReplica,
+    dc_role,
     member_role,
 )
 from crmd.member.connections import LINK_BEAT_TIMER, Connections
+from crmd.member.device_queries import DeviceQueries
 from crmd.member.election import (
     ALL_TO_ALL_MAX,
     Candidacy,
@@ -49,6 +52,7 @@ from crmd.messages import (
     Errand,
     Failed,
     FenceHistory,
+    QueryDevices,
     QueryNode,
     QueryPrivate,
     UpdateAttribute,
@@ -133,6 +137,7 @@ class LocalMember:
         me = self._me = settings.node
         self._outbox = outbox
         self._all_know = all_know
+        self._replica = replica
         self.started = now
         self.cib = cib = CibView(replica)
         self.membership = membership = KnownMembership()
@@ -148,6 +153,7 @@ class LocalMember:
         )
         self.local_fencer = LocalFencer(outbox, fencer, cib, node.open_orders)
         self.fencing_checks = FencingChecks(outbox, me, cib, membership, node.open_orders)
+        self._device_queries = DeviceQueries(outbox, me, cib, node.open_orders)
         self.files = LocalFiles(outbox)
         self.clients = ToolRequests(
             outbox, me, settings.incarnation, cib, membership, node.open_orders, all_know, is_recorded
@@ -164,6 +170,7 @@ class LocalMember:
         """Do what has waited for something that may have come about."""
         self.follower.tell_of_fencing(self.local_fencer.known(self.membership.lives))
         self.fencing_checks.give_way(self.follower.fencing.resets)
+        self._device_queries.give_way(self.follower.fencing.resets)
         self.private.go_on(now)
         self.clients.go_on()
 
@@ -299,11 +306,12 @@ class LocalMember:
         self.node.executor_gone(leaving=state is State.STOPPING)
         self.local_fencer.executor_lost(now)
         self.fencing_checks.executor_gone()
+        self._device_queries.executor_gone()
         self.clients.executor_gone()
 
     def ran(self, answer: Ran, now: Milliseconds) -> None:
         """An agent outside any history has ended: it concerns the part that had it run."""
-        if not self.local_fencer.ran(answer, now) and not self.fencing_checks.ran(answer, now):
+        if not any(part.ran(answer, now) for part in (self.local_fencer, self.fencing_checks, self._device_queries)):
             self.clients.ran(answer)
 
     # remote machines
@@ -318,6 +326,13 @@ class LocalMember:
 
     # tools
 
+    def write_conditions(self) -> WriteConditions:
+        """Return the state that decides whether a write is accepted once all members have joined the DC."""
+        members, votes, quorum = tuple(self.membership.names), self.cib.voters, self.membership.quorum
+        told, confirmed_in = sum(name in votes for name in members), self._replica.point.stamp.view
+        role = dc_role(self.follower.term, members, votes, quorum, told=told, confirmed_in=confirmed_in)
+        return self._replica.write_conditions(role)
+
     def asked(self, event: ClientAsked, now: Milliseconds) -> None:
         """A tool on this node wants something."""
         match event.request:
@@ -326,6 +341,8 @@ class LocalMember:
             case CheckFencing(id=number) if not self._all_know(FENCING_CHECKS):
                 text = "this takes a cluster whose members are all up, have joined, and are of a version that can do it"
                 self._outbox.put(ToClient(event.client, Failed(number, exit_codes.UNAVAILABLE, text)))
+            case QueryDevices() as query:
+                self._device_queries.asked(event, query, now, has_executor=self.fencing_checks.has_executor)
             case UpdateAttribute(lifetime="reboot") | QueryPrivate() as about_attributes:
                 self.private.asked(event, about_attributes, now)
             case _:

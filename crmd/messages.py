@@ -10,6 +10,7 @@ import msgspec
 
 from cib.access.own_rights import Part
 from cib.requests import Request as CibRequest
+from cib.requests import Write
 from heartbeat.file_changes import FileChange, FilesTaken
 from heartbeat.messages import Status
 from stonith.messages import DeviceAnswer, FencingState
@@ -49,6 +50,18 @@ class ApplyCib(msgspec.Struct, frozen=True, tag=True):
     requests: tuple[CibRequest, ...]
     force: bool = False
     """Write although the partition may not write configuration (the operator's word)."""
+    user: str = ""
+    """See `QueryCib`."""
+
+
+class TryWrites(msgspec.Struct, frozen=True, tag=True):
+    """Apply writes to a copy of the CIB, with the checks of ApplyCib. Answered with WritesTried.
+
+    This is not an option of ApplyCib, because an older controller would ignore the option and make the change.
+    """
+
+    id: int
+    writes: tuple[Write, ...]
     user: str = ""
     """See `QueryCib`."""
 
@@ -148,6 +161,17 @@ class CheckFencing(msgspec.Struct, frozen=True, tag=True):
     """A member."""
     last: bool = False
     """Ask no device; tell what came of it the last time."""
+
+
+class QueryDevices(msgspec.Struct, frozen=True, tag=True):
+    """Query the fencing devices from this node, without switching anything. Answered with DevicesQueried."""
+
+    id: int
+    question: Literal["devices", "targets", "monitor"]
+    """The devices that can fence a node, the nodes of a device, or whether a device responds."""
+    name: str
+    timeout_ms: int = 0
+    """The limit for each agent call. 0 selects the device's own timeout."""
 
 
 class ChangeFiles(msgspec.Struct, frozen=True, tag=True):
@@ -287,6 +311,7 @@ ClientRequest = (
     QueryCib
     | QueryNode
     | ApplyCib
+    | TryWrites
     | Subscribe
     | AskClusterState
     | WaitIdle
@@ -297,6 +322,7 @@ ClientRequest = (
     | ConfirmFenced
     | FenceHistory
     | CheckFencing
+    | QueryDevices
     | ChangeFiles
     | ListDivergences
     | ReadMetadata
@@ -327,6 +353,15 @@ class CibApplied(msgspec.Struct, frozen=True, tag=True):
     members: int
     results: tuple[bytes, ...] = ()
     """For each request, the XML that it returns (empty for most)."""
+
+
+class WritesTried(msgspec.Struct, frozen=True, tag=True):
+    """Answer to TryWrites: the resulting CIB as the user may read it, and the outcome of the last write."""
+
+    id: int
+    xml: bytes
+    results: tuple[bytes, ...] = ()
+    kept_on: int = 0
 
 
 class CibChanged(msgspec.Struct, frozen=True, tag=True):
@@ -435,6 +470,14 @@ class FencingChecked(msgspec.Struct, frozen=True, tag=True):
     """Wall clock seconds; 0: it was never tested since the controller of that member started."""
 
 
+class DevicesQueried(msgspec.Struct, frozen=True, tag=True):
+    """Answer to QueryDevices: the devices or nodes that were found, and the errors of the agents."""
+
+    id: int
+    names: tuple[str, ...]
+    problems: tuple[str, ...]
+
+
 class NodeFiles(msgspec.Struct, frozen=True):
     """What came of a change of files on one member."""
 
@@ -527,6 +570,7 @@ class Output(msgspec.Struct, frozen=True, tag=True):
 ClientReply = (
     CibContent
     | CibApplied
+    | WritesTried
     | CibChanged
     | ClusterState
     | Done
@@ -534,6 +578,7 @@ ClientReply = (
     | PrivateValues
     | FenceRecords
     | FencingChecked
+    | DevicesQueried
     | FilesChanged
     | Divergences
     | Metadata

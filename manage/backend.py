@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, TypeVar
 
 from cib.document import Document
 from cib.errors import CibError, ParseError
-from cib.requests import Request
+from cib.requests import Request, Write
 from cib.tree.xml import Element, children, parse_xml
 from crmd.client import DEFAULT_TIMEOUT_S, Client, ClientError, names_server
+from crmd.messages import WritesTried
 from ipc import exit_codes
 from ipc.accounts import groups_of
 from ipc.on_demand import on_demand
@@ -40,6 +41,8 @@ class Backend(ABC):
     name: str
     """What the prompt shows: `live`, the shadow's name, or the file's."""
     live: bool
+    """Whether the CIB is that of the running cluster. This is also true during a dry run on the cluster."""
+    is_dry_run = False
     _known: tuple[bytes, Document] | None = None
     """What was parsed last."""
 
@@ -62,6 +65,10 @@ class Backend(ABC):
     @abstractmethod
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
         """Carry out all requests or none; returns what each found. Raises BackendError."""
+
+    def try_writes(self, writes: Sequence[Write]) -> WritesTried:
+        """Return the result that the writes would have, and change nothing. Raises the BackendError of `apply`."""
+        return _try_locally(_document(self.read(), f"the CIB of {self.name}"), writes, None)
 
     @abstractmethod
     def client(self) -> Client:
@@ -110,6 +117,10 @@ class FileBackend(Backend):
             self.write(data)
             self._known = data, Document(document.root)
         return results
+
+    def try_writes(self, writes: Sequence[Write]) -> WritesTried:
+        """See `Backend`."""
+        return _try_locally(_document(self.content(), self._path), writes, _subject(self._user))
 
     def _query(self, requests: Sequence[Request]) -> tuple[bytes, ...]:
         """Without what only changes need: agents and scripts ask often."""
@@ -174,10 +185,28 @@ class LiveBackend(Backend):
             applied = self.client().apply(requests, force=force)
         except ClientError as error:
             raise BackendError(error.rc, error.text, error.details) from error
-        if force and applied.kept_on and not self._is_majority(applied.kept_on):
-            # What is forced may be kept on fewer nodes than it takes to survive; who forces it must know.
-            self._tell(f"forced; on the disks of {applied.kept_on} node(s) now")
+        if force:
+            self._warn_of_minority(applied.kept_on)
         return applied.results
+
+    def try_writes(self, writes: Sequence[Write]) -> WritesTried:
+        """Have the controller check the writes, including ACLs, quorum and votes."""
+        try:
+            tried = self.client().try_writes(writes)
+        except ClientError as error:
+            if error.rc not in (exit_codes.PROTOCOL, exit_codes.UNAVAILABLE):
+                raise BackendError(error.rc, error.text, error.details) from error
+            why = "the controller is older than this tool" if error.rc == exit_codes.PROTOCOL else error.text
+            tried = super().try_writes(writes)
+            self._tell(f"ACLs and quorum were not checked: {why}")
+        if writes[-1].force:
+            self._warn_of_minority(tried.kept_on)
+        return tried
+
+    def _warn_of_minority(self, kept_on: int) -> None:
+        if kept_on and not self._is_majority(kept_on):
+            # What is forced may be kept on fewer nodes than it takes to survive; who forces it must know.
+            self._tell(f"forced; on the disks of {kept_on} node(s) now")
 
     def _is_majority(self, count: int) -> bool:
         try:
@@ -223,6 +252,17 @@ def own_name(backend: Backend) -> str:
     if names_server():
         raise BackendError(exit_codes.USAGE, "this machine is no node of the cluster: say which one is meant")
     return backend.client().state().node
+
+
+def _try_locally(document: Document, writes: Sequence[Write], subject: lists.Subject | None) -> WritesTried:
+    results: tuple[bytes, ...] = ()
+    try:
+        for write in writes:
+            results = operations.perform(document, write.requests, validator=schema.validate, subject=subject)
+        access = None if subject is None else lists.access_for(document, subject)
+        return WritesTried(0, (document if access is None else access.readable(document)).to_bytes(), results)
+    except CibError as error:
+        raise BackendError(error.rc, error.text, error.details) from error
 
 
 def _document(data: bytes, source: str) -> Document:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from cib.document import Document
 from cib.errors import CibError
 from cib.operations import apply_requests
-from cib.requests import Request
+from cib.requests import Request, Write
 from cib.schema import validate
 from crmd.client import Client
 from ipc import exit_codes
@@ -22,6 +22,8 @@ class MemoryBackend(Backend):
 
     def __init__(self, document: Document) -> None:
         self.document = document.copy()
+        self.writes: list[Write] = []
+        """The changes of the configuration so far, for the controller to check."""
 
     def read(self) -> bytes:
         """See `Backend`."""
@@ -29,10 +31,14 @@ class MemoryBackend(Backend):
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
         """See `Backend`."""
+        before = self.document.version.configuration
         try:
-            return apply_requests(self.document, requests, validator=validate).results
+            results = apply_requests(self.document, requests, validator=validate).results
         except CibError as error:
             raise BackendError(error.rc, error.text, error.details) from None
+        if self.document.version.configuration != before:
+            self.writes.append(Write(tuple(requests), force))
+        return results
 
     def put(self, document: Document) -> None:
         """Let it be another one, whatever led there."""

@@ -11,16 +11,18 @@ from threading import Lock
 from msgspec import Struct
 from msgspec.structs import replace
 
+from cib.requests import Write
 from console.actions.audit_log import OrderGiver, Say, begun, ended, to_the_journal
 from console.actions.carrying_out import TAKING_BACK as TAKING_BACK  # a part of this module for who follows jobs
 from console.actions.carrying_out import carry_out
 from console.actions.confirmation import Confirmation, Signer, Version
+from console.actions.dry_run import MemoryBackend
 from console.actions.jobs import DONE as DONE
 from console.actions.jobs import FAILED as FAILED
 from console.actions.jobs import WORKING as WORKING
 from console.actions.jobs import Job as Job
 from console.actions.jobs import Jobs
-from console.actions.kinds import Order, OrderKind, Tell, needs_cluster
+from console.actions.kinds import Order, OrderKind, Tell, needs_cluster, rehearse
 from console.actions.orders import kind_of
 from console.actions.preview import Preview, preview, unseen
 from console.picture import Picture
@@ -45,6 +47,13 @@ class Shown(Struct, frozen=True):
     preview: Preview
     expect: str
     why: str = ""
+
+
+class Rehearsed(Struct, frozen=True):
+    """A preview, and the writes that the controller still has to check. The writes may contain secrets."""
+
+    shown: Shown
+    writes: tuple[Write, ...]
 
 
 class ConfirmedOrder(Struct, frozen=True):
@@ -98,6 +107,16 @@ class OrderQueue:
 
     def preview(self, picture: Picture, order: Order, user: str) -> Shown:
         """What an order would lead to. Raises Failure where it can't be carried out."""
+        return self.rehearsed(picture, order, user).shown
+
+    def rehearsed(self, picture: Picture, order: Order, user: str) -> Rehearsed:
+        """Return the result of `preview` together with the writes that the order would send to the cluster."""
+        writes: list[Write] = []
+
+        def record(trial: MemoryBackend, order: Order, tell: Tell) -> None:
+            rehearse(kind, trial, order, tell)
+            writes.extend(trial.writes)
+
         is_live = picture.reading.live is not None
         if picture.read_only:
             raise Failure(exit_codes.INSUFFICIENT_PRIVILEGES, f"nothing can be changed: {picture.read_only}")
@@ -106,13 +125,14 @@ class OrderQueue:
             text = f"{order.action} needs a running cluster, and there is none behind {picture.reading.name}"
             raise Failure(exit_codes.UNIMPLEMENTED, text)
         try:
-            found = preview(picture, order, kind)
+            found = preview(picture, order, replace(kind, rehearsal=record))
         except LanguageError as error:
             raise Failure(exit_codes.DATA_ERROR, str(error)) from None
         if not is_live:
             note = f"It is written into {picture.reading.name}: no running cluster is changed."
             found = replace(found, notes=(*found.notes, note))
-        return Shown(found, self._signer.sign(user, found, int(time.time()), version_of(picture)))
+        shown = Shown(found, self._signer.sign(user, found, int(time.time()), version_of(picture)))
+        return Rehearsed(shown, tuple(writes) if is_live else ())
 
     def unseen(self, order: Order, user: str) -> Shown:
         """The same for who can't wait for what follows, at once. Raises Failure for an order that can't be meant."""

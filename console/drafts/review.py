@@ -10,10 +10,9 @@ from console.drafts.agents import KnownAgents
 from console.drafts.draft import DraftedConfiguration
 from console.drafts.forms import agent_of, thing_of
 from console.drafts.masks import masks_left
-from manage.configuration.addresses_check import check_addresses
-from manage.configuration.agents_check import as_warnings, check_agents
 from manage.configuration.before_commit import problems
 from manage.configuration.node_addresses import known_locally
+from manage.configuration.resources_check import check_for_cluster, check_for_file, missing_monitors
 from manage.configuration.sections import RESOURCES, object_id
 from manage.configuration.working_copy import WorkingCopy
 from manage.language.objects import AgentSpec
@@ -37,10 +36,11 @@ def agents_in(view: DraftedConfiguration) -> list[AgentSpec]:
 
 def problems_of(view: DraftedConfiguration, agents: KnownAgents, *, live: bool) -> list[DraftProblem]:
     """All that is wrong since the draft, errors first. `live`: a missing agent is an error, since it is to run here."""
-    reports = check_agents(view.copy, agents) if view.names else []
-    if live and view.names:
-        reports += check_addresses(view.copy, known_locally)
-    found = [*masks_left(view.copy), *problems(view.copy, True, reports if live else as_warnings(reports))]
+    reports: list[Report] = []
+    if view.names:
+        reports = check_for_cluster(view.copy, agents, known_locally) if live else check_for_file(view.copy)
+        reports += missing_monitors(view.copy, whole=False) if live else []
+    found = [*masks_left(view.copy), *problems(view.copy, True, reports)]
     owners = _owners(view.copy) if found else {}
     told = (DraftProblem(owners.get(each.id, ""), each.severity, _sentence(each, owners), each.code) for each in found)
     return sorted(dict.fromkeys(told), key=lambda each: each.severity != "error")

@@ -17,24 +17,10 @@ from crmd.client import Client
 from crmd.client_errors import ClientError
 from crmd.messages import (
     ActFor,
-    AskClusterState,
-    AskDisks,
-    AskMessaging,
-    AskOutline,
-    CheckFencing,
-    ClientRequest,
     Done,
     Failed,
-    FenceHistory,
-    ListDivergences,
-    QueryCib,
-    QueryNode,
-    QueryPrivate,
-    ReadIncidents,
-    ReadMetadata,
-    Subscribe,
-    WaitIdle,
 )
+from crmd.serving.read_only import only_reads
 from crmd.wire import MalformedClientMessage, decode_reply, decode_request, encode
 from ipc import exit_codes, unix
 from ipc.blocking import DaemonUnreachable, FramedSocket
@@ -142,20 +128,6 @@ def _is_over(connected: socket.socket) -> bool:
 
 
 _REFUSED = "this login is for looking only"
-
-
-def only_reads(request: ClientRequest) -> bool:
-    """Whether a request leaves the cluster as it is."""
-    match request:
-        case QueryCib() | QueryNode() | QueryPrivate() | Subscribe() | AskOutline() | ReadIncidents():
-            return True
-        case AskClusterState() | AskDisks() | AskMessaging() | ListDivergences() | ReadMetadata() | WaitIdle():
-            return True
-        case FenceHistory():
-            return not request.cleanup
-        case CheckFencing():
-            return request.last  # else it keeps a device busy
-    return False
 
 
 async def pass_reading(outside: socket.socket, controller: socket.socket) -> None:

@@ -13,8 +13,9 @@ from starlette.requests import Request
 
 from console.actions.audit_log import OrderGiver
 from console.actions.confirmation import Confirmation
+from console.actions.controller_check import checked
 from console.actions.kinds import Order
-from console.actions.order_queue import UNKNOWN, ConfirmedOrder, Job, OrderQueue, Shown, version_of
+from console.actions.order_queue import UNKNOWN, ConfirmedOrder, Job, OrderQueue, Rehearsed, Shown, version_of
 from console.actions.slow_answers import Asking
 from console.page_thread import Engine
 from console.web.request_context import RequestContext, context_of
@@ -23,6 +24,8 @@ from manage.ground.failure import Failure
 
 PATIENCE_S = 3.0
 """A page waits no longer for what an order would lead to."""
+CHECK_S = 10.0
+"""The longest wait for the controller's verdict on a preview."""
 FRESH_LOGIN_S = 600
 """What does damage by mistake needs a login that is no older."""
 
@@ -44,13 +47,18 @@ class Confirming:
 
     def __init__(self, engine: Engine, order_queue: OrderQueue) -> None:
         self._engine, self._order_queue = engine, order_queue
-        self._asking = Asking(engine, Shown)
+        self._asking = Asking(engine, Rehearsed)
 
     async def shown(self, visitor: RequestContext, order: Order, within_s: float) -> Shown | None:
         """What an order would lead to; None: that is not known yet. Raises Failure where it can't be carried out."""
+        found = await self._rehearsed(visitor, order, within_s)
+        if found is None:
+            return None
+        return found.shown if visitor.connect is None else await checked(found, visitor.connect, min(within_s, CHECK_S))
 
-        def prepare() -> Callable[[], Shown]:
-            return partial(self._order_queue.preview, visitor.watcher.picture(), order, visitor.user)
+    async def _rehearsed(self, visitor: RequestContext, order: Order, within_s: float) -> Rehearsed | None:
+        def prepare() -> Callable[[], Rehearsed]:
+            return partial(self._order_queue.rehearsed, visitor.watcher.picture(), order, visitor.user)
 
         return await self._asking.find((visitor.user, order), prepare, within_s)
 
@@ -90,10 +98,10 @@ class Confirming:
         settled = self._order_queue.settled(agreement, reading.result()) if reading.done() else None
         if settled is not None:
             return settled
-        shown = await self.shown(visitor, agreement.order, max(0.0, within_s - (time.monotonic() - began)))
-        if shown is None:
+        found = await self._rehearsed(visitor, agreement.order, max(0.0, within_s - (time.monotonic() - began)))
+        if found is None:
             return replace(self._order_queue.unseen(agreement.order, visitor.user), why="slow")
-        return self._order_queue.judged(agreement, shown)
+        return self._order_queue.judged(agreement, found.shown)
 
 
 def needs_login(visitor: RequestContext, shown: Shown) -> bool:

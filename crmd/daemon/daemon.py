@@ -167,6 +167,7 @@ class ControllerDaemon:
             lambda: ask_status(directories),
             lambda request: outline(request, self._core.document, self._incidents.seen),
             self._masked,
+            write_conditions=lambda: self._core.write_conditions(),
         )
         self._machines = MachineLinks(
             directories,

@@ -10,6 +10,7 @@ from cib.document import Document
 from ipc.units import WallSeconds
 from lrmd.messages import AgentName, OperationStatus, Ran, RunOnce
 from stonith.device import Device, TopologyLevel
+from stonith.device_query import DeviceQuery, Question
 from stonith.events import AgentRan, DevicesChanged, RunAgent
 from stonith.hosts import static_names
 
@@ -22,18 +23,33 @@ def devices_of(document: Document, *, concurrent: bool, watchdog_ms: int = 0) ->
 
     `concurrent` and `watchdog_ms` are the cluster's options concurrent-fencing and fencing-watchdog-timeout.
     """
-    # Who stops a device does not want it to be used, and may know that its answers can't be trusted.
-    every = [device for device in fencing_devices(document) if device.meta.get("target-role", "").lower() != "stopped"]
-    used = (device for device in every if device.type != SELF_FENCING)
-    own = [static_names(Device(each.id, each.type, each.parameters)) for each in every if each.type == SELF_FENCING]
+    every = _enabled_devices(document)
+    own = [static_names(device) for device in every if device.agent == SELF_FENCING]
     hosts = None if not own or () in own else tuple(name for names in own for name in names)
-    devices = tuple(
-        Device(device.id, device.type, device.parameters, device.meta.get("provides", "").lower()) for device in used
-    )
+    devices = tuple(device for device in every if device.agent != SELF_FENCING)
     topology = fencing_topology(document)
     known = nodes(document) if any(level.target_attribute for level in topology) else ()
     levels = tuple(each for level in topology for each in _levels(level, known))
     return DevicesChanged(devices, levels, concurrent, watchdog_ms, hosts)
+
+
+def watchdog_devices(document: Document) -> list[Device]:
+    """Return the enabled devices that stand for the nodes' own watchdogs."""
+    return [device for device in _enabled_devices(document) if device.agent == SELF_FENCING]
+
+
+def _enabled_devices(document: Document) -> list[Device]:
+    # Who stops a device does not want it to be used, and may know that its answers can't be trusted.
+    every = [device for device in fencing_devices(document) if device.meta.get("target-role", "").lower() != "stopped"]
+    return [Device(each.id, each.type, each.parameters, each.meta.get("provides", "").lower()) for each in every]
+
+
+def device_query(document: Document, question: Question, name: str, timeout_ms: int) -> DeviceQuery:
+    """Prepare a query. A stopped device never fences, but it can be queried by name before it is enabled."""
+    if question == "devices":
+        return DeviceQuery(devices_of(document, concurrent=True), question, name, timeout_ms)
+    every = tuple(Device(each.id, each.type, each.parameters) for each in fencing_devices(document))
+    return DeviceQuery(DevicesChanged(every), question, name, timeout_ms)
 
 
 def _levels(level: FencingLevel, known: tuple[ConfiguredNode, ...]) -> Iterable[TopologyLevel]:

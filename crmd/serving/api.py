@@ -16,6 +16,7 @@ from typing import assert_never
 from msgspec.structs import replace
 
 from cib.errors import CibError
+from cib.replication.dry_run import WriteConditions
 from cib.requests import Request
 from cib.tree.xml import finder
 from cib.tree.xpath_cost import CostlyExpression, is_costly
@@ -49,6 +50,7 @@ from crmd.messages import (
     Outline,
     PrivateValues,
     QueryCib,
+    QueryDevices,
     QueryNode,
     QueryPrivate,
     ReadIncidents,
@@ -56,10 +58,11 @@ from crmd.messages import (
     ReadOutput,
     RunCommand,
     Subscribe,
+    TryWrites,
     UpdateAttribute,
     WaitIdle,
 )
-from crmd.serving import audit
+from crmd.serving import audit, dry_runs
 from crmd.serving.disks import DiskReader
 from crmd.serving.fair_turns import FairTurns
 from crmd.serving.listener import LARGE_BYTES, Reception, ToolClient, subject_of, unread_text
@@ -133,8 +136,10 @@ class ClientApi:
         messaging: Callable[[], Awaitable[Status | None]] = lambda: asyncio.sleep(0),
         outline: Callable[[AskOutline], Outline] = lambda request: Outline(request.id, ""),
         masked: MaskedCib | None = None,
+        write_conditions: Callable[[], WriteConditions] | None = None,
     ) -> None:
         self._masked = masked
+        self._write_conditions = write_conditions
         self._outline = outline
         self._messaging = messaging
         self._defect = defect
@@ -317,6 +322,8 @@ class ClientApi:
             case ApplyCib() | UpdateAttribute():
                 self._refuse_costly(request)
                 await self._change(client, request)
+            case TryWrites():
+                await self._try_writes(client, request)
             case QueryNode():
                 self._refuse_costly(request)
                 await self._hand_over(client, request, request.user)
@@ -342,6 +349,7 @@ class ClientApi:
                 | Fence()
                 | FenceHistory()
                 | CheckFencing()
+                | QueryDevices()
                 | ReadIncidents()
                 | ReadMetadata()
                 | WaitIdle()
@@ -397,6 +405,22 @@ class ClientApi:
             await self._hand_over(client, request)
             while request.id in client.outstanding:
                 await _next_answer(client)
+
+    async def _try_writes(self, client: ToolClient, request: TryWrites) -> None:
+        """Answer a dry run. A large one runs in a separate process, like an expensive query."""
+        if self._write_conditions is None:
+            client.send(Failed(request.id, exit_codes.PROTOCOL, "this controller does not support dry runs"))
+            return
+        real = ApplyCib(request.id, tuple(each for write in request.writes for each in write.requests))
+        self._refuse_costly(real)
+        user = await _acting(client, request.user)
+        if self._hides_from(client):
+            # A user who may edit the ACLs could otherwise read hidden values without leaving a trace.
+            self._reception.tell(client, audit.tried(real, client.asker, self._node), LINES_MAX)
+        async with self._apart_turns.turn(client.seat.who, trusted=client.seat.trusted):
+            await _until_read(client)
+            job = dry_runs.DryRun(request, user, self._write_conditions())
+            client.send(dry_runs.answer(job) if job.is_small else await self._apart.dry_run(job))
 
     async def _answer_query(self, client: ToolClient, request: QueryCib, user: str) -> None:
         query, cib = _query_of(request), client.masked or self._replica

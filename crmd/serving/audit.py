@@ -205,6 +205,11 @@ def refused(what: str, why: str, asker: Asker, node: str) -> Note:
     return _note("notice", REFUSED, text, asker, request=one_line(what, _TEXT_MAX), reason=one_line(why, _TEXT_MAX))
 
 
+def tried(request: ApplyCib, asker: Asker, node: str) -> Note:
+    """Return the log entry for a dry run of this request."""
+    return _note("notice", "tool.dry-run", f"dry run for {asker.told(node)}: {deed(request)}", asker)
+
+
 def is_lasting(request: ClientRequest) -> bool:
     """Whether it is more than what agents say of their node all the time."""
     return not isinstance(request, UpdateAttribute) or request.lifetime == "forever"

@@ -1,4 +1,4 @@
-"""Queries whose XPath could take long are answered by a process of their own, which is ended when it takes too much.
+"""Expensive XPath queries and dry runs are answered by a separate process, which is killed if it exceeds its limits.
 
 libxml2 can't be interrupted, and it may not look at a document that changes meanwhile: so the process gets a copy.
 """
@@ -15,7 +15,10 @@ import msgspec
 
 from cib.errors import CibError
 from cib.requests import Request
+from crmd.messages import ClientReply, Failed
+from crmd.serving.dry_runs import DryRun
 from crmd.serving.query_worker import Query, QueryResult
+from crmd.wire import MalformedClientMessage, decode_reply
 from ipc import exit_codes
 from ipc.limits import MIB
 from ipc.module_command import child_command
@@ -57,23 +60,12 @@ class QueryProcesses:
 
     async def answer(self, query: Request, user: str, document: bytes) -> bytes:
         """Return what `cib.operations.read` does. Raises CibError, `QueryTookTooMuch` where it was ended."""
-        question = msgspec.msgpack.encode(Query(query, user, document))
-        pipe = asyncio.subprocess.PIPE
-        with rotation_waits():
-            process = await asyncio.create_subprocess_exec(*self._command, stdin=pipe, stdout=pipe)
-        answering = asyncio.create_task(process.communicate(question))
-        try:
-            await self._watch(process.pid, answering, query, self._memory_max + DOCUMENT_FACTOR * len(document))
-            output, _ = await answering
-        finally:
-            with contextlib.suppress(ProcessLookupError):
-                process.kill()
-            # Its pipes end with it. Left open they would outlive the event loop.
-            await asyncio.wait((answering,))
+        hint = "say more directly what is meant: //primitive[@id='x'] takes a moment in a CIB of any size"
+        output, code = await self._run(Query(query, user, document), f"the XPath {query.xpath}", (hint,))
         try:
             found = msgspec.msgpack.decode(output, type=QueryResult)
         except msgspec.DecodeError:
-            text = f"the process that answers {query.xpath} ended with exit code {process.returncode}"
+            text = f"the process that answers {query.xpath} ended with exit code {code}"
             raise QueryTookTooMuch(text) from None
         if found.rc:
             error = CibError(found.text, found.details)
@@ -81,23 +73,46 @@ class QueryProcesses:
             raise error
         return found.xml
 
-    async def _watch(self, pid: int, answering: asyncio.Task[tuple[bytes, bytes]], query: Request, memory: int) -> None:
-        """Return when there is an answer. Raises QueryTookTooMuch."""
+    async def dry_run(self, job: DryRun) -> ClientReply:
+        """Return the result of `crmd.serving.dry_runs.answer`, or UNAVAILABLE if the worker gives none."""
+        try:
+            output, _ = await self._run(job, "the dry run", ())
+            return decode_reply(output)
+        except QueryTookTooMuch as error:
+            return Failed(job.request.id, exit_codes.UNAVAILABLE, error.text)
+        except MalformedClientMessage:
+            return Failed(job.request.id, exit_codes.UNAVAILABLE, "the process for the dry run ended unexpectedly")
+
+    async def _run(self, job: Query | DryRun, what: str, hints: tuple[str, ...]) -> tuple[bytes, int | None]:
+        """Return the output and the exit code of the worker. Raises QueryTookTooMuch."""
+        question = msgspec.msgpack.encode(job)
+        pipe = asyncio.subprocess.PIPE
+        with rotation_waits():
+            process = await asyncio.create_subprocess_exec(*self._command, stdin=pipe, stdout=pipe)
+        answering = asyncio.create_task(process.communicate(question))
+        try:
+            if limit := await self._watch(process.pid, answering, self._memory_max + DOCUMENT_FACTOR * len(question)):
+                raise QueryTookTooMuch(f"{what} took more than {limit}, and was given up", hints)
+            output, _ = await answering
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                process.kill()
+            # Its pipes end with it. Left open they would outlive the event loop.
+            await asyncio.wait((answering,))
+        return output, process.returncode
+
+    async def _watch(self, pid: int, answering: asyncio.Task[tuple[bytes, bytes]], memory: int) -> str:
+        """Wait for the answer. Return the limit that the process exceeded, or an empty string."""
         end = asyncio.get_running_loop().time() + ELAPSED_S_MAX
         while not (await asyncio.wait((answering,), timeout=LOOK_EVERY_S))[0]:
             processor_s, used = _used(pid)
             if processor_s > self._processor_s_max:
-                exceeded = f"{self._processor_s_max:g} s of processor time"
-            elif used > memory:
-                exceeded = f"{memory // MIB} MiB of memory"
-            elif asyncio.get_running_loop().time() > end:
-                exceeded = f"{ELAPSED_S_MAX:g} s"
-            else:
-                continue
-            raise QueryTookTooMuch(
-                f"the XPath {query.xpath} took more than {exceeded}, and was given up",
-                ("say more directly what is meant: //primitive[@id='x'] takes a moment in a CIB of any size",),
-            )
+                return f"{self._processor_s_max:g} s of processor time"
+            if used > memory:
+                return f"{memory // MIB} MiB of memory"
+            if asyncio.get_running_loop().time() > end:
+                return f"{ELAPSED_S_MAX:g} s"
+        return ""
 
 
 def _used(pid: int) -> tuple[float, int]:

@@ -1,4 +1,4 @@
-"""`python -m crmd.serving.query_worker`: answers one query of a document, in a process that can be ended
+"""`python -m crmd.serving.query_worker`: answers one query or dry run, in a process that can be ended
 (`query_process`)."""
 
 from __future__ import annotations
@@ -13,12 +13,13 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.operations import read
 from cib.requests import Request
+from crmd.serving import dry_runs
 from ipc.ordinary import become_ordinary
 
 NICENESS = 10
 
 
-class Query(msgspec.Struct, frozen=True):
+class Query(msgspec.Struct, frozen=True, tag=True):
     """What is asked of which document, and for whom (as `cib.access.lists.Subject` writes it)."""
 
     query: Request
@@ -47,8 +48,9 @@ def main() -> None:
     """Answer the question on standard input."""
     become_ordinary()
     os.nice(NICENESS)
-    question = msgspec.msgpack.decode(sys.stdin.buffer.read(), type=Query)
-    sys.stdout.buffer.write(msgspec.msgpack.encode(answer(question)))
+    question = msgspec.msgpack.decode(sys.stdin.buffer.read(), type=Query | dry_runs.DryRun)
+    result = answer(question) if isinstance(question, Query) else dry_runs.answer(question)
+    sys.stdout.buffer.write(msgspec.msgpack.encode(result))
     sys.stdout.buffer.flush()
     os._exit(0)  # the document is given back with the process
 

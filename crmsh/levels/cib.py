@@ -14,6 +14,7 @@ from cib.typed.initial import empty_document
 from crmd.client import ClientError
 from crmsh.caller.opening import file_backend, live_backend, open_backend
 from crmsh.caller.shadow_copies import make_shadow_directory, shadow_names, shadow_path
+from crmsh.levels.dry_run import trial_of
 from crmsh.levels.framework import Command, CommandError, Level, ShellSession, commands
 from crmsh.levels.immediate_changes import FORCE_WORDS
 from crmsh.shell.dry_run_backend import DryRunBackend
@@ -52,7 +53,8 @@ def _active() -> Backend:
 
 def _switch(session: ShellSession, name: str) -> None:
     session.drop_copy()
-    session.backend = open_backend(session.own_shadows.get(name, name))
+    backend = open_backend(session.own_shadows.get(name, name))
+    session.backend = session.dry_runs.get(backend.name, backend)
 
 
 def _make(session: ShellSession, name: str, data: bytes, *, is_own: bool = False) -> None:
@@ -66,6 +68,7 @@ def _make(session: ShellSession, name: str, data: bytes, *, is_own: bool = False
     if is_own or session.dry_run:
         session.own_shadows.setdefault(name, f"{name}-{secrets.token_hex(4)}")
     file_backend(str(shadow_path(session.own_shadows.get(name, name)))).write(data)
+    session.dry_runs.pop(session.own_shadows.get(name, name), None)
     _switch(session, name)
 
 
@@ -109,18 +112,21 @@ def reset(session: ShellSession, arguments: list[str]) -> None:
     """Copy the live CIB into a shadow copy."""
     name = arguments[0] if arguments else session.backend.name
     file_backend(str(_to_be_lost(session, name))).write(_active().read())
+    if session.dry_runs.pop(session.own_shadows.get(name, name), None) is session.backend:
+        _switch(session, name)
     session.drop_copy()
 
 
 def commit(session: ShellSession, arguments: list[str]) -> None:
     """Write a shadow copy to the cluster."""
     name = arguments[0] if arguments else session.backend.name
-    root = parse_xml(read_whole(_existing(session, name)))
+    path, tried = _existing(session, name), session.dry_runs.get(session.own_shadows.get(name, name))
+    root = parse_xml(read_whole(path) if tried is None else tried.read())
     configuration = next((child for child in children(root) if child.tag == "configuration"), None)
     if configuration is None:
         raise CommandError(f"the shadow CIB '{name}' has no configuration")
-    live = DryRunBackend(_active()) if session.dry_run else _active()
-    if not session.dry_run and not _lets_go(session, parse_xml(live.read()), configuration):
+    live = trial_of(session, _active()) if session.dry_run else _active()
+    if not _lets_go(session, parse_xml(live.read()), configuration):
         raise CommandError(f"'{name}' was not written")
     request = Request(op="replace", section="configuration", xml=to_line(configuration).encode())
     try:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 
 from cib.document import Document
-from cib.typed.status_view import node_states
 from crmd.classic.to_cib import describe
 from crmsh.levels.confirmations import has_person
 from crmsh.levels.framework import CommandError, ShellSession
@@ -35,10 +34,10 @@ def adopt(session: ShellSession) -> None:
         session.out(_DIFFERENT)
     for report in check_units(Document.from_bytes(from_heartbeat.first_cib(classic.plan)).root):
         session.warning(report.sentence())
+    _refuse_alone(session, classic)
     if session.dry_run:
         return
     has_person(session)
-    _refuse_alone(session, classic)
     if not session.confirm("Let this machine go over to Pacekeeper now? Its services run on"):
         raise CommandError("nothing was done: say yes, or use -y")
     told(lambda: from_heartbeat.adopt(classic, directories, session.info))
@@ -65,10 +64,7 @@ def give_back(session: ShellSession) -> None:
     """Return this machine to Heartbeat while its services run."""
     here = os.uname().nodename
     cib = session.read_cib()
-    if session.dry_run:
-        members = [state.uname for state in node_states(session.backend.parsed()) if state.in_ccm]
-    else:
-        members = list(session.backend.client().state().members)
+    members = list(session.backend.client().state().members)
     busy = [name for name in members if running_on(cib, name)]
     if others := [name for name in busy if name != here]:
         text = f"services run on {', '.join(others)}, and Heartbeat here would start them as well"

@@ -9,12 +9,13 @@ from crmsh.levels.framework import CommandError, ShellSession
 from crmsh.levels.waiting import followed
 from ipc.on_demand import on_demand
 from manage.backend import BackendError
-from manage.configuration.agents_check import check_agent
-from manage.configuration.before_commit import agents_reports, consequences, problems, stopped_by
+from manage.configuration.agents_check import SHORT_TIMEOUT, as_warnings, check_agent
+from manage.configuration.before_commit import consequences, problems, stopped_by
 from manage.configuration.commit import Conflict
 from manage.configuration.commit import commit as write
-from manage.configuration.images_check import check_images
 from manage.configuration.removed_while_running import fate_of, let_go
+from manage.configuration.resources_check import check_resources, missing_monitors
+from manage.configuration.working_copy import WorkingCopy
 from manage.language.words import split_words
 
 if TYPE_CHECKING:
@@ -38,14 +39,17 @@ def verify(session: ShellSession, arguments: list[str]) -> None:
         raise CommandError("the configuration has errors")
 
 
-def report_problems(session: ShellSession, since_base: bool = False) -> bool:
+def report_problems(session: ShellSession, since_base: bool = False, copy: WorkingCopy | None = None) -> bool:
     """Tell what is wrong with the working copy. Returns whether anything is an error. `since_base`: see `problems`."""
-    asks = (session.backend.live or session.interactive) and session.preference("check-frequency") != "never"
-    relaxed = session.preference("check-mode") == "relaxed"
-    agents = agents_reports(session.copy, session.backend, relaxed=relaxed) if asks else []
-    if asks and session.backend.live:
-        agents += check_images(session.copy.cib, session.copy.base if since_base else None)
-    found = problems(session.copy, since_base, agents)
+    copy, whole = copy or session.copy, not since_base
+    checks = (whole or session.backend.live or session.interactive) and session.preference("check-frequency") != "never"
+    reports = check_resources(copy, session.backend, whole=whole) if checks else []
+    if session.preference("check-mode") == "relaxed":
+        reports = as_warnings(reports)
+    # Scripts often add the monitor with a second command, and some treat any output as a failure.
+    if checks and (whole or session.interactive or session.err_stream.isatty()):
+        reports += missing_monitors(copy, whole=whole)
+    found = problems(copy, since_base, [each for each in reports if each.code != SHORT_TIMEOUT])
     for report in found:
         if report.severity == "error":
             session.error(report.sentence())
@@ -124,13 +128,12 @@ def on_leaving(session: ShellSession) -> None:
     if asked and not session.confirm("There are changes pending. Do you want to commit them?"):
         session.drop_copy()
         return
-    if session.dry_run:
-        try_out(session, lambda: commit(session, []))
-        session.drop_copy()
-        return
-    with followed(session, acts=False):
-        try:
-            commit(session, [])
-        finally:
-            if session.by_line:
-                session.drop_copy()  # a refused line leaves nothing behind
+    try:
+        if session.dry_run:
+            try_out(session, lambda: commit(session, []), cumulative=True)
+        else:
+            with followed(session, acts=False):
+                commit(session, [])
+    finally:
+        if session.by_line:
+            session.drop_copy()  # a refused line leaves nothing behind

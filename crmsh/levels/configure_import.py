@@ -50,7 +50,7 @@ def _preview(session: ShellSession, proposal: Proposal) -> str:
 
 def _ask_nodes(session: ShellSession, proposal: Proposal) -> None:
     lacking = unmet(proposal.requirements) if session.backend.live else []
-    if lacking and not session.force and not session.dry_run:
+    if lacking and not session.force:
         text = "nothing was imported: the nodes are not ready ('crm -F' imports all the same)"
         raise CommandError(text, tuple(f"  {line}" for line in lacking))
     for line in lacking:
@@ -63,13 +63,13 @@ def _commit(session: ShellSession, proposal: Proposal) -> None:
         raise CommandError("nothing was imported: put the errors right, or use 'crm -F'")
     session.failed = failed
     _ask_nodes(session, proposal)
-    if session.dry_run or ((has_person(session) or session.decline) and not session.confirm("Commit this?")):
+    if not session.dry_run and (has_person(session) or session.decline) and not session.confirm("Commit this?"):
         session.info("nothing was imported")
         return
-    if session.backend.live:
+    if session.backend.live and not session.dry_run:
         put_files(proposal.files, session.copy.member_names())
-    elif proposal.files:
+    if proposal.files and not session.backend.live:
         session.warning(f"{session.backend.name} is not the running cluster: the files above were put on no node")
     count = len(changed_objects(session.copy))
     write_copy(session, session.force)
-    session.info(f"imported: {count} object{'s' * (count != 1)}")
+    session.info("nothing was imported" if session.dry_run else f"imported: {count} object{'s' * (count != 1)}")

@@ -6,7 +6,6 @@ import sys
 from functools import wraps
 
 from crmsh.levels.framework import YES, CommandError, Run, ShellSession
-from crmsh.shell.dry_run_backend import DryRunBackend
 
 FORCE = ("-F", "--force")
 
@@ -37,5 +36,5 @@ def with_answers(run: Run) -> Run:
 def refuse_file(session: ShellSession) -> None:
     """What changes this machine has no meaning for who works on a file. Raises CommandError."""
     backend = session.backend
-    if not (backend.is_of_cluster if isinstance(backend, DryRunBackend) else backend.live):
+    if not backend.live:
         raise CommandError(f"this is about the machine, but the commands work on the file {backend.name}")

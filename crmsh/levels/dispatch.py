@@ -148,16 +148,19 @@ def _command(session: ShellSession, command: Command, level: Level, arguments: l
     while arguments and arguments[-1] in taken:
         answers.append(arguments.pop())
     if len(arguments) < command.minimum or (command.maximum is not None and len(arguments) > command.maximum):
-        raise CommandError(f"{level.name}.{command.name}: wrong number of arguments: usage: {command.usage}")
+        name = f"{level.name}.{command.name}" if level.name else command.name
+        raise CommandError(f"{name}: wrong number of arguments: usage: {command.usage}")
     refuse_unskilled(session, level.name, command.name)
     if session.has_copy:
         session.copy.forget_comments()
     before = session.agree, session.silent, session.dry_run, session.wait
+    is_dry_session = session.dry_run
     session.take_answers(answers)
     try:
         refuse_in_trial(session, level.name, command, arguments)
         if session.dry_run and is_tried(level.name, command, arguments):
-            try_out(session, lambda: command.run(session, arguments))
+            reports = (level.name, command.name) != ("configure", "import")  # which prints its own preview
+            try_out(session, lambda: command.run(session, arguments), cumulative=is_dry_session, reports=reports)
             return
         with waiting.followed(session, acts=level.name in _ACTING) if command.changes else nullcontext():
             command.run(session, arguments)

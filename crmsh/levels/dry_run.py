@@ -13,6 +13,7 @@ from crmsh.caller.opening import refuse_beside_the_node
 from crmsh.levels.framework import Command, CommandError, ShellSession
 from ipc import exit_codes
 from ipc.on_demand import on_demand
+from manage.backend import Backend
 
 if TYPE_CHECKING:
     from crmsh.shell import dry_run_backend as trials
@@ -43,13 +44,13 @@ def is_tried(level: str, command: Command, arguments: list[str]) -> bool:
     """Whether --dry-run runs a command on a copy of the CIB."""
     if (level, command.name) == ("script", "json"):
         return '"run"' in arguments[0]
-    if (level, command.name) == ("configure", "import"):
-        return False  # its preview says it all
     return command.changes or (command.name in _WRITING.get(level, "").split() and arguments[1:2] != ["show"])
 
 
 def refuse_in_trial(session: ShellSession, level: str, command: Command, arguments: list[str]) -> None:
     """Raise Failure where a command would act on machines, and nothing is meant to be touched."""
+    if session.dry_run and (level, command.name) == ("resource", "restart"):
+        raise CommandError(trials.NEEDS_CLUSTER, rc=exit_codes.UNIMPLEMENTED)
     if command.name not in _ON_MACHINES.get(level, "").split() or _only_looks(level, command.name, arguments):
         return
     what = f"'{f'{level} {command.name}'.strip()}'"
@@ -66,14 +67,24 @@ def _only_looks(level: str, name: str, arguments: list[str]) -> bool:
     return (level, name, *arguments[:1]) == ("sbd", "configure", "show")
 
 
-def try_out(session: ShellSession, run: Callable[[], None]) -> None:
-    """Let something run that changes nothing, and tell what it would have changed. Raises what it raises."""
+def try_out(session: ShellSession, run: Callable[[], None], *, cumulative: bool, reports: bool = True) -> None:
+    """Run a command as a dry run, and print what it would change. Raises what the command raises.
+
+    If `cumulative` is set, the whole session is a dry run, and later commands see the changes of this one.
+    """
     backend, copy = session.backend, session.copy if session.has_copy else None
-    trial = trials.DryRunBackend(backend)
-    session.backend = trial
+    session.backend = trial = trial_of(session, backend) if cumulative else trials.DryRunBackend(backend)
     try:
         run()
     finally:
-        session.backend = backend
-        session.keep_copy(copy)
-    session.out("\n".join(trial.lines()))
+        if not cumulative:
+            session.backend = backend
+            session.keep_copy(copy)
+    lines = trial.lines()
+    if reports:
+        session.out("\n".join(lines))
+
+
+def trial_of(session: ShellSession, backend: Backend) -> trials.DryRunBackend:
+    """Return the dry run that collects this session's changes to a backend."""
+    return session.dry_runs.setdefault(backend.name, trials.DryRunBackend(backend))

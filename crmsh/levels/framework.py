@@ -25,6 +25,7 @@ from manage.language.words import Word
 
 if TYPE_CHECKING:
     from crmsh.shell import programs
+    from crmsh.shell.dry_run_backend import DryRunBackend
     from manage.configuration import working_copy
     from manage.configuration.working_copy import WorkingCopy
     from manage.history.view import HistoryBrowser
@@ -171,6 +172,8 @@ class ShellSession(Struct, eq=False):
     """Whether an input was ended because its shadow copy could not be made or used."""
     own_shadows: dict[str, str] = field(default_factory=dict)
     """Shadow copies that end with the session: their true names by what they are called in it."""
+    dry_runs: dict[str, DryRunBackend] = field(default_factory=dict)
+    """With `crm --dry-run`: the changes that earlier commands would have made, by the name of the backend."""
     _copy: WorkingCopy | None = None
     _read_at: float = 0.0
 
@@ -186,6 +189,7 @@ class ShellSession(Struct, eq=False):
         elif name == "output":
             self.display = value
         elif name == "user" and self.backend.live:
+            self.dry_runs.pop(self.backend.name, None)
             self.backend = live_backend(user=value or None)
 
     @property

@@ -121,12 +121,14 @@ def _remove(session: ShellSession, name: str, force: bool) -> None:
     on_corosync = session.backend.live and here.is_engine()
     if on_corosync:
         Rollout(session.backend.client()).remove(name, trial=True)
-    is_member = not session.dry_run and _can_be_told(session, name)
-    if is_member:
+    is_member = _can_be_told(session, name)
+    if is_member and not session.dry_run:
         _dismiss(session, name, force)
     else:
         if not session.dry_run:
             _stop(session, name, ha_cf, force)
+        elif session.backend.live and not is_member:
+            session.warning(f"the real command first stops {name} over ssh. The dry run has not checked that it can.")
         edit(session.backend, partial(remove_node, name=name), force)
     forget_node_status(session.backend, name, name)
     if session.dry_run:

@@ -60,13 +60,13 @@ def move(session: ShellSession, arguments: list[str]) -> None:
 
     _wait_for_its_start(session, arguments[0], words)
     tell_edit(session, change)
-    if session.backend.live and not stays:
+    if session.backend.live and not stays and not session.dry_run:
         _clear_when_settled(session, arguments[0], node, left)
 
 
 def _wait_for_its_start(session: ShellSession, name: str, words: list[str]) -> None:
     """Who has just configured a resource may want it elsewhere than where it is about to be started."""
-    if not session.backend.live:
+    if not session.backend.live or session.dry_run:
         return
     copy = read_copy(session.backend)
     if not _move_words(copy, words)[0] and not active_nodes(copy.cib, find_resource(copy, name).get("id", "")):

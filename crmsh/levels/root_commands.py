@@ -11,15 +11,15 @@ from ipc.on_demand import on_demand
 from manage.ground.errors import did_you_mean
 
 if TYPE_CHECKING:
+    from crmsh.levels import configure_commit
     from crmsh.shell import report_command
     from manage.actions import editing, move_constraints
     from manage.configuration import plan
-    from manage.configuration import verify as verifying
 else:
     editing = on_demand("manage.actions.editing")
     move_constraints = on_demand("manage.actions.move_constraints")
     plan = on_demand("manage.configuration.plan")
-    verifying = on_demand("manage.configuration.verify")
+    configure_commit = on_demand("crmsh.levels.configure_commit")
     report_command = on_demand("crmsh.shell.report_command")
 
 
@@ -50,15 +50,12 @@ def tell_leftovers(session: ShellSession) -> None:
     if b'"cli-' not in session.backend.read():
         return
     for left in move_constraints.leftovers(editing.read_copy(session.backend)):
-        session.info(f"{left.text}: {left.remedy}")
+        session.info(left.remedy.after(left.text))
 
 
 def verify(session: ShellSession, arguments: list[str]) -> None:
     """Check the configuration that is in force."""
-    problems = verifying.verify_cib(session.backend.read())
-    for report in problems:
-        (session.warning if report.severity == "warning" else session.error)(report.sentence())
-    if any(report.severity == "error" for report in problems):
+    if configure_commit.report_problems(session, copy=editing.read_copy(session.backend)):
         raise CommandError("the configuration has errors")
 
 

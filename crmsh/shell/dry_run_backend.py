@@ -1,80 +1,99 @@
-"""Trying a command out: it works on a copy of the CIB, and what it would do is told afterwards."""
+"""The backend of a dry run. Commands take their real path, but their writes only reach a copy of the CIB."""
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Sequence
-from functools import cached_property
 
 from cib.document import Document
-from cib.errors import CibError
-from cib.operations import apply_requests
-from cib.requests import Request
-from cib.schema import validate
+from cib.requests import Request, Write
 from crmd.client import Client
+from crmd.messages import ChangeFiles, ClientReply, ClientRequest, Done, LookAround, UpdateAttribute
+from crmd.recorded.cib_view import CibView
+from crmd.serving.read_only import only_reads
 from ipc import exit_codes
-from manage.backend import Backend, BackendError
+from manage.backend import Backend, BackendError, own_name
 from manage.comparison import configuration_differences
-from manage.configuration.plan import plan_of
+from manage.configuration.plan import announced, steps_of
 
 CONTEXT = 1
 """So many equal lines are shown around what would change."""
+NEEDS_CLUSTER = "--dry-run shows changes of the configuration only; this asks the cluster to act"
 
 
 class DryRunBackend(Backend):
-    """The CIB of another backend, of which everything is read, and to which nothing is written."""
+    """Reads from another backend, and has that backend check each write without making it."""
 
-    live = False
+    is_dry_run = True
 
     def __init__(self, backend: Backend) -> None:
         """Nothing is read before it is needed: some commands are for a machine that has no cluster yet."""
-        self.name = backend.name
-        self.is_of_cluster = backend.live
-        self._backend = backend
+        self.name, self.live = backend.name, backend.live
+        self.real = backend
+        self._writes: list[Write] = []
+        self._before: bytes | None = None
+        """The document before the first write that `lines` has not reported yet."""
         self._after: bytes | None = None
 
-    @cached_property
-    def _before(self) -> bytes:
-        return self._backend.read()
+    @property
+    def document(self) -> Document:
+        """The parsed result of `read`."""
+        return self.parsed()
 
     def read(self) -> bytes:
         """The document with all that was tried. Raises BackendError where there is nothing to read."""
-        return self._before if self._after is None else self._after
+        return self.real.read() if self._after is None else self._after
 
     def apply(self, requests: Sequence[Request], force: bool = False) -> tuple[bytes, ...]:
-        """As the cluster would, here only. Raises BackendError."""
-        try:
-            document = Document.from_bytes(self.read(), f"the CIB of {self.name}")
-            applied = apply_requests(document, requests, validator=validate)
-        except CibError as error:
-            raise BackendError(error.rc, error.text, error.details) from error
-        self._after = document.to_bytes()
-        return applied.results
+        """Try the requests on top of the earlier ones. Raises the BackendError of the real write."""
+        if not self._writes and all(request.op == "query" for request in requests):
+            return self.real.apply(requests)
+        before, writes = self._before or self.read(), [*self._writes, Write(tuple(requests), force)]
+        tried = self.real.try_writes(writes)
+        self._writes, self._before, self._after = writes, before, tried.xml
+        return tried.results
 
     def client(self) -> Client:
-        """What the cluster itself has to do can't be tried."""
-        raise BackendError(
-            exit_codes.UNIMPLEMENTED, "--dry-run shows changes of the configuration only; this asks the cluster to act"
-        )
+        """Return a connection that sends only requests which change nothing."""
+        if not self.live:
+            raise BackendError(exit_codes.UNIMPLEMENTED, NEEDS_CLUSTER)
+        client = copy.copy(self.real.client())
+        client.intercept = self._intercept
+        return client
+
+    def _intercept(self, request: ClientRequest) -> ClientReply | None:
+        match request:
+            case UpdateAttribute(node=node, name=name, value=value, lifetime=lifetime, set_name=set_name):
+                cib = CibView(self)
+                node = cib.name_of(node or own_name(self.real))
+                requests = cib.set_attribute(node, name, value, permanent=lifetime == "forever", set_name=set_name)
+                if requests:
+                    self.apply(requests)
+                return Done(request.id, changed=bool(requests))
+            case ChangeFiles(trial=True) | LookAround():
+                return None
+        if not only_reads(request):
+            raise BackendError(exit_codes.UNIMPLEMENTED, NEEDS_CLUSTER)
+        return None
 
     def lines(self) -> list[str]:
-        """What would be another configuration than now, and what the cluster would do then that it would not do now."""
-        if self._after is None and not self._has_cib():
-            return ["nothing was changed"]
-        if self._after is None or self._before == self._after:
-            return ["nothing would change"]
-        changes = configuration_differences(self._before, self._after, ("now", "then"), CONTEXT)
-        return [*changes, *effects(self._before, self._after)]
+        """Describe the changes since the last call, and the cluster's reaction to them."""
+        before, self._before = self._before, None
+        if before is None or before == self.read():
+            return ["nothing would change" if self._has_cib() else "nothing was changed"]
+        changes = configuration_differences(before, self.read(), ("now", "then"), CONTEXT)
+        return [*changes, *effects(before, self.read())]
 
     def _has_cib(self) -> bool:
         try:
-            return bool(self._before)
+            return bool(self.read())
         except BackendError:
             return False
 
 
 def effects(before: bytes, after: bytes) -> list[str]:
     """What the cluster would do after a change that it would not do before it, and what it would no longer do."""
-    plan, known = plan_of(after, notes=False), plan_of(before, notes=False)
-    found = [sentence for sentence in plan if sentence not in known]
-    found += [f"no longer: {sentence.removeprefix('will ')}" for sentence in known if sentence not in plan]
+    plan, known = steps_of(after), steps_of(before)
+    found = [announced(step) for step in plan if step not in known]
+    found += [f"no longer: {step.text}" for step in known if step not in plan]
     return found or ["the cluster would do nothing on account of it"]

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import sys
 
-from cib.tree.xml import MalformedXml, parse_xml
+from cib.document import Document
 from cib.values.reports import Report
 from crmsh.caller.frame import Tool, ToolCall, run, standard_input
 from crmsh.caller.opening import open_backend
 from ipc import exit_codes
-from manage.configuration.agents_check import check_installed_agents
+from manage.backend import Backend
 from manage.configuration.classic_reports import classic_lines
+from manage.configuration.resources_check import check_resources, missing_monitors
 from manage.configuration.verify import verify_cib
 from manage.configuration.verify_file import ATTENTION, further_reports
+from manage.configuration.working_copy import WorkingCopy
 from manage.ground.failure import Failure
 from manage.ground.options import REQUIRED, Option
 from manage.ground.packing import read_file
@@ -32,6 +34,8 @@ TOOL = Tool(
     ),
     words=True,
 )
+_LIKELY_TYPOS = ("agent.missing", "agent.parameter.unknown")
+"""Warnings that are printed even without -V."""
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -40,7 +44,7 @@ def main(argv: list[str] | None = None) -> int:
 
 
 def _answer(call: ToolCall) -> int:
-    source, data = _source(call)
+    source, data, backend = _source(call)
     if not call.as_xml:
         call.pass_over(call.given.words)
     if call.given.has("save-xml"):
@@ -48,15 +52,18 @@ def _answer(call: ToolCall) -> int:
     verbose = call.given.has("verbose")
     reports = verify_cib(data, source)
     reports += further_reports(data, reports)
+    is_malformed = any(report.severity == "error" for report in reports)
+    # crmsh pipes each commit through, shows what is said as errors, and asks the agents itself.
+    is_readable = not any(each.severity == "error" and each.code.startswith(("xml.", "schema.")) for each in reports)
+    if is_readable and (sys.stderr.isatty() or not call.given.has("xml-pipe")):
+        copy = WorkingCopy(Document.from_bytes(data).root, with_status=False)
+        reports += check_resources(copy, backend, whole=True) + missing_monitors(copy, whole=True)
     invalid = any(report.severity == "error" for report in reports)
     grave = [report for report in reports if report.severity == "error" or report.code in ATTENTION]
     if call.as_xml:
-        call.errors = _for_programs(grave, invalid=invalid)
+        call.errors = _for_programs(grave, invalid=invalid, is_malformed=is_malformed)
     elif not call.given.has("quiet"):
-        # crmsh pipes each commit through, shows what is said as errors, and asks the agents itself.
-        if verbose and (sys.stderr.isatty() or not call.given.has("xml-pipe")):
-            reports += _about_agents(data)
-        shown = reports if verbose else [report for report in reports if report.severity == "error"]
+        shown = [each for each in reports if verbose or each.severity == "error" or each.code in _LIKELY_TYPOS]
         lines = [f"{report.severity}: {report.sentence()}" for report in shown]
         if grave:
             more = "" if verbose else " (-V may provide more detail)"
@@ -69,32 +76,25 @@ def _verdict(*, invalid: bool) -> str:
     return "Configuration invalid" if invalid else "Configuration may need attention"
 
 
-def _for_programs(reports: list[Report], *, invalid: bool) -> list[str]:
+def _for_programs(reports: list[Report], *, invalid: bool, is_malformed: bool) -> list[str]:
     if not reports:
         return []
-    summary = ["error: CIB did not pass schema validation"] if invalid else []
+    summary = ["error: CIB did not pass schema validation"] if is_malformed else []
     return [*classic_lines(reports), *summary, _verdict(invalid=invalid)]
 
 
-def _about_agents(data: bytes) -> list[Report]:
-    """What the agents of this node say of the primitives. They are run for it, so only who wants to know waits."""
-    try:
-        return check_installed_agents(parse_xml(data))
-    except MalformedXml:
-        return []
-
-
-def _source(call: ToolCall) -> tuple[str, bytes]:
-    """The name of what is checked (empty where there is none) and its content."""
+def _source(call: ToolCall) -> tuple[str, bytes, Backend | None]:
+    """Return the file name (if any), the content, and the backend from which it was read (if any)."""
     given = call.given
     if given.has("xml-file"):
-        return given.get("xml-file"), read_file(given.get("xml-file"))
+        return given.get("xml-file"), read_file(given.get("xml-file")), None
     if given.has("xml-text"):
-        return "", given.get("xml-text").encode()
+        return "", given.get("xml-text").encode(), None
     if given.has("xml-pipe"):
-        return "", standard_input()
+        return "", standard_input(), None
     if given.has("live-check"):
-        return "", open_backend().read()
+        backend = open_backend()
+        return "", backend.read(), backend
     raise Failure(1, "No configuration source specified: -L, -x FILE, -X TEXT or -p")
 
 

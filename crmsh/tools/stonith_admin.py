@@ -7,13 +7,14 @@ import time
 from typing import Literal
 
 from cib.configuration import fencing_devices
+from crmd.recorded.fencing_link import watchdog_devices
 from crmsh.caller.frame import Tool, ToolCall, run
 from crmsh.caller.opening import open_backend
 from ipc import exit_codes
-from lrmd.messages import AgentName, Operation
+from manage.actions.device_queries import query_devices
 from manage.actions.editing import read_copy
-from manage.agents.agent_process import ask_agent
-from manage.agents.metadata import METADATA_TIMEOUT_MS, agent_types, as_device, ask_fence_agent
+from manage.agents.metadata import agent_types, as_device, ask_fence_agent
+from manage.configuration.fencing_check import watchdog_nodes
 from manage.ground.durations import seconds
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
@@ -22,9 +23,8 @@ from manage.status.blocks import when
 from manage.status.fencing_text import fencing_line
 from manage.status.live_parts import fencing_views
 from manage.status.model import FencingView
-from stonith.device import Device
-from stonith.hosts import agent_parameters, in_static_list, parse_list_output, static_names
-from stonith.metadata import ASSUMED
+from stonith.device_query import Question
+from stonith.hosts import may_fence
 
 _C, _Q, _O = "Commands", "Queries", "Options"
 TOOL = Tool(
@@ -37,7 +37,7 @@ TOOL = Tool(
         Option("confirm", ("-C", "--confirm"), "NODE is down, on my word", REQUIRED, "NODE", section=_C),
         Option("history", ("-H", "--history"), "fencing actions of NODE (* or empty: of all); -V: with the devices",
                REQUIRED, "NODE", section=_Q),
-        Option("last", ("-h", "--last"), "when NODE was last fenced", REQUIRED, "NODE", section=_Q),
+        Option("last", ("-h", "--last"), "when NODE was last fenced successfully", REQUIRED, "NODE", section=_Q),
         Option("list", ("-l", "--list"), "devices that can fence NODE", REQUIRED, "NODE", section=_Q),
         Option("list-registered", ("-L", "--list-registered"), "all configured devices", section=_Q),
         Option("list-installed", ("-I", "--list-installed"), "fence agents on this node", section=_Q),
@@ -90,11 +90,14 @@ def _answer(call: ToolCall) -> int:
     if given.has("validate"):
         return _validate(call, _agent(call, ""))
     if given.has("query"):
-        return _check_device(given.get("query"))
+        _ask_device(call, "monitor", given.get("query"))
+        return exit_codes.OK
     if given.has("list-targets"):
-        return _list_names(call, _targets(given.get("list-targets")), "target")
+        return _list_names(call, _ask_device(call, "targets", given.get("list-targets")), "target")
+    if given.get("list"):
+        return _list_names(call, _devices_for(call, _node(call, "list")))
     if given.has("list-registered") or given.has("list"):
-        return _list_names(call, _devices(_node(call, "list") if given.has("list") else ""))
+        return _list_names(call, [each.id for each in fencing_devices(open_backend().parsed())])
     if given.has("cleanup"):
         return _clean_up(call)
     if given.has("history") or given.has("last"):
@@ -166,56 +169,31 @@ def _list_names(call: ToolCall, names: list[str], what: str = "fence device") ->
 # --- devices and agents
 
 
-def _configured() -> dict[str, Device]:
-    """The configured fencing devices by their ids."""
-    found = fencing_devices(open_backend().parsed())
-    return {each.id: Device(each.id, each.type, each.parameters) for each in found}
+def _query_timeout_ms(call: ToolCall) -> int:
+    return int(seconds(call.given.get("timeout"), "--timeout") * 1000) if call.given.has("timeout") else 0
 
 
-def _device(name: str) -> Device:
-    devices = _configured()
-    if name not in devices:
-        raise Failure(exit_codes.NO_SUCH, f"there is no fencing device '{name}'{did_you_mean(name, list(devices))}")
-    return devices[name]
+def _devices_for(call: ToolCall, target: str) -> list[str]:
+    """Return the devices that the fencer would use for a node, and warn about those that it had to skip."""
+    backend = open_backend()
+    found = query_devices(backend, "devices", target, _query_timeout_ms(call))
+    if not call.as_xml and not call.given.has("quiet"):
+        sys.stderr.writelines(f"warning: {problem}\n" for problem in found.problems)
+    document = backend.parsed()
+    watchdogs = watchdog_devices(document) if target in watchdog_nodes(document) else []
+    return [*found.names, *(each.id for each in watchdogs if may_fence(each, target))]
 
 
-def _devices(target: str) -> list[str]:
-    """The configured devices that can fence a node, as far as the configuration says; empty: all."""
-    devices = _configured().values()
-    return [each.id for each in devices if not target or not static_names(each) or in_static_list(each, target)]
-
-
-def _targets(name: str) -> list[str]:
-    """The nodes of a device: those that its parameters name, else what its agent lists."""
-    device = _device(name)
-    if named := static_names(device):
-        return list(dict.fromkeys(named))
-    return list(parse_list_output(_ask(device, "list")))
-
-
-def _check_device(name: str) -> int:
-    """Whether a device answers here: to `monitor`, or else to `list`."""
-    device = _device(name)
-    try:
-        _ask(device, "monitor")
-    except Failure as unanswered:
-        try:
-            _ask(device, "list")
-        except Failure:
-            raise unanswered from None  # management boards know no list: that says nothing of what is wrong
-    return exit_codes.OK
-
-
-def _ask(device: Device, action: Literal["list", "monitor"]) -> str:
-    """What the device's agent prints. Raises Failure with its reason."""
-    command = device.parameters.get(f"pcmk_{action}_action", action)
-    agent, parameters = AgentName("stonith", "", device.agent), agent_parameters(device, ASSUMED, None)
-    done = ask_agent(Operation("", agent, command, 0, METADATA_TIMEOUT_MS, parameters, secrets_of=device.id))
-    if done.code:
-        why = done.err.strip().splitlines()[-1:] or [done.reason or f"it ended with {done.code}"]
-        what = "could not list its nodes" if action == "list" else "does not answer"
-        raise Failure(exit_codes.ERROR, f"the agent {device.agent} of {device.id} {what}: {why[0]}")
-    return done.out
+def _ask_device(call: ToolCall, question: Question, name: str) -> list[str]:
+    """Return the names that one device reports. Raises Failure if the device fails."""
+    backend = open_backend()
+    known = [each.id for each in fencing_devices(backend.parsed())]
+    if name not in known:
+        raise Failure(exit_codes.NO_SUCH, f"there is no fencing device '{name}'{did_you_mean(name, known)}")
+    found = query_devices(backend, question, name, _query_timeout_ms(call))
+    if found.problems:
+        raise Failure(exit_codes.ERROR, found.problems[0])
+    return list(found.names)
 
 
 def _agent(call: ToolCall, name: str) -> str:
@@ -275,7 +253,8 @@ def _history(call: ToolCall) -> int:
     target = _node(call, "history" if given.has("history") else "last")
     records = fencing_views(open_backend().client().fence_history("" if target in ("*", "all") else target))
     if given.has("last"):
-        records = records[:1]
+        records = sorted((each for each in records if each.has_fenced), key=lambda each: -each.when)[:1]
+        _last_fenced(call, target, records)
     if call.as_xml:
         _history_xml(call, target, records)
     for record in records:
@@ -284,6 +263,18 @@ def _history(call: ToolCall) -> int:
     if not given.has("quiet"):
         call.say(f"{len(records) or 'No'} event{'' if len(records) == 1 else 's'} found\n")
     return exit_codes.OK
+
+
+def _last_fenced(call: ToolCall, target: str, records: list[FencingView]) -> None:
+    """Print Pacemaker's sentence, which crmsh's crash_test parses."""
+    if not records:
+        if not call.given.has("quiet"):
+            call.say(f"Node {target} has never been fenced\n")
+        return
+    if call.as_xml:
+        call.root.add("last-fenced", target=records[0].target, when=when(records[0].when))
+    if not call.given.has("quiet"):
+        call.say(f"Node {records[0].target} last fenced at: {time.ctime(records[0].when)}\n")
 
 
 def _history_xml(call: ToolCall, target: str, records: list[FencingView]) -> None:

@@ -75,8 +75,8 @@ def _forget(backend: Backend, node: str, name: str) -> None:
 
 
 def delete_failcount(backend: Backend, resource: str, node: str, operation: str = "", interval_ms: int = -1) -> None:
-    """Forget failures: on the live cluster by a cleanup, in a file by removing the attributes."""
-    if backend.live:
+    """Forget failures: on the live cluster by a cleanup, in a file or a dry run by removing the attributes."""
+    if backend.live and not backend.is_dry_run:
         try:
             backend.client().cleanup(resource, node, operation, interval_ms)
         except ClientError as error:

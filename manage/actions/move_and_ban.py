@@ -11,7 +11,7 @@ from manage.actions.move_constraints import ban, clear, for_the_whole, prefer
 from manage.actions.parameters import find_resource
 from manage.actions.waiting import OperationFailed, StillToDo, wait_until_idle
 from manage.backend import Backend
-from manage.configuration.plan import destinations_of, explanation_of, interruptions, plan_of
+from manage.configuration.plan import destinations_of, explanation_of, interruptions, steps_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.remedy import Remedy, remedy
 from manage.status.activity import placed_on
@@ -127,9 +127,9 @@ def settle(
     if (node and node not in nodes) or not nodes or left in nodes:
         edit(backend, lambda copy: clear(copy, name), force)
         return Relocated(name, nodes, is_held=False, is_there=False)
-    before = plan_of(copy.document, notes=False)
+    before = steps_of(copy.document)
     made = clear(copy, name)
-    is_held = bool(interruptions(plan_of(copy.document, notes=False), before))
+    is_held = bool(interruptions(steps_of(copy.document), before))
     is_banned = f"cli-prefer-{name}" not in made
     if not is_held:
         edit(backend, lambda copy: clear(copy, name), force)

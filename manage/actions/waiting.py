@@ -12,7 +12,7 @@ from crmd.client import ClientError
 from ipc import exit_codes
 from manage.actions.editing import ActionError
 from manage.backend import Backend
-from manage.configuration.plan import plan_of, without_will
+from manage.configuration.plan import steps_of
 from manage.status.model import FailureView
 from manage.status.operation_text import failure_line
 from manage.status.reader import read_status
@@ -79,7 +79,7 @@ def wait_until_idle(
 
 def plans_of(data: Document | bytes) -> list[str]:
     """What the policy engine would still have done, as `stop vip on n1`."""
-    return [without_will(sentence) for sentence in plan_of(data, notes=False)]
+    return [step.text for step in steps_of(data)]
 
 
 def _failures(backend: Backend) -> list[FailureView]:

@@ -1,4 +1,4 @@
-"""Whether the agents of new and changed primitives exist, and take what they are given.
+"""Whether the agents of primitives exist, and take what they are given.
 
 The schema can't know it, and a cluster that starts an agent which is not there only says so as a failure, later.
 """
@@ -15,6 +15,7 @@ from cib.tree.xml import Element, MalformedXml, children, descendants, find_by_i
 from cib.values.reports import Report
 from cib.values.scalars import ValueFormatError, interval_ms_or, parse_interval_ms
 from crmd.client import ClientError
+from crmd.recorded.fencing_link import SELF_FENCING
 from ipc.agent_classes import WITH_PARAMETERS
 from manage.agents.metadata import (
     AgentMetadata,
@@ -35,6 +36,8 @@ _FENCING_OF_THE_CLUSTER = ("provides", "stonith-timeout", "priority")
 """Parameters of every stonith resource that no fence agent knows."""
 GIVEN_BY_THE_CLUSTER = frozenset({"action", "port", "plug", "nodename"})
 """Parameters that fence agents require, and that the cluster gives."""
+SHORT_TIMEOUT = "agent.timeout.short"
+"""The code for an explicit timeout below the agent's advice. It is usually deliberate, so the shell omits it."""
 _SAYS_WHOM = frozenset({"pcmk_host_list", "pcmk_host_map", "pcmk_host_check"})
 _UNDERSTOOD_EVERYWHERE = ("OCF_CHECK_LEVEL", "trace_ra", "trace_file")
 
@@ -46,20 +49,26 @@ class AgentSource(Protocol):
         """The agent's meta-data. Raises crmd.client.ClientError."""
 
 
-def check_agents(copy: WorkingCopy, executor: AgentSource | None) -> list[Report]:
+def check_agents(copy: WorkingCopy, executor: AgentSource | None, *, whole: bool = False) -> list[Report]:
     """Report agents that are not on this node, and parameters that are missing or unknown to the agent.
 
-    Without an executor only those agents are known that this process finds.
+    Only new and changed primitives are checked unless `whole` is set. Without an executor only those agents are known
+    that this process finds.
     """
-    before = {element.get("id"): to_line(element) for element in configuration_in(copy.base).iter("primitive")}
-    changed = [
-        element
-        for element in copy.objects()
-        if element.tag == "primitive" and before.get(element.get("id")) != to_line(element)
-    ]
-    units = UnitsCheck(copy.cib)
-    reports = [report for element in changed for report in _check_agent(copy, element, executor, units)]
-    return reports + (_new_clashes(copy, changed, _asking(executor)) if changed else [])
+    chosen = list(copy.root.iter("primitive")) if whole else changed_primitives(copy)
+    units, known = UnitsCheck(copy.cib), _asking(executor)
+    reports = [report for each in chosen for report in _check_agent(copy, each, known, units, timeouts=whole)]
+    if whole:
+        return reports + check_unique(copy.cib, known)
+    return reports + (_new_clashes(copy, chosen, known) if chosen else [])
+
+
+def changed_primitives(copy: WorkingCopy) -> list[Element]:
+    """Return the primitives that are new or changed, or whose template is."""
+    before = {each.get("id"): to_line(each) for each in configuration_in(copy.base).iter("primitive", "template")}
+    now = list(copy.root.iter("primitive", "template"))
+    changed = {each.get("id", "") for each in now if before.get(each.get("id")) != to_line(each)}
+    return [each for each in now if each.tag == "primitive" and changed & {each.get("id"), each.get("template")}]
 
 
 def _new_clashes(copy: WorkingCopy, changed: list[Element], known: Known) -> list[Report]:
@@ -83,16 +92,18 @@ def _asking(executor: AgentSource | None) -> Known:
 
 def check_agent(copy: WorkingCopy, element: Element, executor: AgentSource | None) -> list[Report]:
     """As `check_agents`, about one primitive."""
-    return _check_agent(copy, element, executor, UnitsCheck(copy.cib))
+    return _check_agent(copy, element, _asking(executor), UnitsCheck(copy.cib))
 
 
-def _check_agent(copy: WorkingCopy, element: Element, executor: AgentSource | None, units: UnitsCheck) -> list[Report]:
+def _check_agent(
+    copy: WorkingCopy, element: Element, known: Known, units: UnitsCheck, *, timeouts: bool = False
+) -> list[Report]:
     template = copy.find(element.get("template", ""))
     source = element if template is None else template
     standard, provider, kind = (source.get(name, "") for name in ("class", "provider", "type"))
-    if not standard or not kind:
+    if not standard or not kind or (standard, kind) == ("stonith", SELF_FENCING):
         return []
-    metadata = _asking(executor)(standard, provider, kind)
+    metadata = known(standard, provider, kind)
     in_bundle = next(element.iterancestors("bundle"), None) is not None
     if metadata is None:
         missing = [_missing(element, standard, provider, kind)]
@@ -102,30 +113,8 @@ def _check_agent(copy: WorkingCopy, element: Element, executor: AgentSource | No
     reports = [] if in_bundle else units.about(element.get("id", ""), standard, kind)
     if standard in WITH_PARAMETERS:
         reports += _parameters(element, [element] if template is None else [element, template], standard, metadata)
+        reports += _short_timeouts(element, metadata) if timeouts else []
     return [*reports, *_hasty_stop(copy, source, element, metadata)]
-
-
-def check_installed_agents(cib: Element) -> list[Report]:
-    """Return warnings about all primitives of a document, as far as their agents are on this node.
-
-    That an agent is missing here says little: the document may be another cluster's.
-    """
-    known: dict[tuple[str, str, str], AgentMetadata | None] = {}
-    reports: list[Report] = []
-    for element in descendants(cib):
-        if element.tag != "primitive":
-            continue
-        template = find_by_id(cib, element.get("template", "")) if element.get("template") else None
-        source = element if template is None else template
-        agent = source.get("class", ""), source.get("provider", ""), source.get("type", "")
-        if agent not in known:
-            known[agent] = read_metadata(*agent) if agent[0] in WITH_PARAMETERS else None
-        metadata = known[agent]
-        if metadata is not None:
-            sources = [element] if template is None else [element, template]
-            reports += _parameters(element, sources, agent[0], metadata)
-            reports += _short_timeouts(element, metadata)
-    return as_warnings([*reports, *check_unique(cib, lambda *agent: known.get(agent))])
 
 
 def as_warnings(reports: list[Report]) -> list[Report]:
@@ -150,7 +139,7 @@ def _short_timeouts(element: Element, metadata: AgentMetadata) -> list[Report]:
             continue
         if is_short:
             text = f"the timeout of {name} is {given}, the agent advises {advised[name]} or more"
-            reports.append(Report("agent.timeout", "warning", text, "primitive", element.get("id", "")))
+            reports.append(Report(SHORT_TIMEOUT, "warning", text, "primitive", element.get("id", "")))
     return reports
 
 

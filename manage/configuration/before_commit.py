@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from msgspec import Struct
 
 from cib.checking.without_effect import without_effect
@@ -11,23 +9,16 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.tree.xml import Element
 from cib.values.reports import Report
-from ipc.on_demand import on_demand
 from manage.backend import Backend
-from manage.configuration.addresses_check import check_addresses
-from manage.configuration.agents_check import as_warnings, check_agents
-from manage.configuration.plan import interruptions, plan_of
+from manage.configuration.agents_check import as_warnings
+from manage.configuration.plan import announced, interruptions, steps_of
 from manage.configuration.removed_while_running import let_go
 from manage.configuration.verify import verify
 from manage.configuration.working_copy import WorkingCopy
 
-if TYPE_CHECKING:
-    from manage.configuration import node_addresses
-else:
-    node_addresses = on_demand("manage.configuration.node_addresses")
-
 
 def problems(copy: WorkingCopy, since_base: bool = False, agents: list[Report] | None = None) -> list[Report]:
-    """What is wrong with a working copy. `agents`: what they find, see `agents_reports`.
+    """What is wrong with a working copy. `agents`: what they find, see `resources_check`.
 
     With `since_base` errors that were there before the changes are warnings, since they are no reason to refuse;
     warnings that were there before are left out.
@@ -49,17 +40,6 @@ def _reports(cib: Element) -> list[Report]:
     return [*verify(Document(cib)), *without_effect(cib)]
 
 
-def agents_reports(copy: WorkingCopy, backend: Backend, *, relaxed: bool = False) -> list[Report]:
-    """What the agents find wrong with what was changed; only warnings where the check is relaxed.
-
-    So it is for a file, too: it may be meant for other machines than this one.
-    """
-    reports = check_agents(copy, backend.client() if backend.live else None)
-    if backend.live:
-        reports += check_addresses(copy, lambda: node_addresses.known_to_cluster(backend.client()))
-    return reports if backend.live and not relaxed else as_warnings(reports)
-
-
 def stopped_by(copy: WorkingCopy, backend: Backend) -> list[str]:
     """The resources that run and are no more in the working copy, unless somebody removed them by name and force."""
     return let_go(copy.base, copy.root, copy.let_go) if backend.live else []  # nothing runs by a file
@@ -76,8 +56,8 @@ class Consequences(Struct, frozen=True):
 def consequences(copy: WorkingCopy) -> Consequences:
     """Ask the policy engine. Where the cluster can't use the configuration nothing follows."""
     try:
-        plan = plan_of(copy.document, notes=False)
+        plan = steps_of(copy.document)
     except CibError:
         return Consequences((), ())
-    before = plan_of(Document(copy.base), notes=False) if plan else []
-    return Consequences(tuple(plan), tuple(interruptions(plan, before)))
+    before = steps_of(Document(copy.base)) if plan else []
+    return Consequences(tuple(map(announced, plan)), tuple(map(announced, interruptions(plan, before))))

@@ -7,7 +7,7 @@ import time
 from cib.catalogue.runners import is_of_pacekeeper
 from cib.document import Document
 from manage.simulation.explanation import explain
-from manage.simulation.plans import interrupts, plans
+from manage.simulation.plans import PlannedStep, planned_steps
 from manage.simulation.standstill import Standstill, standstills
 from manage.simulation.summary import TransitionSummary, summarize
 from manage.simulation.text import TextWriter
@@ -18,21 +18,28 @@ from pengine.local_zone import zone_here
 from pengine.scheduler import Outcome, schedule
 from pengine.unpack import unpack
 
-_WILL = "will "
-
 
 def plan_of(data: Document | bytes, notes: bool = True) -> list[str]:
     """A sentence for each thing that would be done (`will move db from n1 to n2`), then what the engine notes."""
     outcome = _outcome_of(data)
+    return [*map(announced, _steps(outcome)), *(f"note: {note}" for note in outcome.notes if notes)]
+
+
+def steps_of(data: Document | bytes) -> list[PlannedStep]:
+    """Return the steps that the cluster would take."""
+    return _steps(_outcome_of(data))
+
+
+def announced(step: PlannedStep) -> str:
+    """Return a step as a line of a plan, such as `will move db from n1 to n2`."""
+    return f"will {step.text}"
+
+
+def _steps(outcome: Outcome) -> list[PlannedStep]:
     actions = (action for synapse in outcome.graph.synapses for action in synapse.actions)
-    leaving = [f"shut down {action.node_name or '?'}" for action in actions if action.task == "do_shutdown"]
-    sentences = [f"{_WILL}{each}" for each in dict.fromkeys([*leaving, *plans(summarize(outcome.cluster))])]
-    return [*sentences, *(f"note: {note}" for note in outcome.notes if notes)]
-
-
-def without_will(sentence: str) -> str:
-    """What a sentence of a plan is about."""
-    return sentence.removeprefix(_WILL)
+    leaving = [action.node_name or "?" for action in actions if action.task == "do_shutdown"]
+    shutdowns = [PlannedStep("shut down", node, f"shut down {node}", "") for node in leaving]
+    return list(dict.fromkeys([*shutdowns, *planned_steps(summarize(outcome.cluster))]))
 
 
 def summary_of(data: Document | bytes) -> TransitionSummary:
@@ -63,9 +70,9 @@ def _action_text(action: Action) -> str:
     return " ".join([action.task, *subject, *(["on", action.node_name] if action.node_name else [])])
 
 
-def interruptions(plan: list[str], before: list[str]) -> list[str]:
-    """The sentences of a plan that interrupt something that runs, unless they were in the plan before a change."""
-    return [sentence for sentence in plan if interrupts(without_will(sentence)) and sentence not in before]
+def interruptions(plan: list[PlannedStep], before: list[PlannedStep]) -> list[PlannedStep]:
+    """Return the steps that interrupt a running resource and were not already planned before a change."""
+    return [step for step in plan if step.interrupts and step not in before]
 
 
 def explanation_of(data: Document | bytes, resource: str, node: str = "") -> list[str]:

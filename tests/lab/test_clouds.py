@@ -34,6 +34,7 @@ rsc_defaults resource-stickiness=1000
 location shop-first shop 10: n1
 """
 SLOW_TO_STOP = """primitive slow ocf:heartbeat:Delay params startdelay=0 mondelay=0 stopdelay=35 op stop timeout=90s
+monitor slow 60s:30s
 colocation slow-with-shop inf: slow shop
 order shop-before-slow Mandatory: shop slow
 """

@@ -72,6 +72,21 @@ def test_a_restart_on_one_node_leaves_the_others_alone(node: Node) -> None:
     assert calls(node, "page") != before
 
 
+def test_the_controller_gives_a_dry_run_the_real_verdict(node: Node) -> None:
+    assert "would go on with" in said(node, "crm --dry-run cluster timing set 20 2>&1")
+    acls = "role mover read cib write type:constraints\nacl_target member mover\nproperty enable-acl=true\n"
+    node.run(["crm", "configure"], stdin=acls)
+    try:
+        dry, real = (run_as(node, "member", f"crm {option} resource stop page") for option in ("--dry-run", ""))
+        assert (dry.returncode, dry.stderr) == (real.returncode, real.stderr) != (0, "")
+        allowed = run_as(node, "member", "crm --dry-run resource ban page node1")
+        assert "will move page" in allowed.stdout
+        assert "not checked" not in allowed.stderr
+    finally:
+        node.run(["crm", "configure"], stdin="property enable-acl=false\ndelete member mover\n")
+        said(node, "crm_resource --wait")
+
+
 def test_a_trial_leaves_the_cluster_as_it_is(node: Node) -> None:
     said(node, "cibadmin -Q >/var/copy.xml && crm cib new trial")
     state = f"cibadmin -Q | grep -v last-written; cat {SECRET} /etc/ha.d/[ah]*; crm_node -p; ls /etc/ha.d"

@@ -210,7 +210,7 @@ def test_agents_are_asked_about_a_file_too_but_keep_nothing_from_it(cib: Path) -
     session = ShellSession(FileBackend(str(cib)), display="plain", err_stream=err, interactive=True, path=[LEVEL])
     enter_line(session, "primitive own ocf:pacekeeper:IPaddr2")
     assert "WARNING: primitive 'own': the agent needs the parameter 'ip'" in err.getvalue()
-    assert not report_problems(session)
+    assert not report_problems(session, since_base=True)
 
 
 def test_a_preferred_user_and_wait_hold_at_once(conf: Path) -> None:

@@ -64,16 +64,19 @@ def test_a_program_that_pipes_a_configuration_gets_no_advice_of_agents(
     assert (crm_verify.main(["-VV", "-p"]), capsys.readouterr().err) == (0, "")
 
 
-def test_agents_are_asked_for_their_advice_only_when_somebody_wants_to_know(capsys: Captured) -> None:
+def test_likely_typos_are_always_printed_and_other_advice_only_on_request(capsys: Captured) -> None:
     parameter = '<instance_attributes id="i"><nvpair id="n" name="dsk" value="x"/></instance_attributes>'
     start = '<operations><op id="o" name="start" interval="0" timeout="3s"/></operations>'
     text = document(PRIMITIVE.format(parameter + start))
     assert crm_verify.main(["-X", text]) == 0
-    assert capsys.readouterr().err == ""
+    (typo,) = capsys.readouterr().err.splitlines()
+    assert "'dsk'" in typo
     assert crm_verify.main(["-V", "-X", text]) == 0, "advice is no mistake"
     assert capsys.readouterr().err == (
         "warning: primitive 'a': the agent does not know the parameter 'dsk'; did you mean 'disk'?\n"
         "warning: primitive 'a': the timeout of start is 3s, the agent advises 60s or more\n"
+        "warning: primitive 'a': it has no monitor, so a failure goes unnoticed. "
+        "Add one with 'crm configure monitor a 30s'\n"
     )
 
 

@@ -20,7 +20,7 @@ from crmsh.levels.wizards import run as run_wizard
 from crmsh.shell.completion import complete_line
 from ipc import distribution
 from manage.backend import FileBackend
-from manage.configuration.agents_check import check_installed_agents
+from manage.configuration.agents_check import check_agents
 from manage.configuration.verify import verify_cib
 from manage.configuration.working_copy import WorkingCopy
 from manage.wizards import finding
@@ -57,7 +57,10 @@ def test_what_a_wizard_makes_of_its_examples_passes_all_checks(name: str, everyt
     for there in (each.example for each in wizard.parameters if each.kind == "service"):
         copy.enter(f"primitive {there} ocf:pacekeeper:Dummy")
     place(copy, fill(wizard, given))
-    reports = [*verify_cib(to_line(copy.cib).encode()), *check_installed_agents(copy.cib)]
+    agents = [
+        each for each in check_agents(copy, None, whole=True) if each.code not in ("agent.missing", "agent.enabled")
+    ]
+    reports = [*verify_cib(to_line(copy.cib).encode()), *agents]
     assert [report.sentence() for report in reports] == []
     with pytest.raises(WizardError, match="is in use by"):
         place(copy, fill(wizard, given))

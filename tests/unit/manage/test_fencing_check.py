@@ -7,8 +7,9 @@ import pytest
 from cib.tree.xml import parse_xml
 from manage.agents.metadata import parse_metadata
 from manage.configuration import agents_check
-from manage.configuration.agents_check import check_installed_agents
+from manage.configuration.agents_check import check_agents
 from manage.configuration.verify import verify_cib
+from manage.configuration.working_copy import WorkingCopy
 from manage.status.finding import RISK
 from manage.status.health import FENCED, findings
 from manage.status.reader import read_status
@@ -107,7 +108,7 @@ def test_a_management_board_without_its_node_would_fence_anybody(
     """It answers `status` whatever node is asked for. The metadata is what Debian's agents declare."""
     declared = "<resource-agent><parameters>{}</parameters><actions>{}</actions></resource-agent>".format(*agent)
     monkeypatch.setattr(agents_check, "read_metadata", lambda *_: parse_metadata(declared.encode()))
-    reports = check_installed_agents(parse_xml(cib(device("board", **parameters))))
+    reports = check_agents(WorkingCopy(parse_xml(cib(device("board", **parameters)))), None, whole=True)
     assert [report.code for report in reports] == warned
 
 
@@ -116,7 +117,7 @@ def test_a_device_that_provides_unfencing_is_not_told(monkeypatch: pytest.Monkey
     monkeypatch.setattr(agents_check, "read_metadata", lambda *_: parse_metadata(declared.encode()))
     meta = '<meta_attributes id="m"><nvpair id="m1" name="provides" value="unfencing"/></meta_attributes></primitive>'
     provided = device("scsi").replace("</primitive>", meta)
-    assert check_installed_agents(parse_xml(cib(provided))) == []
+    assert check_agents(WorkingCopy(parse_xml(cib(provided))), None, whole=True) == []
 
 
 @pytest.mark.parametrize(

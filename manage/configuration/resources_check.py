@@ -1,0 +1,52 @@
+"""The checks of resources that `commit`, `verify`, `crm_verify` and the console share: agents, addresses, images."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING
+
+from cib.values.reports import Report
+from ipc.on_demand import on_demand
+from manage.backend import Backend
+from manage.configuration.addresses_check import check_addresses
+from manage.configuration.agents_check import AgentSource, as_warnings, check_agents
+from manage.configuration.images_check import check_images
+from manage.configuration.monitors_check import check_monitors
+from manage.configuration.sections import configuration_in, primitives
+from manage.configuration.working_copy import WorkingCopy
+
+if TYPE_CHECKING:
+    from manage.configuration import node_addresses
+else:
+    node_addresses = on_demand("manage.configuration.node_addresses")
+
+
+def check_resources(copy: WorkingCopy, backend: Backend | None, *, whole: bool) -> list[Report]:
+    """Check all resources if `whole` is set, and otherwise the changed ones. No backend means a file."""
+    if backend is None or not backend.live:
+        return check_for_file(copy, whole=whole)
+    client = backend.client()
+    reports = check_for_cluster(copy, client, lambda: node_addresses.known_to_cluster(client), whole=whole)
+    return reports + check_images(copy.cib, None if whole else copy.base)
+
+
+def check_for_cluster(
+    copy: WorkingCopy, executor: AgentSource, addresses: Callable[[], Mapping[str, str]], *, whole: bool = False
+) -> list[Report]:
+    """Check resources that are to run in this machine's cluster."""
+    return check_agents(copy, executor, whole=whole) + check_addresses(copy, addresses)
+
+
+def check_for_file(copy: WorkingCopy, *, whole: bool = False) -> list[Report]:
+    """Check resources in a file, which may be meant for other machines.
+
+    A missing agent is therefore only a warning, and no report prevents a change to the file.
+    """
+    reports = check_agents(copy, None, whole=whole)
+    return [each if whole and each.code != "agent.missing" else as_warnings([each])[0] for each in reports]
+
+
+def missing_monitors(copy: WorkingCopy, *, whole: bool) -> list[Report]:
+    """Warn about resources without a monitor: all of them if `whole` is set, and otherwise the new ones."""
+    old = set() if whole else set(primitives(configuration_in(copy.base)))
+    return [report for report in check_monitors(copy.document) if report.id not in old]

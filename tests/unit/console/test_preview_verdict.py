@@ -1,0 +1,37 @@
+"""The console's preview reports a rejection that only the controller can foresee."""
+
+import asyncio
+from datetime import UTC
+
+import pytest
+
+from console.actions.controller_check import NOT_CHECKED, checked
+from console.actions.kinds import Order
+from console.actions.order_queue import OrderQueue
+from console.document_source import Reading
+from console.picture import Picture
+from crmd.messages import TryWrites
+from manage.ground.failure import Failure
+from manage.status.live_parts import live_parts
+from tests.unit.crmsh.staged import backend_of, cluster_with, isolate
+
+
+def preview_of(backend):
+    async def connect():
+        return backend
+
+    picture = Picture(Reading(backend.parsed(), "n1", 0, UTC, live=live_parts(backend)))
+    found = OrderQueue().rehearsed(picture, Order("resource.stop", "a"), "someone")
+    return asyncio.run(checked(found, connect, 600)).preview
+
+
+def test_the_controller_judges_a_preview():
+    cluster = cluster_with("primitive a Dummy", "role r read cib", "acl_target joe r", "property enable-acl=true")
+    assert NOT_CHECKED not in preview_of(backend_of(cluster)).notes
+    assert NOT_CHECKED in preview_of(backend_of(cluster, unknown=(TryWrites,))).notes
+    with pytest.raises(Failure, match="joe"):
+        preview_of(backend_of(cluster, user="joe"))
+    assert b"Stopped" not in backend_of(cluster).read()
+    isolate(cluster, "n1")
+    with pytest.raises(Failure, match="no quorum"):
+        preview_of(backend_of(cluster))

@@ -1,0 +1,115 @@
+"""`stonith_admin` and `fence-test` agree with the fencer of a running cluster."""
+
+import pytest
+
+from crmd.client import ClientError
+from crmd.messages import Failed, Fence, QueryDevices
+from crmd.recorded.fencing_link import devices_of
+from crmsh.tools import stonith_admin
+from heartbeat.file_changes import FilesTaken, NodeNow, WatchdogNow
+from manage.actions.asking_devices import last_test
+from manage.configuration.fencing_check import fencing_ways
+from tests.unit.crmsh.staged import backend_of, cluster_with, crm
+
+ENABLED = "property stonith-enabled=true"
+DEVICE = "primitive fence stonith:fence_sim outlet=fence"
+
+
+@pytest.fixture
+def admin(monkeypatch, capsys):
+    def run(cluster, line):
+        monkeypatch.setattr(stonith_admin, "open_backend", lambda: backend_of(cluster))
+        code = stonith_admin.main(line.split())
+        return code, "".join(capsys.readouterr())
+
+    return run
+
+
+def hang(cluster, *actions):
+    """Let the fence agent never answer these actions."""
+    ask = cluster.power.ask
+    cluster.power.ask = lambda node, operation, done: operation.action in actions or ask(node, operation, done)
+
+
+@pytest.mark.parametrize(
+    ("lines", "target", "can_fence"),
+    [
+        ([DEVICE], "n3", True),
+        ([DEVICE], "ghost", False),
+        ([f"{DEVICE} pcmk_host_list=n3 meta target-role=Stopped"], "n3", False),
+        ([f"{DEVICE} pcmk_host_list=n2 pcmk_host_check=none"], "n3", True),
+        ([f"{DEVICE} pcmk_host_check=static-list"], "n3", False),
+        ([DEVICE, "primitive pdu stonith:fence_sim pcmk_host_list=n2", "fencing_topology n3: fence,pdu"], "n3", False),
+    ],
+)
+def test_a_device_is_listed_exactly_if_it_can_fence(admin, lines, target, can_fence):
+    cluster = cluster_with(ENABLED, *lines)
+    code, listed = admin(cluster, f"--list {target}")
+    assert (code, listed.splitlines()[0]) == (0, "fence" if can_fence else "No fence devices found")
+    if target != "ghost":
+        assert bool(fencing_ways(devices_of(cluster.controller("n1").document, concurrent=True), target)) == can_fence
+    assert (admin(cluster, f"--reboot {target}")[0] == 0) == can_fence
+
+
+def test_last_ignores_failed_attempts(admin):
+    cluster = cluster_with(ENABLED, DEVICE)
+    cluster.fence_ok = False
+    assert admin(cluster, "--reboot n3")[0]
+    assert admin(cluster, "--last n3")[1].startswith("Node n3 has never been fenced\n")
+    cluster.fence_ok = True
+    assert admin(cluster, "--reboot n3")[0] == 0
+    assert admin(cluster, "--last n3")[1].startswith("Node n3 last fenced at: ")
+
+
+def test_a_query_obeys_its_timeout(admin):
+    cluster = cluster_with(ENABLED, DEVICE)
+    assert admin(cluster, "--query fence") == (0, "")
+    assert admin(cluster, "--list-targets fence") == (0, "n1\nn2\nn3\n3 targets found\n")
+    hang(cluster, "monitor")
+    code, text = admin(cluster, "--query fence -t 2")
+    assert (code, "no answer within 2 s" in text) == (1, True)
+
+
+def test_a_query_gives_way_to_a_fencing():
+    cluster = cluster_with(ENABLED, DEVICE)
+    hang(cluster, "monitor")
+    cluster.ask("n1", QueryDevices(1, "monitor", "fence"))
+    cluster.ask("n2", Fence(2, "n3", "reboot"))
+    cluster.run_until(lambda: bool(cluster.fence_log))
+    assert [type(reply) for node, _, reply in cluster.answers if node == "n1"] == [Failed]
+
+
+def test_a_reader_cannot_make_the_controller_run_agents():
+    cluster = cluster_with(ENABLED, DEVICE, "role r read cib", "acl_target joe r", "property enable-acl=true")
+    with pytest.raises(ClientError, match="ACLs"):
+        backend_of(cluster, user="joe").client().query_devices("monitor", "fence")
+
+
+@pytest.mark.parametrize(
+    ("state", "failed", "message"),
+    [
+        (WatchdogNow(5000, 3000, 0, True, True), False, ""),
+        (WatchdogNow(0, 3000, 0, True, False), True, "watchdog fencing does not work for n3"),
+        (None, True, "fencing could not be checked for n3"),
+    ],
+)
+def test_fence_test_checks_watchdogs(state, failed, message):
+    def take_files(node, request):
+        watchdog = state if node == "n3" else WatchdogNow(5000, 3000, 0, True, True)
+        return FilesTaken(request.number, True, now=NodeNow("1", 0, (), (), watchdog=watchdog))
+
+    cluster = cluster_with(f"{ENABLED} fencing-watchdog-timeout=10s", take_files=take_files)
+    result = crm(cluster, "cluster fence-test")
+    assert (result.failed, result.out.count("armed")) == (failed, 3 - failed), result.err
+    assert message in result.err
+
+
+@pytest.mark.parametrize(
+    "change", ["primitive more stonith:fence_sim pcmk_host_list=n3", "set fence.pcmk_host_list n1,n2,n3"]
+)
+def test_an_old_test_does_not_condemn_a_node_that_has_a_device_now(change):
+    cluster = cluster_with(ENABLED, f"{DEVICE} pcmk_host_list=n1,n2")
+    assert "nothing can fence n3" in crm(cluster, "cluster fence-test").err
+    assert last_test(backend_of(cluster)).out_of_reach == ["n3"]
+    assert not crm(cluster, f"configure {change}", force=True).failed
+    assert last_test(backend_of(cluster)).out_of_reach == []
