@@ -363,7 +363,9 @@ files, and asks for the rest. Whatever it asks for can be given:
       identity_file=/root/.ssh/id_rsa n1:plug=vm-n1 n2:plug=vm-n2
 
 The devices are asked how the nodes are, which switches nothing. Where one does
-not know a node, nothing is configured (-F does it all the same)."""
+not know a node, nothing is configured (-F does it all the same).
+
+If some nodes already have a device, only the other nodes are configured."""
 
 
 def _about_fence_test() -> str:

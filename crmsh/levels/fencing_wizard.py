@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from getpass import getpass
 
+from msgspec.structs import replace
+
 from cib.configuration import fenceable_nodes
+from crmd.recorded.fencing_link import devices_of
 from crmsh.levels.configure_commit import report_problems, write_copy
 from crmsh.levels.confirmations import has_person
 from crmsh.levels.framework import CommandError, ShellSession
+from manage.actions.device_queries import run_locally
 from manage.actions.fencing_choice import SuitableAgent, choices
 from manage.actions.fencing_devices import (
     Given,
@@ -20,22 +24,28 @@ from manage.actions.fencing_devices import (
     try_out,
 )
 from manage.agents.metadata import AgentMetadata, agent_types, read_metadata
+from manage.configuration.fencing_check import devices_for, fencing_ways
 from manage.configuration.load_objects import load_objects
 from manage.configuration.show import changed_objects, text_of
 from manage.ground.errors import did_you_mean
 from manage.language.parse import parse_line
 from manage.language.secret_values import is_secret
+from stonith.device_query import DeviceQuery
+from stonith.events import DevicesChanged
+from stonith.hosts import configured_check
 from stonith.messages import DeviceAnswer
 
 
 def set_up(session: ShellSession, arguments: list[str]) -> None:
-    """Find an agent, ask for what it needs, try it out, and configure it."""
+    """Find an agent, ask for what it needs, try it out, and configure it for the nodes that lack a device."""
     session.drop_copy()
     nodes = fenceable_nodes(session.copy.document)
     if not nodes:
         raise CommandError("the configuration has no nodes yet: start the cluster on all of them first")
-    found = choices()
+    found, lacking = choices(), _without_device(session, nodes)
     if not arguments:
+        if lacking != nodes:
+            session.out(f"Nodes without a fencing device: {', '.join(lacking) or 'none'}")
         _tell_choices(session, found)
         if not has_person(session):
             session.out("configure one: crm cluster fence-setup AGENT NAME=VALUE… (NODE:NAME=VALUE for one node)")
@@ -47,18 +57,49 @@ def set_up(session: ShellSession, arguments: list[str]) -> None:
         given = parse([*(f"{name}={value}" for name, value in known), *arguments[1:]], nodes, metadata)
     except WrongValue as error:
         raise CommandError(str(error)) from None
+    if lacking:
+        nodes = lacking
+        if skipped := [node for node in given.own if node not in lacking]:
+            session.info(f"skipping nodes that already have a fencing device: {', '.join(skipped)}")
     _complete(session, metadata, nodes, given)
     made = devices(agent, metadata, nodes, given)
     taken = [device.id for device in made if session.copy.find(device.id) is not None]
-    if taken:
+    if taken and not lacking:
         raise CommandError(f"{', '.join(taken)} is configured already: 'crm configure edit {taken[0]}' changes it")
+    made = [replace(device, id=session.copy.free_id(device.id)) for device in made]
     session.info(f"asking {agent} how the nodes are; nothing is switched")
     _judge(session, try_out(made, nodes), nodes)
     try:
         load_objects(session.copy, [parse_line(line) for line in lines(made)], "update")
+        _warn_of_levels(session, nodes)
         _configure(session)
     finally:
         session.drop_copy()
+
+
+def _without_device(session: ShellSession, nodes: list[str]) -> list[str]:
+    """Return the nodes that no enabled device can switch off. A device without a host list is queried."""
+    fencing = devices_of(session.copy.document, concurrent=True)
+
+    def has_device(node: str) -> bool:
+        found = [each for each in devices_for(fencing, node) if not each.only_listens]
+        if any(configured_check(each) == "static-list" for each in found):
+            return True
+        query = DeviceQuery(DevicesChanged(tuple(found)), "devices", node)
+        run_locally(query)
+        return bool(query.names)
+
+    return [node for node in nodes if not has_device(node)]
+
+
+def _warn_of_levels(session: ShellSession, nodes: list[str]) -> None:
+    fencing = devices_of(session.copy.document, concurrent=True)
+    for node in nodes:
+        if devices_for(fencing, node) and not fencing_ways(fencing, node):
+            session.warning(
+                f"{node} cannot be fenced until one of its fencing levels names the new device. "
+                "Add it with 'crm configure edit fencing_topology'."
+            )
 
 
 def _tell_choices(session: ShellSession, found: list[SuitableAgent]) -> None:

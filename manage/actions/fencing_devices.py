@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
-from ipc.units import Milliseconds, WallSeconds
-from manage.agents.metadata import AgentMetadata, AgentParameter, ask_fence_agent
+from manage.actions.device_queries import run_locally
+from manage.agents.metadata import AgentMetadata, AgentParameter
 from manage.configuration.agents_check import GIVEN_BY_THE_CLUSTER, belongs_to_one_machine
 from manage.ground.errors import did_you_mean
 from manage.language.words import quote
 from stonith.checkup import Checkup
 from stonith.device import Device, is_same_node
-from stonith.events import AgentRan, DevicesChanged
+from stonith.events import DevicesChanged
 from stonith.hosts import format_host_map
 from stonith.messages import DeviceAnswer
 
@@ -117,17 +116,8 @@ def devices(agent: str, metadata: AgentMetadata, nodes: Sequence[str], given: Gi
 
 def try_out(made: Sequence[Device], nodes: Sequence[str]) -> list[DeviceAnswer]:
     """Ask the devices from here, as the cluster will: whether they are there, and how each node is."""
-
-    def now() -> Milliseconds:
-        return Milliseconds(int(time.monotonic() * 1000))
-
     checkup = Checkup(DevicesChanged(tuple(made)), "", nodes, ())
-    orders = checkup.begin(now())
-    while orders:
-        order = orders.pop(0)
-        said = ask_fence_agent(order.agent, order.action, order.parameters)
-        ended = AgentRan(order.run, said.code, said.out, said.err or said.reason, WallSeconds(0))
-        orders += checkup.ran(ended, now())
+    run_locally(checkup)
     return list(checkup.answers.values())
 
 

@@ -111,6 +111,39 @@ def test_each_node_gets_its_board_and_fencing_is_on(cib: Path) -> None:
     assert f"fence-{one}, fence-{two} is configured already" in again.err
 
 
+@pytest.mark.parametrize("added", ["node new", "primitive new ocf:pacemaker:remote"])
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        ("fence_board ip=10.0.0.1", "fence_board new:ip=10.0.0.3"),
+        ("fence_board ip=10.0.0.1", "fence_board alpha:ip=10.0.0.8 beta:ip=10.0.0.9 new:ip=10.0.0.3"),
+        ("fence_outlets ip=1 alpha:plug=one beta:plug=two", "fence_outlets ip=2 new:plug=one"),
+    ],
+)
+def test_only_a_node_without_a_device_gets_one(cib: Path, added: str, first: str, second: str) -> None:
+    def unfenced() -> list[str]:
+        return [each.id for each in verify_cib(cib.read_bytes()) if each.code == "fencing.node"]
+
+    before = run(cib, f"cluster fence-setup {first}", f"configure {added}").cib
+    assert unfenced() == ["new"]
+    assert "Nodes without a fencing device: new\n" in run(cib, "cluster fence-setup").out
+    ran = run(cib, f"cluster fence-setup {second}")
+    assert not ran.failed, ran.err
+    assert unfenced() == []
+    assert ran.cib.count('class="stonith"') == before.count('class="stonith"') + 1
+    assert set(before.splitlines()[1:]) <= set(ran.cib.splitlines())
+
+
+def test_the_command_that_the_drill_advises_asks_only_about_the_new_node(cib: Path) -> None:
+    run(cib, "cluster fence-setup fence_board ip=10.0.0.1", "configure node new")
+    answers, out = iter(["fence_board", "10.0.0.3", "", "y"]), io.StringIO()
+    session = ShellSession(
+        FileBackend(str(cib)), interactive=True, out_stream=out, ask=lambda _: next(answers), path=[LEVEL]
+    )
+    assert run_line(session, "cluster fence-setup")
+    assert "ip=10.0.0.3" in run(cib, "configure show fence-new").out
+
+
 def test_one_device_for_all_learns_its_names_for_them(cib: Path) -> None:
     one, two = names(cib)
     ran = run(cib, f"cluster fence-setup fence_outlets ip=10.0.0.9 {one}:plug=one {two}:plug=two")
