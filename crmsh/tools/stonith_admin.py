@@ -13,6 +13,7 @@ from crmsh.caller.opening import open_backend
 from ipc import exit_codes
 from manage.actions.device_queries import query_devices
 from manage.actions.editing import read_copy
+from manage.actions.fencing_now import request_fencing
 from manage.agents.metadata import agent_types, as_device, ask_fence_agent
 from manage.configuration.fencing_check import watchdog_nodes
 from manage.ground.durations import seconds
@@ -150,7 +151,7 @@ def _fence(call: ToolCall, key: str) -> int:
         ):
             call.say(f"{target} was fenced ({action}) less than {given.get('tolerance')} ago\n")
             return exit_codes.OK
-    client.fence(target, action, timeout_ms)
+    request_fencing(client, target, action, timeout_ms)
     return exit_codes.OK
 
 
