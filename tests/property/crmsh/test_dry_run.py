@@ -157,7 +157,7 @@ def test_random_configure_commands(seed: int) -> None:
         ("configure primitive x ocf:pacekeeper:Dumy", True, "there is no agent"),
         ("configure primitive x ocf:pacekeeper:IPaddr2", True, "needs the parameter 'ip'"),
         ("configure primitive x ocf:pacekeeper:Dummy faek=1", False, "does not know the parameter"),
-        ("configure erase", True, "stop first"),
+        ("configure; erase; property stonith-enabled=false", True, "stop first"),
         ("configure import n1=keepalived.conf", True, "the nodes are not ready"),
         ("configure; node n4; node n5", True, "votes change one node at a time"),
         ("configure primitive x ocf:pacekeeper:Dummy; resource stop x; configure tag t x", False, ""),
