@@ -11,7 +11,11 @@ from crmd.remote_messages import INSPECTION_BYTES_MAX, INSPECTION_S, Inspected
 from ipc import exit_codes
 from ipc.module_command import child_command
 
-PROGRAMS = {"surroundings": "crmsh.tools.surroundings", "replication": "crmsh.tools.replication"}
+PROGRAMS = {
+    "surroundings": "crmsh.tools.surroundings",
+    "replication": "crmsh.tools.replication",
+    "relay": "crmsh.tools.remote_inspection",
+}
 """The module for each topic. A request cannot name any other program."""
 RUNNING_MAX = 16
 _ERROR_BYTES_MAX = 4096

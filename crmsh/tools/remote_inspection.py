@@ -1,0 +1,26 @@
+"""Passes an inspection on to a remote or guest node that the asking member cannot reach. Input and output are JSON."""
+
+from __future__ import annotations
+
+import sys
+
+import msgspec
+
+from crmd.client import ClientError
+from crmd.remote_messages import Inspect
+from ipc.decoding import from_json
+from manage.actions.inspection import inspect_machine
+from manage.actions.machine_requests import JoinedMachine
+
+
+def main() -> None:
+    """Read the machine and the request from standard input, and write the machine's answer to standard output."""
+    try:
+        machine, request = from_json(sys.stdin.buffer.read(), tuple[JoinedMachine, Inspect])
+        sys.stdout.buffer.write(msgspec.json.encode(inspect_machine(machine, request)))
+    except (msgspec.MsgspecError, ClientError) as error:
+        sys.exit(str(error))
+
+
+if __name__ == "__main__":
+    main()
