@@ -349,6 +349,8 @@ class Status(msgspec.Struct, frozen=True, tag=True):
     """As in ClusterSettings."""
     deadtime_ms: int = 0
     """0: its version does not say."""
+    is_arbiter_silent: bool = False
+    """Whether an arbiter is configured and does not answer."""
 
 
 def why_no_commands(status: Status | None) -> str:

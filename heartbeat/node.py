@@ -27,12 +27,14 @@ from heartbeat.messages import (
     ClusterSettings,
     Delivered,
     KnownDown,
+    LinkStatus,
     Member,
     NodeList,
     PeerState,
     Quorum,
     Reset,
     SettingsChanged,
+    Status,
     StillHere,
     StopReady,
     StopWaits,
@@ -164,6 +166,10 @@ class HeartbeatNode(MessagingLayer[SendDatagram | AskArbiter]):
     @property
     def _voters(self) -> tuple[str, ...]:
         return self._standing.nodes
+
+    def status(self, pid: int, links: tuple[LinkStatus, ...], now: Milliseconds) -> Status:
+        """Return the answer to StatusQuery, with the state of the arbiter."""
+        return replace(super().status(pid, links, now), is_arbiter_silent=self._standing.is_arbiter_silent(now))
 
     def _engine_status(self, now: Milliseconds) -> list[tuple[str, str]]:
         return [*self._standing.status(now)]
