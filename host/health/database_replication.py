@@ -21,10 +21,10 @@ _SETTINGS = {
 }
 
 
-def about_replication(status: ClusterStatus, cib: bytes, *, is_live: bool) -> Iterator[Finding]:
+def about_replication(status: ClusterStatus, cib: Document | bytes, *, is_live: bool) -> Iterator[Finding]:
     """Check each replicated database that has a primary. Nodes are queried only if `is_live`."""
     if any(each.promotable for resource in status.resources for each in resource.primitives()):
-        yield from replication_findings(check_replication(Document.from_bytes(cib), is_live=is_live))
+        yield from replication_findings(check_replication(Document.of(cib, "the CIB"), is_live=is_live))
 
 
 def replication_findings(replicas: Iterable[Replica]) -> Iterator[Finding]:
