@@ -70,7 +70,11 @@ class DrillRoutes:
             picture = visitor.watcher.picture()
             nightly = OptionsInForce(cluster_options(picture.reading.document).values).text("drill-time")
             values = {"found": found, "again": not is_fresh, "nightly": nightly}
-            words = {"cells": text.cells, "service_cells": text.service_cells}
+            words = {
+                "cells": text.cells,
+                "service_cells": text.service_cells,
+                "alarming_columns": text.alarming_columns,
+            }
             return render("drill.html", place=what_if.PLACE, **self._head(picture, request), **values, **words)
 
         return HTMLResponse(await self._engine.run(make))

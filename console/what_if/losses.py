@@ -9,7 +9,7 @@ from msgspec import Struct
 from cib.document import Document
 from crmd.incidents.last_drill import Drilled
 from manage.drill import text
-from manage.drill.evidence import Evidence
+from manage.drill.evidence import Evidence, with_readings
 from manage.drill.forecast import Forecaster, Loss, some
 from manage.drill.worsening import key_of
 from manage.status.finding import RISK, WELL, WRONG
@@ -48,6 +48,8 @@ class Losses(Struct, frozen=True):
 def losses(document: Document, evidence: Evidence, now: int, nightly: Drilled | None) -> Losses:
     """For a process of its own, which gives way to others from now on. Raises Failure."""
     os.nice(NICENESS)
+    if evidence.messaging is not None:
+        evidence = with_readings(evidence, document)
     forecast = Forecaster(document, evidence, now).forecast()
     earlier = {key_of(each): each for each in nightly.answers} if nightly is not None else {}
     rows = []

@@ -448,7 +448,8 @@ def _about_drill() -> str:
 Nothing is touched. A line for each loss, the worst first, with what would mend
 it; with names, the loss of these nodes together, service by service. Pairs are
 in the table up to 8 nodes, and with --pairs. The exit code is 1 where a single
-loss, or the one that is named, leaves a service down.
+loss, or the one that is named, leaves a service down. --accept LOSS, such as
+--accept 'link eth0', excludes a known risk from the exit code.
 
   crm cluster drill --random HOURS [--seed NUMBER]
 
@@ -466,7 +467,8 @@ For real, which interrupts services, is only this:
 its device reset it; then it comes back. It begins only if every service is to
 run without that node, replicas are in step, all devices have answered within
 the hour, and no node is missing. It says what it will do and asks for the name
-of the node (-y: it does not ask; --dry-run: it ends there).
+of the node (-y: it does not ask; --dry-run: it ends there). If there is no
+evidence that the instance to be promoted is in sync, the drill needs --force.
 
 Meanwhile services are asked at their address and port, or by COMMAND, which has
 to end with 0. Ctrl-C leads back; where the command dies, the DC does that. The

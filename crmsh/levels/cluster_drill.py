@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import time
 from typing import TYPE_CHECKING
 
@@ -24,6 +25,7 @@ else:
     cluster_real_drill = on_demand("crmsh.levels.cluster_real_drill")
 
 _FLAGS = ("--pairs", "--json")
+_ACCEPT = "--accept"
 _FOR_REAL = ("--move", "--stop", "--reset", "--ask")
 _AT_RANDOM = ("--random", "--seed")
 _LARGE_BYTES = 1 << 20
@@ -37,8 +39,9 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
     if any(word.partition("=")[0] in _FOR_REAL for word in arguments):
         cluster_real_drill.drill(session, arguments)
         return
+    accepted, arguments = _without_accepted(arguments)
     if unknown := [word for word in arguments if word.startswith("-") and word not in _FLAGS]:
-        expected = ", ".join((*_FLAGS, *_AT_RANDOM, *_FOR_REAL[:-1]))
+        expected = ", ".join((*_FLAGS, _ACCEPT, *_AT_RANDOM, *_FOR_REAL[:-1]))
         raise CommandError(f"drill: unknown word '{unknown[0]}': expected {expected} or names of nodes")
     now = int(time.time())
     if len(session.backend.read()) > _LARGE_BYTES and not session.interactive:
@@ -52,12 +55,32 @@ def drill(session: ShellSession, arguments: list[str]) -> None:
         forecast = forecaster.forecast(pairs=True if "--pairs" in arguments else None)
         session.out(_json(forecast) if "--json" in arguments else "\n".join(text.table(forecast)))
         losses = [each for each in forecast.losses if each.kind != "pair"]
-    if wrong := [each.title for each in losses if each.level == WRONG]:
-        raise CommandError(f"not every service would survive the loss of {some(wrong)}")
+    for name in sorted(accepted - {each.title for each in losses}):
+        session.warning(f"drill: {_ACCEPT} '{name}' has no effect, because the forecast has no such single loss")
+    if wrong := [each.title for each in losses if each.level == WRONG and each.title not in accepted]:
+        options = (word for title in (*sorted(accepted), *wrong) for word in (_ACCEPT, title))
+        command = shlex.join(["crm", "cluster", "drill", *arguments, *options])
+        hint = f"To accept these risks and get exit code 1 only for other losses, run: {command}"
+        raise CommandError(f"not every service would survive the loss of {some(wrong)}", () if named else (hint,))
+
+
+def _without_accepted(arguments: list[str]) -> tuple[set[str], list[str]]:
+    """Return the losses that --accept names, and the other arguments."""
+    accepted, others, words = set(), [], iter(arguments)
+    for word in words:
+        option, has_value, value = word.partition("=")
+        if option != _ACCEPT:
+            others.append(word)
+            continue
+        value = value if has_value else next(words, "")
+        if not value.strip() or value.startswith("-"):
+            raise CommandError(f"drill: {_ACCEPT} needs a loss from the first column, such as 'link eth0'")
+        accepted.add(value)
+    return accepted, others
 
 
 def _online(forecaster: Forecaster, name: str) -> str:
-    found = next((each for each in forecaster.nodes if each.lower() == name.lower()), None)
+    found = next((each for each in (*forecaster.nodes, *forecaster.guests) if each.lower() == name.lower()), None)
     if found is None:
         near = did_you_mean(name, forecaster.nodes) or f"; these are: {some(forecaster.nodes, 8) or 'none'}"
         raise CommandError(f"drill: '{name}' is no member or remote node that is online{near}", rc=exit_codes.NO_SUCH)

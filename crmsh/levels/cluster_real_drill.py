@@ -24,8 +24,9 @@ from manage.drill.real import conduct, report
 from manage.drill.real.report import Plan
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
+from manage.ground.remedy import advise
 
-_USAGE = "drill --move|--stop|--reset NODE [--ask [SERVICE=]COMMAND]… [--json] [-y] [--dry-run]"
+_USAGE = "drill --move|--stop|--reset NODE [--ask [SERVICE=]COMMAND]… [--json] [-y] [-F] [--dry-run]"
 COMMANDS_MAX = 32
 
 
@@ -96,6 +97,16 @@ def _prepared(session: ShellSession, asked: _Asked, node: str) -> Plan:
     plan = conduct.prepare(session.backend, asked.kind, node, asked.commands, _user(), session.info)
     if plan.objections:
         raise CommandError("the drill does not begin:", tuple(f"  {each}" for each in plan.objections))
+    if plan.readiness.unverified and not (session.force or any(word in FORCE for word in asked.flags)):
+        given = (*(word for command in asked.commands for word in ("--ask", command)), *asked.flags)
+        remedy = advise(
+            "Check the data yourself, then force the drill",
+            "crm cluster drill",
+            *(f"--{asked.kind}", node, *given, "--force"),
+            risk="Promoting an instance that is not in sync loses data.",
+        )
+        reasons = (*plan.readiness.unverified, remedy.text)
+        raise CommandError("the drill does not begin:", tuple(f"  {each}" for each in reasons))
     return plan
 
 

@@ -136,10 +136,11 @@ def drill(session: ShellSession, before: list[str], text: str) -> list[Completio
         return [Completion(word, about) for word, about in left.items() if word not in before]
     if before and before[-1] in steps:
         return source(session, "node")
-    if before[-1:] == ["--ask"]:
+    if before[-1:] in (["--ask"], ["--accept"]):
         return []
     if steps.keys().isdisjoint(before):
         options = {"--pairs": "pairs of nodes, too", "--json": "for programs", **({} if before else steps | chance)}
+        options["--accept"] = "a LOSS that does not count for the exit code"
         nodes = source(session, "node")
     else:
         options = {"--ask": "a command that asks a service", "--json": "for programs", "--dry-run": "only look"}

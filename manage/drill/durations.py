@@ -40,6 +40,10 @@ class Durations:
         sought = 2 * silence_ms(deadtime)  # it is silent, and then all members knock
         return sought if fences else sought + emptied_ms(deadtime, grace)
 
+    def connection_attempts(self, members: int) -> int:
+        """Return how long so many members take to try, one after another, to connect to a dead remote node."""
+        return members * silence_ms(self._evidence.deadtime_ms)
+
     def of(self, action: Action) -> int:
         """An operation takes as long as on that node, else as on the slowest one."""
         node = action.node_name or ""

@@ -10,8 +10,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cib.document import Document
-from cib.values.attribute_names import base_name, promotion_score_name
-from cib.values.scalars import format_score, leading_integer, score_or
+from cib.errors import CibError
+from cib.values.attribute_names import base_name
+from cib.values.scalars import leading_integer
 from crmd.client import Client, ClientError, names_server
 from crmd.incidents.files import ONLY_STARTS, NodeIncidents
 from crmd.incidents.starts import TASKS, Starts, Timed
@@ -25,12 +26,10 @@ from manage.actions.other_nodes import AT_ONCE
 from manage.backend import Backend
 from manage.drill.votes import Votes, of_corosync
 from manage.history.incidents import account_in
+from manage.replication.readings import take_readings
+from manage.replication.replicas import Reading
 from manage.status.live_parts import fencing_views
 from manage.status.model import FencingView
-from pengine.run.working import Node
-
-_DRBD_UP_TO_DATE = 10_000
-"""The promotion score that DRBD's agent gives a node whose own disk is UpToDate."""
 
 
 class Evidence(Struct, frozen=True):
@@ -51,9 +50,11 @@ class Evidence(Struct, frozen=True):
     is_arbiter_silent: bool = False
     votes: Votes | None = None
     """None: counted as by our own engine, which on Corosync means that its file was not read."""
+    readings: tuple[Reading, ...] = ()
+    """What the instances of replicated databases report about themselves."""
 
 
-def gather(backend: Backend) -> Evidence:
+def gather(backend: Backend, *, replication: bool = True) -> Evidence:
     """Ask the members what they know already; no device is asked. What one does not tell is left out."""
     if not backend.live:
         return Evidence()
@@ -67,7 +68,17 @@ def gather(backend: Backend) -> Evidence:
     starts = tuple(each for each in told if isinstance(each, Starts))
     checks = tuple(each for each in told if isinstance(each, FencingChecked))
     found = Evidence(starts, checks, tuple(fencing_views(fencings)), messaging, messaging.deadtime_ms)
+    if replication:
+        found = with_readings(found, backend.parsed())
     return found if names_server() else with_ha_cf(found)
+
+
+def with_readings(evidence: Evidence, document: Document) -> Evidence:
+    """Query the replicated databases of the running cluster, and add their answers."""
+    try:
+        return replace(evidence, readings=take_readings(document))
+    except CibError:  # the forecast reports an unusable configuration
+        return evidence
 
 
 def _ask(member: str) -> Iterator[Starts | FencingChecked]:
@@ -89,7 +100,7 @@ def with_ha_cf(evidence: Evidence) -> Evidence:
     evidence, status = replace(evidence, stop_grace_ms=config.stop_grace), evidence.messaging
     if config.engine == "heartbeat":
         arbiter = config.arbiter.name if config.arbiter is not None else ""
-        is_silent = dict(status.processes if status else ()).get(f"arbiter {arbiter}", "").startswith("no answer")
+        is_silent = status is not None and status.is_arbiter_silent
         deadtime_ms = evidence.deadtime_ms or config.deadtime
         return replace(evidence, deadtime_ms=deadtime_ms, arbiter=arbiter, is_arbiter_silent=is_silent)
     if status is None:
@@ -123,14 +134,3 @@ def in_status(document: Document) -> Iterator[Timed]:
             name = base_name(entry.getparent().get("id", ""))
             at, took = (leading_integer(entry.get(each)) or 0 for each in ("last-rc-change", "exec-time"))
             yield Timed(name, state.get("uname", ""), entry.get("operation", ""), at, took)
-
-
-def replica_on(node: Node, resource: str, agent: str) -> tuple[bool, str]:
-    """Whether the instance of a promotable resource on a node is in step, and what its agent has noted of that."""
-    if (data := node.attributes.get(f"{resource}-data-status")) is not None:
-        return data in ("LATEST", "STREAMING|SYNC", "STREAMING|QUORUM"), data
-    plain = promotion_score_name(resource)
-    scores = [score_or(value) for name, value in node.attributes.items() if name.partition(":")[0] == plain]
-    if not scores:
-        return False, "no promotion score"
-    return max(scores) >= (_DRBD_UP_TO_DATE if agent == "drbd" else 1), f"promotion score {format_score(max(scores))}"

@@ -17,11 +17,15 @@ from cib.errors import CibError
 from cib.values.scalars import node_name_key
 from crmd.recorded.fencing_link import devices_of
 from manage.configuration.fencing_check import devices_for, unreached_nodes
+from manage.drill import advice
 from manage.drill.durations import Durations
-from manage.drill.evidence import Evidence, in_status, replica_on
+from manage.drill.evidence import Evidence, in_status
 from manage.drill.rehearsal import RISING, Deed, Ending, Rehearsal, side_by_side
 from manage.drill.votes import TWO_NODES, Votes
 from manage.ground.failure import Failure
+from manage.ground.remedy import Remedy, advise
+from manage.replication.instances import running_instances
+from manage.replication.replicas import Sync, judge_replicas
 from manage.simulation.explanation import because, ways_out
 from manage.status.finding import RISK, WELL, WRONG
 from pengine.collector import paused_collector
@@ -38,9 +42,7 @@ EXPLAINED_MAX = 5
 """For so many of the services that one loss leaves down the reason is looked for."""
 LEVELS = (WRONG, RISK, WELL)
 
-_MEND_DEVICE = "mend the device; 'crm cluster fence-test' asks it again"
-
-Trouble = tuple[str, str]
+Trouble = tuple[str, Remedy]
 """A remark, and what mends it."""
 Kind = Literal["node", "pair", "link", "device", "arbiter"]
 
@@ -55,8 +57,11 @@ class Arrival(Struct, frozen=True):
     """When it did so there last, in seconds since the epoch; 0: that was never seen."""
     took_ms: int
     replica: str = ""
-    """For a promotion: what its agent has noted of that instance."""
+    """For a promotion: the evidence about the instance's data, or the reason why there is none."""
     is_in_step: bool = True
+    """False unless a promoted instance is known to have the current data."""
+    sync: Sync | None = None
+    """For a promotion: the instance's replication state."""
 
 
 class Fate(Struct, frozen=True):
@@ -73,6 +78,8 @@ class Fate(Struct, frozen=True):
     """It stays down."""
     hosts: dict[str, str] = {}
     """Of the nodes in `after` that are containers of a bundle: where these are then."""
+    kept: tuple[str, ...] = ()
+    """The nodes in `after` on which the service runs without interruption."""
 
 
 class Loss(Struct, frozen=True):
@@ -93,6 +100,8 @@ class Loss(Struct, frozen=True):
     """Never empty where it is not well."""
     going_on: tuple[Fate, ...] = ()
     """Clones that are not interrupted, and of which instances start or stop on the nodes that are left."""
+    remedies: tuple[Remedy, ...] = ()
+    """The advice of `mends`, with its commands as separate fields."""
 
     @property
     def title(self) -> str:
@@ -141,11 +150,14 @@ class Forecaster:
             self._votes = self._votes.without_device(self._voters)
         self.nodes = [node.name for node in cluster.nodes if node.online and not node.is_guest]
         """Those that can be lost."""
+        self.guests = [node.name for node in cluster.nodes if node.online and node.is_guest]
+        """Guest and bundle nodes. They have no row, but `of_nodes` accepts them."""
+        self.replicas = judge_replicas(list(running_instances(cluster)), evidence.readings)
+        self._replica_on = {(each.instance.resource, each.instance.node): each for each in self.replicas}
         self._members = [name for name in self.nodes if name in self._voters]
-        bundles = (each for each in cluster.by_id.values() if each.replicas)
-        self._containers = {one.node.name: one.container.id for each in bundles for one in each.replicas if one.node}
-        """By the nodes that they are."""
+        self._containers = self.rehearsal.containers
         self._served = [each for each in self.rehearsal.services if each.is_served]
+        self._part_of = {name: part.name for each in self._served for part in each.parts for name in part.containers}
         self._fences = cluster.options.fencing_enabled
         self._fencing = devices_of(document, concurrent=True, watchdog_ms=options.watchdog_timeout_ms)
         self._durations = Durations(in_status(document), evidence, self._fencing)
@@ -183,8 +195,8 @@ class Forecaster:
         left = [name for name in self._members if name not in lost]
         if not left:
             fates = tuple(Fate(each.name, each.nodes, (), 0, why="no member is left") for each in self._served)
-            mends = (self._more_nodes(len(self._members)),) if fates else ()
-            return Loss("pair" if lost[1:] else "node", lost, WRONG if fates else WELL, fates, mends=mends)
+            loss = Loss("pair" if lost[1:] else "node", lost, WRONG if fates else WELL, fates)
+            return _advised(loss, [self._more_nodes(len(self._members))] if fates else [])
         with paused_collector():
             return self._judged(lost, self._rehearse(lost, quorate=self._has_quorum(left)))
 
@@ -200,73 +212,69 @@ class Forecaster:
             return self._cluster.quorate
         return self._votes.suffice(left, self._members, self._voters)
 
-    def _more_nodes(self, lost: int) -> str:
+    def _more_nodes(self, lost: int) -> Remedy:
         """What would leave enough members when so many are lost."""
         if away := [name for name in self._voters if name not in self._members]:
-            return f"bring {some(away)} back"
+            return advise(f"Bring {some(away)} back into the cluster", "crm cluster start", on=", ".join(away))
         if self._evidence.is_arbiter_silent and self._evidence.votes is not None:
             return self._mend_arbiter()
         if len(self._voters) == 1:
-            return "add a node ('crm cluster add')"
+            return advice.add_nodes(TWO_NODES)
         if len(self._voters) == 2 * lost and self._evidence.votes is not None:
-            return "a quorum device: 'crm cluster init qdevice'"
+            return advice.QUORUM_DEVICE
         if len(self._voters) > 2 * lost:
-            return "the same number of votes for each node in corosync.conf"
-        return f"{2 * lost + 1} nodes keep quorum without {lost}: 'crm cluster add'"
+            return advice.EQUAL_VOTES
+        return advice.add_nodes(2 * lost + 1)
 
-    def _mend_arbiter(self) -> str:
-        return f"see why {self._evidence.arbiter} does not answer"
+    def _mend_arbiter(self) -> Remedy:
+        return advise(f"Check that the arbiter {self._evidence.arbiter} is running and reachable")
 
     def _judged(self, lost: tuple[str, ...], ending: Ending) -> Loss:
         fates, going_on = self._fates(lost, ending)
         unfenced = [name for name in lost if name in self._unfenceable(lost)]
         device, device_at = ("none", 0) if unfenced else self._answers(ending.fenced, lost)
         troubles = list(self._standstills(lost, unfenced, ending))
-        ways: list[str] = []
+        ways: list[Remedy] = []
         if not troubles:
             fates = list(self._explained(fates, ending, ways))
         arrivals = [each for fate in fates for each in fate.arrivals]
-        troubles += self._dangers(lost, ending, arrivals, device)
+        troubles += self._dangers(lost, ending, fates, device)
         ways += (mend for _, mend in troubles)
         is_untried = any(not each.last_at for each in arrivals)
         if is_untried and not ways:
-            standby = "; ".join(f"crm node standby {name}" for name in lost)
-            ways.append("try it out while somebody watches" + (f": '{standby}'" if lost else ""))
+            ways.append(advice.try_failover(lost))
         level = WRONG if any(not each.after for each in fates) else RISK if troubles or is_untried else WELL
         fates.sort(key=lambda each: (bool(each.after), -each.away_ms))
-        return Loss(
+        loss = Loss(
             "pair" if lost[1:] else "node", lost, level, tuple(fates), tuple(ending.fenced), device, device_at,
-            tuple(dict.fromkeys(remark for remark, _ in troubles)), tuple(dict.fromkeys(ways)), tuple(going_on),
+            tuple(dict.fromkeys(remark for remark, _ in troubles)), going_on=tuple(going_on),
         )  # fmt: skip
+        return _advised(loss, ways)
 
     def _standstills(self, lost: Collection[str], unfenced: list[str], ending: Ending) -> Iterator[Trouble]:
         """What keeps everything from being recovered."""
         if unfenced:
             yield (
                 f"nothing can fence {some(unfenced)}: the cluster waits until somebody says that it is off",
-                f"a fencing device for {some(unfenced)}: 'crm cluster fence-setup'",
+                advice.add_device(some(unfenced)),
             )
         if not ending.quorate and self._cluster.quorum_policy != "ignore":
             yield "the nodes that are left have no quorum", self._more_nodes(len(set(lost) & set(self._members)))
 
-    def _dangers(
-        self, lost: Collection[str], ending: Ending, arrivals: list[Arrival], device: str
-    ) -> Iterator[Trouble]:
+    def _dangers(self, lost: Collection[str], ending: Ending, fates: list[Fate], device: str) -> Iterator[Trouble]:
         """What speaks against that which the policy engine decides."""
         if others := [name for name in ending.fenced if name not in lost]:
-            mend = f"leave what {some(others)} needs a place on another node; 'crm_simulate --node-fail' tells more"
+            mend = advise(f"Allow the resources that {some(others)} depends on to run on another node")
             if not ending.quorate:
-                mend = "'crm configure property no-quorum-policy=stop'"
+                mend = advice.STOP_WITHOUT_QUORUM
             yield f"{some(others)} would be fenced, too", mend
         yield from self._overloaded(ending)
         if device == "failed":
-            yield f"no device for {some(ending.fenced)} answered the last time: then nothing moves", _MEND_DEVICE
-        for each in arrivals:
-            if not each.is_in_step:
-                yield (
-                    f"{each.resource} would be promoted on {each.node}, out of step ({each.replica})",
-                    _catch_up(each.resource, each.node),
-                )
+            yield (
+                f"no device for {some(ending.fenced)} answered the last time: then nothing moves",
+                advice.REPAIR_DEVICE,
+            )
+        yield from (promotion_risk(fate, each) for fate in fates for each in fate.arrivals if not each.is_in_step)
         status = self._evidence.messaging
         if status is not None and len(self._voters) == len(self._members) == TWO_NODES and not self._arbiter:
             pings = [link for link in status.links if link.name.startswith("ping ")]
@@ -274,29 +282,29 @@ class Forecaster:
             if is_alone and pings and not any(link.peers_heard for link in pings):
                 yield (
                     f"{status.node} reaches no address of ping: if the other node does, it takes itself for cut off",
-                    f"see why {status.node} gets no answer to '{pings[0].name}' of ha.cf",
+                    advise(f"Check why {status.node} gets no answer to '{pings[0].name}' of ha.cf"),
                 )
 
     def _fates(self, lost: Collection[str], ending: Ending) -> tuple[list[Fate], list[Fate]]:
         """Of the services that are interrupted, and of those that go on with other instances than are left."""
         deeds: dict[str, list[Deed]] = {}
         for deed in ending.deeds:
-            deeds.setdefault(deed.resource, []).append(deed)
-        waits = (self._durations.until_acting(remote=name not in self._voters, fences=self._fences) for name in lost)
-        unnoticed_ms = max(waits, default=0)
+            deeds.setdefault(self._part_of.get(deed.resource, deed.resource), []).append(deed)
+        unnoticed_ms = max((self._delay_ms(name, lost) for name in lost), default=0)
         away = ending.gone.union(ending.fenced)
         fates: list[Fate] = []
         going_on: list[Fate] = []
         for service in self._served:
             if not any(part.name in deeds or not away.isdisjoint(part.nodes) for part in service.parts):
                 continue
-            places = [ending.places.of(part.name, promoted=part.promoted) for part in service.parts]
+            places = [ending.places.of_part(part) for part in service.parts]
             if not all(places):
                 fates.append(Fate(service.name, service.nodes, (), 0))
                 continue
             nodes = frozenset().union(*places)
-            hit = [part for part in service.parts if not _untouched(part, ending, deeds.get(part.name, ()))]
-            if not hit and nodes == set(service.nodes) - ending.gone:
+            untouched = [_untouched(part, ending, deeds.get(part.name, ())) for part in service.parts]
+            hit = [part for part, kept in zip(service.parts, untouched, strict=True) if not kept]
+            if not hit and nodes == set(service.nodes) - ending.gone == set().union(*untouched):
                 continue
             after = tuple(sorted(nodes, key=node_name_key))
             containers = {name: self._containers[name] for name in after if name in self._containers}
@@ -304,44 +312,67 @@ class Forecaster:
             # A container is the same node on any host, and may never have been started on this one.
             risen = (*(containers.values() if hit else ()), *(part.name for part in hit))
             rising = (deed for name in risen for deed in deeds.get(name, ()) if deed.task in RISING)
-            arrivals = tuple(dict.fromkeys(map(self._arrival, rising)))
+            arrivals = tuple(dict.fromkeys(self._arrival(deed, ending) for deed in rising))
             away_ms = _away_ms(hit, ending, deeds, unnoticed_ms)
-            fate = Fate(service.name, service.nodes, after, away_ms, arrivals, hosts=hosts)
+            stays = tuple(name for name in after if all(name in each for each in untouched))
+            fate = Fate(service.name, service.nodes, after, away_ms, arrivals, hosts=hosts, kept=stays)
             (fates if hit else going_on).append(fate)
         return fates, going_on
 
-    def _arrival(self, deed: Deed) -> Arrival:
+    def _delay_ms(self, name: str, lost: Collection[str]) -> int:
+        """Return how long the loss of one node delays recovery."""
+        node = self._cluster.node_by_name[name.lower()]
+        if name in self._containers:
+            return 0  # the host's executor sees a container exit
+        delay_ms = self._durations.until_acting(remote=node.is_remote_kind, fences=self._fences or node.is_guest)
+        if node.connection is None or name not in self._unreached:
+            return delay_ms
+        # Recovery waits while each member tries to connect to a remote node that cannot be fenced.
+        if any(owner.name in lost for owner in node.connection.found.running_on):
+            delay_ms = self._durations.until_acting(remote=False, fences=True)
+        return delay_ms + self._durations.connection_attempts(sum(each not in lost for each in self._members))
+
+    def _arrival(self, deed: Deed, ending: Ending) -> Arrival:
         task = "promote" if deed.task == "promote" else "start"
         last = self._durations.last(deed.resource, deed.node, task)
         found = Arrival(deed.resource, deed.node, task, *((last.at, last.took_ms) if last is not None else (0, 0)))
-        node, primitive = self._cluster.node_by_name.get(deed.node.lower()), self._primitives.get(deed.resource)
-        if task != "promote" or node is None or primitive is None:
+        if task != "promote":
             return found
-        is_in_step, said = replica_on(node, deed.resource, primitive.type)
-        return replace(found, replica=said, is_in_step=is_in_step)
+        sync, detail = self._sync_of(deed.resource, deed.node, ending)
+        return replace(found, replica=detail, is_in_step=sync.has_all_data, sync=sync)
 
-    def _explained(self, fates: list[Fate], ending: Ending, mends: list[str]) -> Iterator[Fate]:
+    def _sync_of(self, resource: str, node: str, ending: Ending) -> tuple[Sync, str]:
+        """Return an instance's state and evidence. A bundle replica that moves keeps its name but not its data."""
+        replica = self._replica_on.get((resource, node))
+        is_new = any((each.task, each.resource, each.node) == ("start", resource, node) for each in ending.deeds)
+        if replica is None or is_new:
+            return Sync.UNKNOWN, "the instance would be newly started, and its storage may be empty or outdated"
+        return replica.sync, replica.detail
+
+    def _explained(self, fates: list[Fate], ending: Ending, mends: list[Remedy]) -> Iterator[Fate]:
         wanted = [each.service for each in fates if not each.after][:EXPLAINED_MAX]
         parts = {each.name: each.parts for each in self._served if each.name in wanted}
         for fate in fates:
-            missing = (p for p in parts.get(fate.service, ()) if not ending.places.of(p.name, promoted=p.promoted))
+            missing = (p for p in parts.get(fate.service, ()) if not ending.places.of_part(p))
             part = next(missing, None)
             why, ways = (self._why_unpromoted(part, ending) or _why_down(part, ending)) if part else ("", [])
             if part is not None and not ways:
-                ways = [f"give {part.name} a place on another node; what keeps it off: 'crm explain {part.name}'"]
+                ways = [advise(f"Find out what keeps {part.name} off the other nodes", "crm explain", part.name)]
             mends += ways
             yield replace(fate, why=why)
 
-    def _why_unpromoted(self, part: ServicePart, ending: Ending) -> tuple[str, list[str]] | None:
+    def _why_unpromoted(self, part: ServicePart, ending: Ending) -> tuple[str, list[Remedy]] | None:
         """Where no instance that is left is fit for it. These rest, and so are in no decision that could tell."""
-        left, primitive = sorted(ending.places.of(part.name, promoted=False)), self._primitives.get(part.name)
-        if not (part.promoted and left and primitive):
+        left = sorted(ending.places.of(part.name, promoted=False))
+        if not (part.promoted and left):
             return None
-        noted = {name: replica_on(self._cluster.node_by_name[name.lower()], part.name, primitive.type) for name in left}
-        if any(is_in_step for is_in_step, _ in noted.values()):
+        running = [self._replica_on[part.name, name] for name in left if (part.name, name) in self._replica_on]
+        if any((each.instance.promotion_score or 0) > 0 for each in running if each.instance.node not in ending.gone):
             return None
-        said = some(f"{name}: {text}" for name, (_, text) in noted.items())
-        return f"no instance that is left is in step ({said})", [_catch_up(part.name, some(left))]
+        said = some(f"{name}: {self._sync_of(part.name, name, ending)[1]}" for name in left)
+        return f"no remaining instance has a positive promotion score ({said})", [
+            advice.catch_up(part.name, some(left))
+        ]
 
     def _overloaded(self, ending: Ending) -> Iterator[Trouble]:
         """Where the policy engine is not to heed utilization it fills a node beyond what that has."""
@@ -357,7 +388,7 @@ class Forecaster:
             for kind in (kind for kind in sorted(needs) if needs[kind] > has.get(kind, needs[kind])):
                 yield (
                     f"{node} has too little {kind}: {needs[kind]} would be needed, of {has[kind]}",
-                    f"more {kind} for {node}, or have it heeded: 'crm configure property placement-strategy=balanced'",
+                    advice.add_capacity(node, kind),
                 )
 
     def _answers(self, fenced: Collection[str], lost: Collection[str]) -> tuple[str, int]:
@@ -368,7 +399,10 @@ class Forecaster:
         checks = [each for each in self._evidence.checks if each.checked_at and each.node not in lost]
         if not checks:
             return "not asked", 0
-        failed = out_of_reach(targets, self._fencing.levels, {each.node: each.answers for each in checks})
+        answers = {each.node: each.answers for each in checks}
+        failed = out_of_reach(targets, self._fencing.levels, answers)
+        if failed and not out_of_reach(targets, self._fencing.levels, answers, self._fencing.devices):
+            return "not asked", 0  # a device was added or changed after the last test
         return "failed" if failed else "answered", max(each.checked_at for each in checks)
 
     # all else
@@ -393,10 +427,10 @@ class Forecaster:
             checks = [each for each in self._evidence.checks if any(one.device == device.id for one in each.answers)]
             is_good = device.id not in failed
             said = "not asked" if not checks else "answered" if is_good else "failed"
-            troubles = [] if is_good else [("it failed the last time that it was asked", _MEND_DEVICE)]
+            troubles = [] if is_good else [("it failed the last time that it was asked", advice.REPAIR_DEVICE)]
             if bare:
                 remark = f"nothing else can fence {some(bare)}: lost as well, its services stay down"
-                troubles.append((remark, "a second device, as the next level of 'crm configure fencing_topology'"))
+                troubles.append((remark, advice.SECOND_DEVICE))
             at = max((each.checked_at for each in checks), default=0)
             yield _troubled(Loss("device", (device.id,), WELL, device=said, device_at=at), RISK, troubles)
 
@@ -413,13 +447,13 @@ class Forecaster:
         for name in heard if peers else ():
             others = [other for other in heard if other != name]
             cut = [peer for peer in peers if peer in heard[name] and not any(peer in heard[each] for each in others)]
-            mend = "a second link, on another switch"
+            mend = advice.SECOND_LINK
             if others:
-                mend = f"see why {some(cut)} is not heard on {some(others)}"
+                mend = advise(f"Find out why {some(cut)} is not heard on {some(others)}", "crm cluster check")
             found = self._split(cut, mend) if cut else Loss("link", (), WELL)
             yield replace(found, kind="link", names=(name,))
 
-    def _split(self, cut: list[str], mend: str) -> Loss:
+    def _split(self, cut: list[str], mend: Remedy) -> Loss:
         """These members live on, and hear neither this node nor, for all that is known here, each other."""
         near = [name for name in self._members if name not in cut]
         policy = self._cluster.quorum_policy
@@ -439,7 +473,7 @@ class Forecaster:
                 return _troubled(found, RISK, [(remark, mend)])
         if not self._fences and policy in ("ignore", "freeze"):
             twice = f"without fencing, and with no-quorum-policy={policy}, services would run on both sides"
-            return _troubled(found, WRONG, [(remark, mend), (twice, "fencing: 'crm cluster fence-setup'")])
+            return _troubled(found, WRONG, [(remark, mend), (twice, advice.SET_UP_FENCING)])
         return _troubled(found, RISK, [(remark, mend)])
 
     def _without_quorum(self, sides: list[list[str]]) -> Loss:
@@ -452,20 +486,20 @@ class Forecaster:
             fates, _ = self._fates((), side_by_side([self._rehearse(each, quorate=False) for each in lost]))
         return Loss("link", (), WRONG if any(not each.after for each in fates) else WELL, tuple(fates))
 
-    def _race(self, mend: str) -> Loss:
+    def _race(self, mend: Remedy) -> Loss:
         """Of two nodes, or with a quorum device, any part may be the one that goes on: no place is foretold."""
         loss, lose = Loss("link", (), WELL), "the nodes lose each other, and"
         if self._fences and all(name in self._unreached for name in self._members):
             remark = f"{lose} neither can have the other fenced: nothing is recovered until somebody acts"
-            return _troubled(loss, RISK, [(remark, mend), (remark, "fencing devices: 'crm cluster fence-setup'")])
+            return _troubled(loss, RISK, [(remark, mend), (remark, advice.SET_UP_FENCING)])
         if self._arbiter and (self._fences or self._cluster.quorum_policy not in ("ignore", "freeze")):
             remark = f"{lose} the arbiter chooses one; neither goes on if it is reached over this link, too"
             return _troubled(loss, RISK, [(remark, mend)])
         if self._fences:
             return _troubled(loss, RISK, [(f"{lose} one has the other fenced", mend)])
         remark = f"{lose} without fencing both may start everything"
-        way = "'crm configure property no-quorum-policy=stop'" if self._arbiter else "an arbiter that answers"
-        return _troubled(loss, WRONG, [(remark, mend), (remark, f"fencing, or {way}")])
+        way = advice.STOP_WITHOUT_QUORUM if self._arbiter else advice.WORKING_ARBITER
+        return _troubled(loss, WRONG, [(remark, mend), (remark, advice.SET_UP_FENCING), (remark, way)])
 
     def _of_arbiter(self) -> Iterator[Loss]:
         if not self._evidence.arbiter or (self._evidence.votes is None and len(self._voters) != TWO_NODES):
@@ -479,7 +513,7 @@ class Forecaster:
             yield loss
         else:
             remark = "until it is back, nodes that lose each other both start everything"
-            yield _troubled(loss, RISK, [(remark, "fencing: 'crm cluster fence-setup'")])
+            yield _troubled(loss, RISK, [(remark, advice.SET_UP_FENCING)])
 
     def _without_device(self, loss: Loss) -> Loss:
         votes = self._votes.without_device(self._voters)
@@ -489,12 +523,25 @@ class Forecaster:
         rests = ([name for name in self._members if name != lost] for lost in self._members)
         if all(votes.suffice(left, self._members, self._voters) for left in rests):
             return loss
-        mend = "have its host watched, and mended before any work on a node"
+        mend = advice.WATCH_QUORUM_DEVICE
         return _troubled(loss, RISK, [("until it is back, the loss of a node ends quorum", mend)])
 
 
-def _catch_up(resource: str, nodes: str) -> str:
-    return f"let {resource} on {nodes} catch up, and have it replicate synchronously"
+def promotion_risk(fate: Fate, promotion: Arrival) -> Trouble:
+    """Describe the promotion of an instance that is not known to have the current data."""
+    name, host = promotion.resource, fate.hosts.get(promotion.node)
+    place = f"{promotion.node} (host {host})" if host else promotion.node
+    if promotion.sync is Sync.UNKNOWN:
+        text = f"{name} would be promoted on {place} without evidence that it is in sync ({promotion.replica})"
+        return text, advice.verify_data(name, host or place)
+    text = f"{name} would be promoted on {place}, where it is not in sync ({promotion.replica})"
+    return text, advice.catch_up(name, place)
+
+
+def _advised(loss: Loss, remedies: Iterable[Remedy]) -> Loss:
+    """Return the loss with this advice before its own."""
+    every = tuple(dict.fromkeys((*remedies, *loss.remedies)))
+    return replace(loss, remedies=every, mends=tuple(each.text for each in every))
 
 
 def _troubled(loss: Loss, level: str, troubles: list[Trouble]) -> Loss:
@@ -503,10 +550,9 @@ def _troubled(loss: Loss, level: str, troubles: list[Trouble]) -> Loss:
         return loss
     remarks, mends = zip(*troubles, strict=True)
     return replace(
-        loss,
+        _advised(loss, mends),
         level=min(level, loss.level, key=LEVELS.index),
         remarks=tuple(dict.fromkeys((*remarks, *loss.remarks))),
-        mends=tuple(dict.fromkeys((*mends, *loss.mends))),
     )
 
 
@@ -523,19 +569,19 @@ def _away_ms(hit: list[ServicePart], ending: Ending, deeds: dict[str, list[Deed]
             went.append(min((deed.began for deed in done if deed.task in ("stop", "demote")), default=0))
         tasks = ("promote",) if part.promoted else ("start", "migrate_from")
         ups = {deed.node: deed.ended for deed in done if deed.task in tasks}
-        there = ending.places.of(part.name, promoted=part.promoted)
+        there = ending.places.of_part(part)
         back = max(back, min((at for node, at in ups.items() if node in there), default=0))
     return max(0, back - min(went, default=back))
 
 
-def _untouched(part: ServicePart, ending: Ending, deeds: Iterable[Deed]) -> bool:
-    """Whether it does its work on one of its nodes all the time."""
+def _untouched(part: ServicePart, ending: Ending, deeds: Iterable[Deed]) -> set[str]:
+    """Return the nodes that serve a part without interruption."""
     ends = ("stop", "migrate_to", "demote") if part.promoted else ("stop", "migrate_to")
     left = {deed.node for deed in deeds if deed.task in ends}
-    return any(node not in left and node not in ending.gone and node not in ending.fenced for node in part.nodes)
+    return set(part.nodes).difference(left, ending.gone, ending.fenced)
 
 
-def _why_down(part: ServicePart, ending: Ending) -> tuple[str, list[str]]:
+def _why_down(part: ServicePart, ending: Ending) -> tuple[str, list[Remedy]]:
     """The reason and the ways out, without what only says that the lost nodes are lost."""
     for cluster in reversed(ending.decisions):
         try:
@@ -545,7 +591,7 @@ def _why_down(part: ServicePart, ending: Ending) -> tuple[str, list[str]]:
         for view in sorted(views, key=lambda each: not each.target):  # the instance that is lost tells least
             if causes := [each for each in _causes(view, promoted=part.promoted) if each.node not in ending.gone]:
                 view = replace(view, causes=causes)
-                return because(view), [each.text for each in ways_out(view)]
+                return because(view), ways_out(view)
     return "", []
 
 

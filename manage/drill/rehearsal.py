@@ -11,11 +11,11 @@ from heapq import heappop, heappush
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cib.values.attribute_names import base_name
+from cib.values.attribute_names import PROMOTION_SCORE, base_name
 from crmd.recorded.orders import jobs_max
 from pengine.document.constraints import LocationDefinition
 from pengine.document.state import ClusterState, NodeStatus, ResourceHistory
-from pengine.explain.service_values import Service
+from pengine.explain.service_values import Service, ServicePart
 from pengine.explain.services import services
 from pengine.graph import RSC_OP, Action, Graph, Synapse
 from pengine.run.working import Cluster
@@ -57,6 +57,10 @@ class Places(Struct):
         """The nodes that have it in a role."""
         return (self.promoted if promoted else self.active).get(name, frozenset())
 
+    def of_part(self, part: ServicePart) -> frozenset[str]:
+        """Return the nodes that serve a part of a service."""
+        return frozenset().union(*(self.of(name, promoted=part.promoted) for name in part.primitives))
+
     def follow(self, deed: Deed) -> None:
         """It was done."""
         if deed.task in RISING:
@@ -97,6 +101,9 @@ class Rehearsal:
         """As it is; nothing is decided about it."""
         self.services: list[Service] = services(self.cluster, self._decided, dated=False)
         self.places = _places(self.cluster)
+        replicas = (one for each in self.cluster.resources for one in each.replicas)
+        self.containers = {one.node.name: one.container.id for one in replicas if one.node}
+        """The container of each bundle node."""
         self._present = SuccessiveDecisions()
         self._present.decide(state, now)
 
@@ -111,7 +118,7 @@ class Rehearsal:
         state, engine = self._after_loss(lost, quorate=quorate), self._present.branch()
         gone = self._with_guests(lost)
         nodes = (self.cluster.node_by_name[name.lower()] for name in lost)
-        dead = [node.connection.id for node in nodes if node.connection is not None]
+        dead = [node.connection.id for node in nodes if node.connection is not None and not node.is_guest]
 
         def is_in_vain(action: Action) -> bool:
             if action.task == "stonith":
@@ -135,8 +142,23 @@ class Rehearsal:
                 changes += (NodeDown("", name) for name in gone if name not in unfenceable)
             elif not changes:
                 break
-            state = _changed(state, changes)
+            state = self._without_moved_scores(_changed(state, changes), ending)
         return ending
+
+    def _without_moved_scores(self, state: ClusterState, ending: Ending) -> ClusterState:
+        """Give the lowest promotion score to bundle replicas that have changed hosts.
+
+        The cluster discards their scores, and the score that the agent will set is not known.
+        """
+        moved = {
+            node
+            for node, container in self.containers.items()
+            if ending.places.of(container, promoted=False) - self.places.of(container, promoted=False)
+        }
+        if not moved:
+            return state
+        status = (_with_lowest_scores(each) if each.name in moved else each for each in state.node_status)
+        return replace(state, node_status=tuple(status))
 
     def _with_guests(self, lost: Collection[str]) -> frozenset[str]:
         """A guest may be the host of a bundle's node in turn."""
@@ -166,6 +188,11 @@ class Rehearsal:
             if node.connection is None:
                 members.add(node.name)
                 continue
+            if (launcher := node.connection.launcher) is not None:
+                for host in (each for each in launcher.found.running_on if each.name not in lost):
+                    history = self.cluster.history(launcher.id, host.name_lower)
+                    if history is not None:
+                        failures.append(HistoryWritten(host.id, host.name, _failed(history, self._now), ()))
             # Where its member is lost with it, another one finds that the machine does not answer.
             others = (each for each in self.cluster.nodes if each.online and not each.is_remote_kind)
             for holder in [each for each in (*node.connection.found.running_on, *others) if each.name not in lost][:1]:
@@ -204,6 +231,14 @@ def _places(cluster: Cluster) -> Places:
             for table in (places.active, places.promoted)[: 1 + (resource.found.orig_role == PROMOTED)]:
                 table[resource.base_id] = table.get(resource.base_id, frozenset()) | nodes
     return places
+
+
+def _with_lowest_scores(status: NodeStatus) -> NodeStatus:
+    sets = tuple(
+        replace(each, pairs=tuple((key, "0" if key.startswith(PROMOTION_SCORE) else old) for key, old in each.pairs))
+        for each in status.transient.sets
+    )
+    return replace(status, transient=replace(status.transient, sets=sets))
 
 
 def _failed(history: ResourceHistory, now: int) -> ResourceHistory:

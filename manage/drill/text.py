@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from manage.drill.forecast import Arrival, Fate, Forecast, Loss, some
 from manage.ground.durations import in_words
+from manage.replication.replicas import Sync
 from manage.status.finding import WELL
 
 HEAD = ("loss of", "is", "then", "away for", "started there", "replica", "device")
@@ -21,10 +22,21 @@ def cells(loss: Loss, now: int) -> tuple[str, ...]:
     return loss.title, loss.level, then(loss), _away(loss.fates), _started(arrivals, now), _replica(arrivals), device
 
 
+def alarming_columns(loss: Loss) -> list[str]:
+    """Return the headings of the cells that deserve emphasis."""
+    arrivals = [each for fate in loss.fates for each in fate.arrivals]
+    alarms = {
+        "started there": any(not each.last_at for each in arrivals),
+        "replica": any(not each.is_in_step for each in arrivals),
+        "device": loss.device in ("failed", "none"),
+    }
+    return [heading for heading, is_alarming in alarms.items() if is_alarming]
+
+
 def service_cells(fate: Fate, now: int) -> tuple[str, ...]:
     """Under `SERVICES_HEAD`."""
-    places = some(fate.before), some(_places(fate)) or "nowhere"
-    return fate.service, *places, _away([fate]), _started(fate.arrivals, now), _replica(fate.arrivals)
+    nodes = some(fate.before), some(places(fate.after, fate.hosts)) or "nowhere"
+    return fate.service, *nodes, _away([fate]), _started(fate.arrivals, now), _replica(fate.arrivals)
 
 
 def then(loss: Loss) -> str:
@@ -34,11 +46,11 @@ def then(loss: Loss) -> str:
     targets: dict[str, list[str]] = {}
     fates = (*loss.fates, *loss.going_on)
     for fate in fates:
-        targets.setdefault(some(_places(fate), 2), []).append(fate.service)
+        targets.setdefault(_movement(fate), []).append(fate.service)
     if len(targets) > 2:
         return f"{len(fates)} services to {len({node for each in fates for node in each.after})} nodes"
     unmoved = "nothing moves" if loss.kind != "link" or loss.level == WELL else "not certain"
-    return "; ".join(f"{some(names, 2)} to {nodes}" for nodes, names in targets.items()) or unmoved
+    return "; ".join(f"{some(names, 2)} {movement}" for movement, names in targets.items()) or unmoved
 
 
 def reasons(loss: Loss) -> list[str]:
@@ -82,8 +94,15 @@ def columns(rows: Sequence[Sequence[str]]) -> list[str]:
     return ["  ".join((c or "-").ljust(width) for c, width in zip(row, widths, strict=True)).rstrip() for row in rows]
 
 
-def _places(fate: Fate) -> list[str]:
-    return [f"{name} on {fate.hosts[name]}" if fate.hosts.get(name) else name for name in fate.after]
+def places(nodes: Sequence[str], hosts: Mapping[str, str]) -> list[str]:
+    """Return the names of nodes, each replica of a bundle with its host."""
+    return [f"{name} on {hosts[name]}" if hosts.get(name) else name for name in nodes]
+
+
+def _movement(fate: Fate) -> str:
+    new = some(places([name for name in fate.after if name not in fate.kept], fate.hosts), 2)
+    kept = some(fate.kept, 2)
+    return f"only on {kept}" if not new else f"to {new} (still on {kept})" if kept else f"to {new}"
 
 
 def _below(loss: Loss) -> Iterator[str]:
@@ -107,8 +126,10 @@ def _started(arrivals: Sequence[Arrival], now: int) -> str:
 
 
 def _replica(arrivals: Sequence[Arrival]) -> str:
-    promoted = [each for each in arrivals if each.replica]
-    return "" if not promoted else "in step" if all(each.is_in_step for each in promoted) else "NOT in step"
+    states = {each.sync for each in arrivals if each.sync is not None}
+    if all(each.has_all_data for each in states):
+        return "in step" if states else ""
+    return "unknown" if all(each.has_all_data or each is Sync.UNKNOWN for each in states) else "NOT in step"
 
 
 def _ago(at: int, now: int) -> str:

@@ -85,7 +85,7 @@ def pair():
 def test_the_worst_comes_first_with_what_mends_it(pair):
     worst, untried, device = Forecaster(pair.copy(), Evidence(), NOW).forecast().losses
     assert (worst.title, worst.level, worst.down) == ("n2", "wrong", ["b"])
-    assert worst.mends == ("if it may run there: crm configure delete never",)
+    assert [each.command for each in worst.remedies] == ["crm configure delete never"]
     assert text.cells(untried, NOW)[:5] == ("n1", "risk", "a to n2", "about 0 s", "NEVER")
     assert (device.title, device.level) == ("device fence", "risk")
 
@@ -106,7 +106,7 @@ def test_without_a_device_for_it_the_services_of_a_node_stay_down(pair):
     device.append(values)
     loss = Forecaster(Document.from_bytes(document.to_bytes()), Evidence(), NOW).of_nodes("n1")
     assert (loss.down, loss.device) == (["a"], "none")
-    assert loss.mends == ("a fencing device for n1: 'crm cluster fence-setup'",)
+    assert loss.mends == ("Configure a fencing device for n1: run 'crm cluster fence-setup'",)
 
 
 @pytest.mark.parametrize(("second", "level"), [(("n2",), "well"), ((), "risk")])
@@ -204,7 +204,9 @@ def test_a_replica_is_judged_by_what_its_agent_has_noted(score, data, then, repl
     cells = text.cells(losses["n1"], NOW)
     assert (cells[2], cells[5], text.then(losses["n2"])) == (then, replica, "nothing moves")
     assert ("catch up" in losses["n1"].mends[0]) == (replica != "in step")
-    assert replica or text.reasons(losses["n1"]) == ["db: no instance that is left is in step (n2: DISCONNECT)"]
+    assert replica or text.reasons(losses["n1"]) == [
+        "db: no remaining instance has a positive promotion score (n2: DISCONNECT)"
+    ]
 
 
 def test_a_clone_goes_on_and_its_new_instance_is_told():
@@ -235,7 +237,7 @@ def test_a_device_that_failed_is_not_well(pair):
     answers = DeviceAnswer("fence", "", False, "no route", 5), DeviceAnswer("fence", "n1", False, "no route", 5)
     losses = forecast_of(pair, checks=(FencingChecked(1, "n2", answers, NOW),))
     for loss in (losses["n1"], losses["device fence"]):
-        assert (loss.level, loss.device, "mend the device" in loss.mends[0]) == ("risk", "failed", True)
+        assert (loss.level, loss.device, "Repair the fencing device" in loss.mends[0]) == ("risk", "failed", True)
 
 
 @LONG
@@ -299,7 +301,10 @@ def test_an_arbiter_that_is_silent_is_not_counted_on(pair):
     own, on_corosync = forecast_of(pair, **known), forecast_of(pair, votes=Votes(two_node=False, device=1), **known)
     assert (own["arbiter third"].level, own["n1"].down) == ("risk", [])
     assert own["link ring0"].remarks == ("the nodes lose each other, and one has the other fenced",)
-    assert (on_corosync["n1"].down, on_corosync["n1"].mends) == (["a", "b"], ("see why third does not answer",))
+    assert (on_corosync["n1"].down, on_corosync["n1"].mends) == (
+        ["a", "b"],
+        ("Check that the arbiter third is running and reachable",),
+    )
 
 
 def test_whom_a_quorum_device_chooses_of_three_is_not_foretold():

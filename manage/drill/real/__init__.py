@@ -6,6 +6,7 @@
 | `clients` | asking the services as their clients do |
 | `machine` | stopping and starting the software on that node |
 | `course` | what is done when, and what went wrong: a core |
+| `replication_watch` | whether the replicas are in sync again, and the new primary has the data |
 | `report` | what was foretold beside what happened |
 | `conduct` | the shell around `course` |
 

@@ -8,19 +8,22 @@ import socket
 import subprocess
 import threading
 from collections.abc import Callable, Collection, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import suppress
 from ipaddress import ip_address
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from cib.configuration import ConfiguredResource, resources
+from cib.configuration import ConfiguredResource, has_bundles, resources
 from cib.document import Document
-from cib.values.scalars import INFINITY, score_or
+from cib.values.scalars import INFINITY, leading_integer, score_or
 from crmd.incidents.records import Outage
 from pengine.explain.service_values import Service
 from pengine.explain.services import ADDRESSES
+from pengine.local_zone import zone_here
+from pengine.status.cluster import read_cluster
+from pengine.unpack import unpack
 
 QUESTIONS_MAX = 64
 """Beside the commands that are given; each has a thread."""
@@ -38,6 +41,7 @@ _USUAL_PORTS = {
 _BLOCKING = ("mysql", "mariadb", "galera")
 """After `max_connect_errors` connections without a login these refuse the whole host, its real clients too."""
 _PORT_MAX = 65535
+_REPLICAS_MAX = 8
 
 
 class Question(Struct, frozen=True):
@@ -49,11 +53,13 @@ class Question(Struct, frozen=True):
     port: int = 0
     command: str = ""
     is_guessed: bool = False
+    alternatives: tuple[str, ...] = ()
+    """The addresses of a bundle's other replicas. An answer from any replica counts."""
 
     @property
     def text(self) -> str:
         """`10.0.0.5 port 80`."""
-        return self.command or f"{self.address} port {self.port}"
+        return self.command or f"{' or '.join((self.address, *self.alternatives))} port {self.port}"
 
 
 class Questions(Struct, frozen=True):
@@ -77,6 +83,7 @@ def questions(
     primitives = {each.id: each for each in resources(document)}
     parts = {each.name: [primitives[p.name] for p in each.parts if p.name in primitives] for each in services}
     addresses = {name: list(_addresses(found)) for name, found in parts.items()}
+    bundles = _bundles(document)
     lent = set()
     for address, server in _ties(document, services):
         if addresses[address] and not any(_addresses(parts[server])):
@@ -88,12 +95,29 @@ def questions(
         if any(each.service == name for each in given):
             continue
         ports = dict(each for primitive in parts[name] for each in _ports(primitive))
-        own = [Question(name, at, port, is_guessed=guess) for at in addresses[name] for port, guess in ports.items()]
+        replicas, mapped = bundles.get(name, ([], []))
+        if mapped and not any(map(_blocks, parts[name])):
+            ports = dict.fromkeys(mapped, False)
+        targets = [*([each] for each in addresses[name]), *([replicas] if replicas else [])]
+        own = [Question(name, at, port, "", guess, (*more,)) for at, *more in targets for port, guess in ports.items()]
         if own and len(found) + len(own) <= QUESTIONS_MAX:
             found += dict.fromkeys(own)
         else:
-            unasked[name] = _why_not(parts[name], addresses[name], is_too_many=bool(own), is_lent=name in lent)
+            unasked[name] = _why_not(
+                parts[name], addresses[name] + replicas, is_too_many=bool(own), is_lent=name in lent
+            )
     return Questions((*given, *found), unasked)
+
+
+def _bundles(document: Document) -> dict[str, tuple[list[str], list[int]]]:
+    """Return the replica addresses and the mapped ports of each bundle. Of a port range, the first port is used."""
+    found = {}
+    for each in read_cluster(unpack(document, zone_here()), 0).resources if has_bundles(document) else ():
+        if (bundle := each.definition.bundle) is not None:
+            addresses = [replica.address for replica in each.replicas[:_REPLICAS_MAX] if replica.address]
+            ports = (leading_integer(mapping.source) or 0 for mapping in bundle.ports)
+            found[each.id] = addresses, [port for port in ports if 0 < port <= _PORT_MAX]
+    return found
 
 
 def _addresses(primitives: Sequence[ConfiguredResource]) -> Iterator[str]:
@@ -141,11 +165,7 @@ def _why_not(parts: list[ConfiguredResource], addresses: list[str], *, is_too_ma
 def ask(question: Question) -> str:
     """Once; why there was no answer, or empty."""
     if not question.command:
-        try:
-            socket.create_connection((question.address, question.port), CONNECT_S).close()
-        except OSError as error:
-            return (error.strerror or f"no answer within {CONNECT_S:g} s").lower()
-        return ""
+        return _connect_to_any(question) if question.alternatives else _connect(question.address, question.port)
     nothing = subprocess.DEVNULL
     try:
         with subprocess.Popen(
@@ -159,6 +179,22 @@ def ask(question: Question) -> str:
     except OSError as error:
         return str(error)
     return f"exit code {code}" if code else ""
+
+
+def _connect(address: str, port: int) -> str:
+    try:
+        socket.create_connection((address, port), CONNECT_S).close()
+    except OSError as error:
+        return (error.strerror or f"no answer within {CONNECT_S:g} s").lower()
+    return ""
+
+
+def _connect_to_any(question: Question) -> str:
+    """Try all addresses at once, so that the timeout of a moving replica is not measured as downtime."""
+    pool = ThreadPoolExecutor(_REPLICAS_MAX)
+    attempts = [pool.submit(_connect, each, question.port) for each in (question.address, *question.alternatives)]
+    pool.shutdown(wait=False)
+    return "" if any(not each.result() for each in as_completed(attempts)) else attempts[0].result()
 
 
 def tried(wanted: Questions) -> tuple[Questions, list[str]]:

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from cib.configuration import cluster_options, nodes
+from cib.configuration import bundle_nodes, cluster_options, nodes
 from cib.errors import CibError
 from crmd import drill_mark
 from crmd.client import Client, ClientError
@@ -26,15 +26,18 @@ from ipc.modes import make_directory
 from ipc.version import NAME, VERSION
 from manage.actions.asking_devices import FencingTest, ask_all_devices
 from manage.backend import Backend, LiveBackend
-from manage.drill.evidence import Evidence, gather
+from manage.drill.evidence import Evidence, gather, with_readings
 from manage.drill.real import machine
 from manage.drill.real.clients import Clients, questions, tried
 from manage.drill.real.course import Act, Course, Sight
-from manage.drill.real.readiness import is_recent, readiness, refuse_second
+from manage.drill.real.readiness import is_recent, readiness, refuse_second, unsupported
+from manage.drill.real.replication_watch import ReplicationWatch
 from manage.drill.real.report import Plan, Report, lines, report
 from manage.ground.failure import Failure
 from manage.ground.whole_files import write_whole
 from manage.history.incidents import account_in
+from manage.replication.readings import check_replication
+from manage.status.live_parts import fencing_views
 from manage.status.model import ClusterStatus
 from manage.status.served import read_served
 from pengine.explain.service_values import failure_words
@@ -42,6 +45,8 @@ from pengine.explain.service_values import failure_words
 DIRECTORY = "drills"
 LOOK_S, RESTS = 0.25, 3
 """In a large cluster so many times as long as the last look took."""
+REPLICATION_S = 1.0
+"""The pause after a look that has checked replication."""
 ALIVE_S = 2.0
 ANSWER_S = 15.0
 IDLE_MS = 10_000
@@ -57,16 +62,18 @@ def prepare(
     try:
         client = backend.client()
         refuse_second(backend.parsed())
-        evidence = gather(backend)
+        if reason := unsupported(backend.parsed(), kind, node, client.state().node):
+            raise Failure(exit_codes.ERROR, "the drill does not begin:", (f"  {reason}",))
+        evidence = gather(backend, replication=False)
         test = _test_of_devices(backend, evidence, tell)
-        is_reached = node in client.state().members and node != client.state().node
+        is_reached = node in client.state().members
         way = machine.way_back(kind if is_reached else "move", node)
         with suppress(ClientError):
             client.wait_idle(IDLE_MS)
         state, document = client.state(), backend.parsed()
         standby = next((each.attributes.get("standby") for each in nodes(document) if each.uname == node), None)
         mark = DrillMark(secrets.token_hex(4), kind, node, user, state.node, int(time.time()), standby or "off")
-        ready = readiness(document, state, evidence, test, mark)
+        ready = readiness(document, state, with_readings(evidence, document), test, mark)
     except (ClientError, CibError) as error:
         raise Failure(error.rc, error.text, error.details) from error
     asked, failing = tried(questions(document, ready.services, commands, {each.service for each in ready.loss.fates}))
@@ -109,6 +116,14 @@ class Drill:
         self._why_broken_off = ""
         self._before = read_served(self._backend.parsed())
         self._foretold_ms = max((each.away_ms for each in plan.readiness.loss.fates), default=0)
+        self._replication = ReplicationWatch(plan.readiness.replicas)
+        self._since = self._now()
+        # A clock that was ahead leaves records that are dated in the future, so time cannot identify new records.
+        self._earlier_incidents = {each.began for each in self._read_incidents() or ()}
+        try:
+            self._earlier_fencings = set(self._backend.client().fence_history())
+        except ClientError as error:
+            raise Failure(error.rc, error.text, error.details) from error
 
     def break_off(self, why: str) -> None:
         """Have it go back; may be called by the handler of a signal."""
@@ -129,7 +144,7 @@ class Drill:
             self._over.set()
             answers = clients.close()
         alive.join(ALIVE_S)
-        return report(self._plan, course, answers, self._incidents(began), f"{NAME} {VERSION}", self._now())
+        return report(self._plan, course, answers, self._new_incidents(), f"{NAME} {VERSION}", self._now())
 
     def _now(self) -> int:
         """It goes on evenly where the clock is set."""
@@ -148,7 +163,8 @@ class Drill:
             for act in acts:
                 with suppress(Failure, CibError):  # it is asked for again
                     self._do(act)
-            time.sleep(max(LOOK_S, RESTS * looked_s))
+            has_checked = sight is not None and sight.is_idle and self._replication.is_needed
+            time.sleep(max(REPLICATION_S if has_checked else LOOK_S, RESTS * looked_s))
 
     def _look(self, clients: Clients) -> tuple[Sight | None, float]:
         """With how long it took to understand."""
@@ -158,6 +174,8 @@ class Drill:
             state, begun = client.state(), time.process_time()
             document = self._backend.parsed()
             status = read_served(document)
+            fencings = tuple(each for each in client.fence_history() if each not in self._earlier_fencings)
+            replicas = check_replication(document, is_live=True) if is_idle and self._replication.is_needed else []
         except (Failure, ClientError, CibError):
             with suppress(Failure):
                 self._backend.client().close()
@@ -169,6 +187,7 @@ class Drill:
         was_here = (each.name for each in self._before.nodes if each.online and each.kind != "guest")
         remote = {each.name for each in status.nodes if each.kind == "remote"}
         wanted = {each.name for each in self._plan.readiness.services}
+        unsynced, in_bundles = self._replication.observe(replicas), set(bundle_nodes(document))
         sight = Sight(
             has_mark=(mark := drill_mark.read(document)) is not None and mark.key == self._mark.key,
             is_held=bool(drill_mark.release(document, self._mark)),
@@ -184,9 +203,12 @@ class Drill:
                 if each != name and ((is_idle and each not in here) if each in remote else each not in state.members)
             ),
             places={each.name: each.nodes for each in status.services if each.name in wanted and each.state != "off"},
-            mishaps=_mishaps(self._before, status),
+            mishaps=(*_mishaps(self._before, status), *self._replication.losses),
             silent=clients.silent(),
             refusal=self._refusal,
+            fencings=tuple(fencing_views(fencings)),
+            unsynced=unsynced,
+            hosts={each.name: each.host for each in status.nodes if each.name in in_bundles},
         )
         return sight, time.process_time() - begun
 
@@ -224,15 +246,24 @@ class Drill:
         with suppress(ClientError), Client.connect(timeout_s=ANSWER_S) as client:
             client.update_attribute(drill_mark.ALIVE, None, lifetime="reboot", private=True)
 
-    def _incidents(self, since: int) -> list[Incident] | None:
+    def _new_incidents(self) -> list[Incident] | None:
+        found = self._read_incidents()
+        return None if found is None else [each for each in found if each.began not in self._earlier_incidents]
+
+    def _read_incidents(self) -> list[Incident] | None:
         """As this node has them, which was there all the time."""
         try:
-            account = account_in(self._backend.client().incidents(self._mark.origin, since))
+            account = account_in(self._backend.client().incidents(self._mark.origin, self._since))
         except (Failure, ClientError):
             return None
-        return (
-            [each for each in account.incidents if each.began >= since] if isinstance(account, NodeIncidents) else None
-        )
+        if not isinstance(account, NodeIncidents):
+            return None
+        # The cause of an outage may be dated by another node's clock, and so before the drill.
+        return [
+            each
+            for each in account.incidents
+            if each.began >= self._since or any(outage.back_at >= self._since for outage in each.outages)
+        ]
 
 
 def _is_idle(client: Client) -> bool:

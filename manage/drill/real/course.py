@@ -13,11 +13,14 @@ from msgspec import Struct
 from crmd.drill_mark import RETURN_MS, START_EVERY_MS, DrillMark
 from crmd.incidents.records import Step
 from manage.drill.forecast import some
+from manage.status.model import FencingView
 
 CALM_MS = 1500
 """So long the cluster has to be idle before that is believed: what has just happened may not have reached the DC."""
 PATIENCE_MS = 30_000
 """So long an idle cluster is given for what is not served, or does not answer: a promotion may wait for a monitor."""
+SYNC_MS = 300_000
+"""How long the replicas of an idle cluster may take to be in sync again."""
 BEGIN_MS = 60_000
 """Within this time a node that was told to stop has begun to."""
 OUT_MS = 900_000
@@ -61,6 +64,12 @@ class Sight(Struct, frozen=True, kw_only=True):
     """What clients ask in vain."""
     refusal: str | None = None
     """Why the stop or the reset was not done; empty: it was. None: that is not known yet."""
+    fencings: tuple[FencingView, ...] = ()
+    """The fencing actions since the drill began."""
+    unsynced: tuple[str, ...] = ()
+    """The replicas that are not known to be in sync again."""
+    hosts: dict[str, str] = {}
+    """The host of each replica of a bundle."""
 
 
 class Course:
@@ -73,12 +82,14 @@ class Course:
         self._calm_since: int | None = None
         self._start_at = 0
         self._is_ordered = self._was_held = self._was_leaving = self._is_gone = self._is_judged = False
+        self._has_returned = self._is_reset = False
         self.steps: list[Step] = []
         self.troubles: list[str] = []
         """Why it has not passed."""
         self.without: Places | None = None
         """Where the services came to rest without the node; None: it did not get so far."""
         self.at_end: Places = {}
+        self.hosts_without: dict[str, str] = {}
         self.turned_at = 0
         """When the way back began."""
         self.is_over = False
@@ -99,8 +110,24 @@ class Course:
                 self.is_over = True
             return []
         self._seen_at, self.at_end = now, sight.places
+        self._follow_fencing(sight, now)
         self._follow(sight, now)
         return self._back(sight, now) if self.turned_at else self._out(sight, now)
+
+    def _follow_fencing(self, sight: Sight, now: int) -> None:
+        """Only a reset plans any fencing, and only that of its own node."""
+        planned = self._mark.node if self._mark.kind == "reset" and self._is_ordered else None
+        for each in sight.fencings:
+            if each.state.failed:
+                self._trouble(f"fencing of {each.target} failed", now)
+            elif each.has_fenced and each.target != planned:
+                self.break_off(f"{each.target} was fenced, which was not planned", now)
+            elif each.has_fenced:
+                self._is_reset = True
+        if planned and sight.refusal:
+            self._trouble(sight.refusal, now)
+        if self._has_returned and not sight.is_member:
+            self._trouble(f"{self._mark.node} left the cluster again after its return", now)
 
     def _follow(self, sight: Sight, now: int) -> None:
         node, kind = self._mark.node, self._mark.kind
@@ -143,7 +170,9 @@ class Course:
             return [Act.HOLD]
         if not self._is_at_rest(sight, now, f"without {node}", is_ready=not sight.is_unclean):
             return []
-        self.without = sight.places
+        if kind == "reset" and not self._is_reset and sight.refusal is None:
+            self._trouble(f"{node} left the cluster, but its reset was not confirmed", now)
+        self.without, self.hosts_without = sight.places, sight.hosts
         self._turn(now)
         return self._back(sight, now)
 
@@ -153,6 +182,7 @@ class Course:
             is_to_go = self._is_ordered and not self._is_gone
             is_here = sight.is_online and not sight.is_leaving and not is_to_go
             if is_here and self._is_gone:
+                self._has_returned = True
                 self._tell(f"{node} is back", now)
             is_lost = self._mark.kind == "move" and not sight.is_online  # no drill's doing, and not waited for
             is_ready = (is_here or is_lost) and not sight.is_held
@@ -183,6 +213,11 @@ class Course:
         is_hopeless = bool(down and sight.mishaps)
         if now - self._calm_since < (PATIENCE_MS if (down or sight.silent) and not is_hopeless else CALM_MS):
             return False
+        if sight.unsynced and not (down or sight.silent or self.troubles):
+            if now - self._calm_since < SYNC_MS:
+                self._tell(f"waiting for the replicas to be in sync {when}", now)
+                return False
+            self._trouble(f"not in sync {when}: {some(sight.unsynced)}", now)
         if down:
             self._trouble(f"not served {when}: {some(down)}", now)
         if sight.silent:

@@ -1,4 +1,4 @@
-"""Whether a drill may begin (pure). Nothing overrides an objection: who wants the risk has `crm cluster fence-test`."""
+"""Decides whether a drill may begin (pure). Force overrides missing evidence of replication, but no objection."""
 
 from __future__ import annotations
 
@@ -7,30 +7,31 @@ from collections.abc import Iterable, Iterator
 from msgspec import Struct
 
 from cib import operations
-from cib.configuration import cluster_options, fenceable_nodes, node_id, voters
+from cib.configuration import bundle_nodes, cluster_options, fenceable_nodes, node_id, voters
 from cib.document import Document
 from cib.status import set_transient_attribute
 from cib.values.attribute_names import SHUTDOWN
 from crmd import drill_mark
-from crmd.drill_mark import DrillMark
+from crmd.drill_mark import DrillMark, Kind
 from crmd.messages import ClusterState, FencingChecked
 from crmd.peer_messages import DRILLS
 from crmd.recorded.fencing_link import devices_of
 from ipc import exit_codes
 from manage.actions.asking_devices import FencingTest
 from manage.configuration.fencing_check import devices_for, unreached_nodes
-from manage.drill.evidence import Evidence, replica_on
-from manage.drill.forecast import Forecaster, Loss, some
+from manage.drill import advice
+from manage.drill.evidence import Evidence
+from manage.drill.forecast import Forecaster, Loss, promotion_risk, some
 from manage.ground.failure import Failure
+from manage.ground.remedy import advise
+from manage.replication.replicas import Replica, Sync
 from pengine.explain.service_values import Service
 from pengine.run.working import Cluster, Node, Resource
 from pengine.vocabulary import STOPPED
 
 ANSWERS_HOLD_S = 3600
-_NO_QUORUM = "the others would have no quorum without {}: 'crm cluster drill' says what mends that"
-_NO_SCORE = "no promotion score"
-_MEANT_TO_LAG = ("STREAMING|ASYNC", "STREAMING|POTENTIAL")
-"""What pgsql notes of a standby that follows, and that no commit waits for."""
+_CLOCK_SKEW_S = 60
+_NO_QUORUM = advise("List the remedies", "crm cluster drill").after("the others would have no quorum without {}")
 
 
 class Readiness(Struct, frozen=True):
@@ -43,12 +44,17 @@ class Readiness(Struct, frozen=True):
     assured: tuple[str, ...]
     """What was found to be as it has to."""
     remarks: tuple[str, ...]
+    unverified: tuple[str, ...] = ()
+    """The promotions for which there is no evidence that the instance is in sync. They require force."""
+    replicas: tuple[Replica, ...] = ()
 
 
 def is_recent(checks: Iterable[FencingChecked], members: Iterable[str], devices: Iterable[str], now: int) -> bool:
     """Whether each member has asked each device within the hour."""
     asked = {
-        each.node: {one.device for one in each.answers} for each in checks if now - each.checked_at < ANSWERS_HOLD_S
+        each.node: {one.device for one in each.answers}
+        for each in checks
+        if -_CLOCK_SKEW_S <= now - each.checked_at < ANSWERS_HOLD_S
     }
     return all(asked.get(member, set()).issuperset(devices) for member in members)
 
@@ -57,6 +63,17 @@ def refuse_second(document: Document) -> None:
     """Raises Failure while there is a drill."""
     if (other := drill_mark.read(document)) is not None:
         raise Failure(exit_codes.EXISTS, f"{other.text} is under way, from {other.origin}: there is one at a time")
+
+
+def unsupported(document: Document, kind: Kind, node: str, origin: str) -> str:
+    """Return why this kind of drill is never possible for the node, or an empty string."""
+    if node in bundle_nodes(document):
+        return f"{node} is a replica of a bundle. Name the host of its container instead"
+    if kind != "move" and node not in voters(document):
+        return f"{node} is a remote or guest node, for which there is only --move"
+    if kind != "move" and node == origin:
+        return f"{node} is the node where you are. Run the drill on another member, which can observe it"
+    return ""
 
 
 def readiness(
@@ -69,17 +86,22 @@ def readiness(
     node = cluster.node_by_name[mark.node.lower()]
     services = tuple(each for each in present.rehearsal.services if each.state != "off")
     loss, is_heeded = _foretold(document, present, evidence, mark)
-    lagging, replicas, unknown = _replicas(cluster, loss)
+    risky = [(fate, each) for fate in loss.fates for each in fate.arrivals if not each.is_in_step]
+    unverified = tuple(promotion_risk(fate, each)[0] for fate, each in risky if each.sync is Sync.UNKNOWN)
+    doubtful = {each.resource for _, each in risky}
+    doubtful |= {each.instance.resource for each in present.replicas if not each.sync.has_all_data}
+    replicas = sorted({each.instance.resource for each in present.replicas if each.sync is Sync.IN_SYNC} - doubtful)
     objections = [
         *_of_cluster(state),
-        *_of_node(cluster, node, mark, is_heeded=is_heeded),
+        *_of_node(cluster, node, is_heeded=is_heeded),
         *([] if mark.kind == "move" or present.keeps_quorum(node.name) else [_NO_QUORUM.format(node.name)]),
         *(f"{each.name} is missing" for each in cluster.nodes if each is not node and _is_missing(each)),
         *(f"{each.name} {each.text}" for each in services if not each.is_served),
         *(f"{each.service} would stay down{each.why and ': '}{each.why}" for each in loss.fates if not each.after),
         *(loss.remarks if loss.down else ()),
         *(f"{name} would be fenced" for name in loss.fenced if (mark.kind, name) != ("reset", mark.node)),
-        *lagging,
+        *_describe(present.replicas, "is not in sync", Sync.BEHIND, Sync.BROKEN),
+        *(promotion_risk(fate, each)[0] for fate, each in risky if each.sync is Sync.ASYNCHRONOUS),
         *_of_fencing(document, test, mark),
     ]
     fences = cluster.options.fencing_enabled
@@ -89,13 +111,16 @@ def readiness(
         *([f"replicas are in step ({some(replicas, 8)})"] if replicas else []),
         *(["all fencing devices answered for all nodes within the hour"] if fences and test is not None else []),
     ]
+    named = {(each.resource, each.node) for _, each in risky}
+    others = (each for each in present.replicas if (each.instance.resource, each.instance.node) not in named)
     remarks = [
-        *(each for each in loss.remarks if "out of step" not in each),
-        *(f"whether the replicas of {name} are in step is not known: its agent notes nothing" for name in unknown),
+        *loss.remarks,
+        *_describe(others, "is not known to be in sync", Sync.UNKNOWN, Sync.ASYNCHRONOUS),
         *([] if fences else ["fencing is off: a stop that fails blocks its service"]),
         *(f"{name} is stopped, and so not used for fencing" for name in (test.stopped if test else ())),
     ]
-    return Readiness(loss, services, tuple(dict.fromkeys(objections)), tuple(assured), tuple(remarks))
+    distinct = tuple(dict.fromkeys(objections))
+    return Readiness(loss, services, distinct, tuple(assured), tuple(remarks), unverified, tuple(present.replicas))
 
 
 def _foretold(document: Document, present: Forecaster, evidence: Evidence, mark: DrillMark) -> tuple[Loss, bool]:
@@ -119,18 +144,15 @@ def _of_cluster(state: ClusterState) -> Iterator[str]:
     elif DRILLS not in state.all_know:
         yield "not all members are of a version that can take a drill back as DC: update them first"
     elif not state.idle:
-        yield "the cluster is at work: 'crm cluster wait_for_startup' waits for the end of that"
+        yield advise("Wait until it is idle", "crm cluster wait_for_startup").after("the cluster is at work")
 
 
-def _of_node(cluster: Cluster, node: Node, mark: DrillMark, *, is_heeded: bool) -> Iterator[str]:
-    if mark.kind != "move" and node.is_remote_kind:
-        yield f"{node.name} is a remote node, for which there is only --move"
-    elif mark.kind != "move" and node.name == mark.origin:
-        yield f"{node.name} is the node where you are, and nobody would watch: enter it on another one"
+def _of_node(cluster: Cluster, node: Node, *, is_heeded: bool) -> Iterator[str]:
     if node.standby or node.maintenance:
         yield f"{node.name} is in {'standby' if node.standby else 'maintenance'}"
     elif not is_heeded:
-        yield f"a standby would not count: 'crm_standby -D -l reboot -N {node.name}' deletes what goes before it"
+        remedy = advise("Delete the attribute", "crm_standby", "-D", "-l", "reboot", "-N", node.name)
+        yield remedy.after("a standby would not count, because a transient attribute overrides it")
     elif alone := [each.base_id for each in _primitives(cluster) if node in each.found.running_on and not each.managed]:
         yield f"{some(alone)} on {node.name} is not managed, and would be started nowhere else"
 
@@ -141,34 +163,24 @@ def _is_missing(node: Node) -> bool:
     return not (node.is_guest or is_unwanted) and (not node.online or node.unclean or node.pending or node.shutdown)
 
 
-def _replicas(cluster: Cluster, loss: Loss) -> tuple[list[str], list[str], list[str]]:
-    """What is said of those that are not in step; the resources whose replicas are; those of which nothing is known."""
-    promoted = {(one.resource, one.node) for each in loss.fates for one in each.arrivals if one.task == "promote"}
-    told: dict[str, list[tuple[str, bool, str]]] = {}
-    for each in _primitives(cluster):
-        for node in each.found.running_on if each.top().settings.promotable else ():
-            told.setdefault(each.base_id, []).append((node.name, *replica_on(node, each.base_id, each.type)))
-    known = {name: found for name, found in told.items() if any(said != _NO_SCORE for _, _, said in found)}
-    lagging = [
-        f"{name} on {node} is not in step ({said})"
-        for name, found in known.items()
-        for node, is_in_step, said in found
-        if not is_in_step and (said not in _MEANT_TO_LAG or (name, node) in promoted)
-    ]
-    return lagging, list(known), [name for name in told if name not in known]
+def _describe(replicas: Iterable[Replica], problem: str, *states: Sync) -> Iterator[str]:
+    for each in replicas:
+        if each.sync in states:
+            yield f"{each.instance.resource} on {each.instance.place} {problem} ({each.detail})"
 
 
 def _of_fencing(document: Document, test: FencingTest | None, mark: DrillMark) -> Iterator[str]:
     if not cluster_options(document).stonith_enabled:
         if mark.kind == "reset":
-            yield "fencing is off: 'crm cluster fence-setup'"
+            yield advice.SET_UP_FENCING.after("fencing is off")
         return
     fencing = devices_of(document, concurrent=True, watchdog_ms=cluster_options(document).watchdog_timeout_ms)
     nodes = fenceable_nodes(document)
     unreached = unreached_nodes(fencing, list(voters(document)), nodes)
+    yield from (advice.add_device(name).after(f"nothing can fence {name}") for name in unreached)
     # One that has no device may count on its watchdog.
-    unreached += [name for name in (test.out_of_reach if test else ()) if devices_for(fencing, name)]
-    yield from (f"nothing can fence {name}: 'crm cluster fence-test' shows what the devices say" for name in unreached)
+    failing = (name for name in (test.out_of_reach if test else ()) if devices_for(fencing, name))
+    yield from (advice.REPAIR_DEVICE.after(f"nothing can fence {name}") for name in failing)
     if test is not None:
         yield from test.bad_answers
         yield from (f"{member} asked no device: {why}" for member, why in test.unasked.items())

@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from crmd.drill_mark import DrillMark, Kind
 from crmd.incidents.records import Incident, Outage, Step
@@ -15,9 +16,10 @@ from manage.drill.real.clients import Answers, Questions
 from manage.drill.real.course import Course
 from manage.drill.real.machine import WayBack
 from manage.drill.real.readiness import Readiness
-from manage.drill.text import SERVICES_HEAD, columns, service_cells
+from manage.drill.text import SERVICES_HEAD, columns, places, service_cells
 from manage.ground.durations import in_words
 from manage.history.incidents import story
+from pengine.causes.occurrence import Code
 
 Verdict = Literal["passed", "passed, but not as foretold", "failed"]
 _DEEDS = {"move": "is put in standby", "stop": "has its cluster software stopped", "reset": "is reset"}
@@ -58,6 +60,10 @@ class ServiceRow(Struct, frozen=True):
     away: Away
     at_end: tuple[str, ...]
     away_on_return: Away
+    foretold_hosts: dict[str, str] = {}
+    """The forecast host of each bundle replica in `foretold`."""
+    hosts: dict[str, str] = {}
+    """The actual host of each bundle replica in `without`."""
 
 
 class ClientRow(Struct, frozen=True):
@@ -94,6 +100,9 @@ class Report(Struct, frozen=True):
     incidents: tuple[str, ...] | None
     """As `crm history incidents` tells them; None: they could not be read, and the services' times are not known."""
     is_undone: bool
+    unverified: tuple[str, ...] = ()
+    """The promotions that were forced without evidence that the instance was in sync."""
+    incident_steps: tuple[Step, ...] = ()
 
 
 def report(
@@ -111,19 +120,36 @@ def report(
         out, back = _aways(outages.get(name, ()), began, course.turned_at, now)
         without = None if course.without is None else course.without.get(name, ())
         after, away_ms = (fate.after, fate.away_ms) if fate else (None, 0)
-        rows.append(ServiceRow(name, service.nodes, after, away_ms, without, out, course.at_end.get(name, ()), back))
+        hosts = {node: host for node, host in course.hosts_without.items() if node in (without or ())}
+        row = ServiceRow(name, service.nodes, after, away_ms, without, out, course.at_end.get(name, ()), back)
+        rows.append(replace(row, foretold_hosts=fate.hosts if fate else {}, hosts=hosts))
     clients = (
         ClientRow(one.question.service, one.question.text, one.times, *_aways(one.gaps, began, course.turned_at, now))
         for one in answers
     )
     deviations = tuple(sentence for each in rows if (sentence := _deviation(each)))
-    verdict: Verdict = "failed" if course.troubles else "passed, but not as foretold" if deviations else "passed"
+    faults = course.troubles or dict.fromkeys(_recorded_faults(incidents or (), mark.kind))
+    troubles = [*faults, *(_deviation(each) for each in rows if _is_unplanned_outage(each))]
+    if incidents is None:
+        troubles.append("the incidents could not be read, so unplanned downtime cannot be ruled out")
+    verdict: Verdict = "failed" if troubles else "passed, but not as foretold" if deviations else "passed"
     return Report(
-        verdict, tuple(course.troubles), deviations, mark.kind, mark.node, plan.cluster, mark.user, mark.origin,
+        verdict, tuple(troubles), deviations, mark.kind, mark.node, plan.cluster, mark.user, mark.origin,
         version, plan.state, began, now, plan.readiness.assured, plan.readiness.remarks, tuple(course.steps),
         tuple(rows), tuple(clients), plan.questions.unasked,
         None if incidents is None else tuple(story(each, now) for each in incidents), course.is_undone,
+        plan.readiness.unverified, tuple(step for each in incidents or () for step in each.steps),
     )  # fmt: skip
+
+
+def _recorded_faults(incidents: Iterable[Incident], kind: Kind) -> Iterator[str]:
+    """Yield the faults that polling can miss, such as a node that hangs during its stop and is not fenced."""
+    faults: set[str] = {Code.OPERATION_FAILED, Code.MULTIPLY_ACTIVE, Code.QUORUM_LOST}
+    if kind != "reset":
+        faults.add(Code.NODE_LOST)
+    for incident in incidents:
+        if not incident.is_planned:
+            yield from (step.text for step in incident.steps if step.event.code in faults)
 
 
 def _aways(outages: Iterable[Outage], began: int, turned_at: int, now: int) -> tuple[Away, Away]:
@@ -137,13 +163,18 @@ def _aways(outages: Iterable[Outage], began: int, turned_at: int, now: int) -> t
     return Away(*sums[0]), Away(*sums[1])
 
 
+def _is_unplanned_outage(row: ServiceRow) -> bool:
+    return bool(row.without) and row.foretold is None and row.away.at_most_ms > 0
+
+
 def _deviation(row: ServiceRow) -> str:
-    if not row.without:
+    if _is_unplanned_outage(row):
+        return f"{row.service} was interrupted, which was not foretold"
+    if not row.without or row.foretold is None:
         return ""
-    if row.foretold is None:
-        return f"{row.service} was interrupted, which was not foretold" if row.away.at_most_ms else ""
-    if set(row.foretold) != set(row.without):
-        return f"{row.service} came up on {some(row.without)}, not on {some(row.foretold)}"
+    if set(row.foretold) != set(row.without) or row.foretold_hosts != row.hosts:
+        actual, foretold = places(row.without, row.hosts), places(row.foretold, row.foretold_hosts)
+        return f"{row.service} came up on {some(actual)}, not on {some(foretold)}"
     return ""
 
 
@@ -163,7 +194,9 @@ def announcement(plan: Plan) -> Iterator[str]:
 def lines(told: Report) -> Iterator[str]:
     """The report in words."""
     yield f"Drill --{told.kind} {told.node}: {told.verdict if told.verdict != 'failed' else 'FAILED'}"
-    yield from _indented((*told.troubles, *told.deviations))
+    yield from _indented(dict.fromkeys((*told.troubles, *told.deviations)))
+    if told.unverified:
+        yield "  The drill was forced without evidence that the replicas were in sync. Check the data."
     if not told.is_undone:
         yield "  it is not undone yet: the DC does that as soon as it can"
     yield ""
@@ -171,16 +204,32 @@ def lines(told: Report) -> Iterator[str]:
     yield f"By       {told.user} on {told.origin}"
     yield f"From     {_time(told.began):%Y-%m-%d %H:%M:%S %z}"
     yield f"To       {_time(told.ended):%Y-%m-%d %H:%M:%S %z}"
-    steps = [f"{_time(each.at):%H:%M:%S}  {each.text}" for each in told.steps]
     for title, content in (
         ("Found before:", [*told.assured, *told.remarks]),
-        ("Course:", steps),
-        ("Services, as the cluster saw them:", list(_services(told))),
+        ("Course:", _timeline(told.steps)),
+        ("Services:", list(_services(told))),
         (f"Clients, asking from {told.origin}:", _clients(told.clients)),
         ("Not asked as a client does:", _unasked(told.unasked)),
-        ("Incidents:", ["they could not be read"] if told.incidents is None else list(told.incidents)),
+        ("Incidents:", ["they could not be read"] if told.incidents is None else _timeline(told.incident_steps)),
     ):
         yield from ("", *_section(title, content)) if content else ()
+
+
+def _timeline(steps: Iterable[Step]) -> list[str]:
+    return [f"{_time(each.at):%H:%M:%S}  {each.text}" for each in steps]
+
+
+def _downtimes(told: Report, row: ServiceRow) -> list[str]:
+    """Return one figure for the way out and one for the way back. A client's measurement takes precedence."""
+    asked = [each for each in told.clients if each.service == row.service]
+    figures = []
+    for recorded, measured in (
+        (row.away, [each.away for each in asked]),
+        (row.away_on_return, [each.away_on_return for each in asked]),
+    ):
+        longest = max(measured, key=lambda each: each.at_most_ms, default=Away(0, 0))
+        figures.append(_away(longest) or ("not known" if told.incidents is None else _away(recorded)))
+    return figures
 
 
 def _services(told: Report) -> Iterator[str]:
@@ -190,14 +239,15 @@ def _services(told: Report) -> Iterator[str]:
         (
             each.service,
             some(each.before),
-            "goes on" if each.foretold is None else some(each.foretold),
+            "goes on" if each.foretold is None else some(places(each.foretold, each.foretold_hosts)),
             "" if each.foretold is None else f"about {in_words(round(each.foretold_away_ms / 1000, 1))}",
-            "not reached" if each.without is None else some(each.without) or "NOWHERE",
-            "not known" if told.incidents is None else _away(each.away),
+            "not reached" if each.without is None else some(places(each.without, each.hosts)) or "NOWHERE",
+            out,
             some(each.at_end) or "NOWHERE",
-            "not known" if told.incidents is None else _away(each.away_on_return),
+            back,
         )
         for each in touched
+        for out, back in [_downtimes(told, each)]
     ]
     yield from columns([head, *rows]) if rows else ()
     if others := [each.service for each in told.services if not _is_touched(each)]:

@@ -80,5 +80,5 @@ def test_every_loss_is_told_beside_it_and_follows_the_document(tmp_path: Path) -
     worst = next(row for row in found["rows"] if row["title"] == "n2")
     assert worst["reasons"][0].startswith("nothing can fence n2")
     page = browser.get("/drill").text
-    assert "To mend it: a fencing device for n2" in words(page)
+    assert "To mend it: Configure a fencing device for n2" in words(page)
     assert 'href="/what-if?step=node+n2+lost"' in page

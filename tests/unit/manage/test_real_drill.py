@@ -21,7 +21,7 @@ from manage.drill.evidence import Evidence
 from manage.drill.real import clients, report
 from manage.drill.real.course import CALM_MS, PATIENCE_MS, Act, Course, Sight
 from manage.drill.real.machine import WayBack
-from manage.drill.real.readiness import is_recent, readiness
+from manage.drill.real.readiness import is_recent, readiness, unsupported
 from manage.drill.votes import Votes
 from pengine.explain.service_values import Service, ServicePart
 from stonith.messages import DeviceAnswer
@@ -101,7 +101,6 @@ def test_each_kind_is_foretold(document, kind):
         ({"state": replace(STATE, all_know=())}, "not all members are of a version"),
         ({"state": replace(STATE, quorate=False)}, "no DC with quorum"),
         ({"state": replace(STATE, idle=False)}, "at work"),
-        ({"mark": replace(MARK, kind="stop", origin="n1")}, "the node where you are"),
         ({"test": replace(GOOD, out_of_reach=["n2"])}, "nothing can fence n2"),
         ({"test": replace(GOOD, answers={"n1": (DeviceAnswer("pdu", "", False, "no", 1),)})}, "pdu does not answer"),
         ({"change": set_node_attribute("n2", "standby", "on")}, "a would stay down"),
@@ -133,13 +132,20 @@ def test_replicas_have_to_be_in_step(data, objects):
     document = Document.from_bytes(cluster.controller(cluster.acting_dc()).document.to_bytes())
     change(document, *(set_node_attribute(n, "db-data-status", v) for n, v in (("n1", "LATEST"), ("n2", data))))
     objections = readiness(document, STATE, Evidence(), None, MARK).objections
-    assert ("db on n2 is not in step (DISCONNECT)" in objections) == objects == ("in step" in str(objections))
+    assert ("db on n2 is not in sync (DISCONNECT)" in objections) == objects == ("in sync" in str(objections))
+
+
+def test_only_another_member_can_be_stopped(document):
+    assert "the node where you are" in unsupported(document, "stop", "n1", "n1")
+    assert "only --move" in unsupported(document, "reset", "far", "n1")
+    assert unsupported(document, "stop", "n1", "n2") == unsupported(document, "move", "n1", "n1") == ""
 
 
 def test_answers_of_devices_hold_for_an_hour_and_for_those_that_were_asked():
     checks = [FencingChecked(0, "n1", (DeviceAnswer("pdu", "", True, "", 1),), 1000)]
     assert is_recent(checks, ["n1"], ["pdu"], 4599)
     assert not is_recent(checks, ["n1"], ["pdu"], 4600)
+    assert not is_recent(checks, ["n1"], ["pdu"], 0)
     assert not is_recent(checks, ["n1", "n2"], ["pdu"], 1000)
     assert not is_recent(checks, ["n1"], ["pdu", "ipmi"], 1000)
 
