@@ -118,7 +118,8 @@ class Course:
         """Only a reset plans any fencing, and only that of its own node."""
         planned = self._mark.node if self._mark.kind == "reset" and self._is_ordered else None
         for each in sight.fencings:
-            if each.state.failed:
+            # When the DC is reset, its own request may be recorded as failed merely because the DC is gone.
+            if each.state.failed and not each.origin == each.target == planned:
                 self._trouble(f"fencing of {each.target} failed", now)
             elif each.has_fenced and each.target != planned:
                 self.break_off(f"{each.target} was fenced, which was not planned", now)

@@ -48,6 +48,7 @@ def moved(planned, incidents, answers=(), there=THERE):
         ("stop", FENCED, ["n1 was fenced, which was not planned"]),
         ("stop", replace(FENCED, action="on"), []),
         ("reset", FENCED, []),
+        ("reset", replace(FENCED, state=FencingState.FAILED, origin="n1"), []),
         ("reset", replace(FENCED, target="far"), ["far was fenced, which was not planned"]),
         ("reset", replace(FENCED, state=FencingState.FAILED), ["fencing of n1 failed"]),
     ],
