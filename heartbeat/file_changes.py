@@ -215,6 +215,14 @@ class WatchdogNow(msgspec.Struct, frozen=True):
     is_promised: bool
 
 
+class Stall(msgspec.Struct, frozen=True):
+    """A period of more than half the deadtime in which a node's messaging layer did not run."""
+
+    at: int
+    """When it ended, in seconds since the epoch."""
+    duration_ms: int
+
+
 class NodeNow(msgspec.Struct, frozen=True):
     """What the nodes have to have in common, and how they see each other."""
 
@@ -239,6 +247,10 @@ class NodeNow(msgspec.Struct, frozen=True):
     """None: Corosync is not its engine."""
     watchdog: WatchdogNow | None = None
     """None: the node, or a node that relayed this, runs an older version."""
+    stalls: tuple[Stall, ...] = ()
+    """The stalls since heartbeat started that no later one has exceeded, the longest first."""
+    lost_after_ms: int = 0
+    """The length of a stall after which the node is declared lost. 0 for an older version."""
 
     @property
     def all_links(self) -> tuple[LinkNow, ...]:

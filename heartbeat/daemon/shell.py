@@ -8,6 +8,7 @@ import asyncio
 import gc
 import os
 import signal
+import time
 import traceback
 from abc import ABC, abstractmethod
 from collections import deque
@@ -44,7 +45,7 @@ from heartbeat.events import (
     PromiseReset,
     RebootNode,
 )
-from heartbeat.file_changes import FilesTaken, Keys, LinkNow, NodeNow, RemoveNode, TakeFiles
+from heartbeat.file_changes import FilesTaken, Keys, LinkNow, NodeNow, RemoveNode, Stall, TakeFiles
 from heartbeat.layer import MessagingLayer
 from heartbeat.messages import Engine, LinkStatus, LongPause, Member, Status
 from heartbeat.network.refusals import Refusals
@@ -83,6 +84,7 @@ MISTAKE = 70
 FAREWELL = "crmsh.tools.farewell"
 """The program that stops this node and keeps it from coming back."""
 
+STALLS_MAX = 16
 PAUSES_TOLD_MS = 600_000
 """Within this time only a longer pause is told again."""
 
@@ -125,6 +127,7 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         self._alive_at = boot_clock()
         self._pause_told = (Milliseconds(0), 0)
         """When the last long pause was told, and how long it was."""
+        self._stalls: tuple[Stall, ...] = ()
         self._timers: dict[str, asyncio.TimerHandle] = {}
         self._me: Member | None = None
         self._refusals = Refusals()
@@ -316,7 +319,9 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
     def _node_now(self, links: Iterable[tuple[LinkNow, bool]]) -> NodeNow:
         refused, deaths = self._refusals.just_now(boot_clock()), tuple(self._children.deaths.values())
         now = node_now(self._config.nodes, links, self._place.directories.state, refused, deaths)
-        return msgspec.structs.replace(now, watchdog=self._watchdog.now())
+        return msgspec.structs.replace(
+            now, watchdog=self._watchdog.now(), stalls=self._stalls, lost_after_ms=self._lost_after_ms
+        )
 
     def _retime(self) -> None:
         """The configuration has other times."""
@@ -361,6 +366,9 @@ class LayerShell(ABC, Generic[OwnEvent, OwnEffect]):
         gap = Milliseconds(now - self._alive_at)
         self._alive_at = now
         deadtime = self._lost_after_ms
+        if gap > deadtime // 2:
+            longer = (each for each in self._stalls if each.duration_ms > gap)
+            self._stalls = (*longer, Stall(int(time.time()), gap))[-STALLS_MAX:]
         if gap > self._pause_ms:
             self._handle(Paused(gap))
         elif gap > deadtime // 2 and (gap > self._pause_told[1] or now > self._pause_told[0] + PAUSES_TOLD_MS):
