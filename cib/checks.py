@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from difflib import get_close_matches
 
+from msgspec.structs import replace
+
 from cib.catalogue.cluster_options import OPTION_BY_NAME
 from cib.catalogue.former_names import CLUSTER_NAMES_OF_3
 from cib.catalogue.problems import problem
@@ -282,7 +284,8 @@ def _check_constraints(document: Document) -> Iterable[Report]:
     for loop in (
         start_loops(resources_section, section, document.section("tags")) if resources_section is not None else ()
     ):
-        yield _report("constraint.loop", "warning", described(loop), loop[0].cause)
+        report = _report("constraint.loop", "warning", described(loop), loop[0].cause)
+        yield replace(report, resources=tuple(name for wait in loop for name in (wait.resource, wait.then[0])))
 
 
 def _unpromotable(document: Document) -> frozenset[str]:

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from msgspec.structs import replace
+
 from cib.configuration import ClusterOptions
 from cib.document import Document
 from cib.tree.locations import node_locations
@@ -32,7 +34,7 @@ def check_placement(document: Document, options: ClusterOptions) -> Iterable[Rep
         text = (
             f"{names} each follow another of them, so that none has a place of its own ({others}); remove one of these"
         )
-        yield _report("constraint.loop", text, loop[0])
+        yield replace(_report("constraint.loop", text, loop[0]), resources=tuple(each.get("rsc", "") for each in loop))
     yield from _check_pairs(constraints)
     if boolean_or(options.values.get("symmetric-cluster"), default=True):
         yield from _check_bans(document, resources, constraints)

@@ -30,18 +30,18 @@ class Report(msgspec.Struct):
     """The attribute that is wrong, where it is one that stands there."""
     column: int = 0
     """Column in that line, from 1; 0 when it is not known (`cib.tree.places` finds it)."""
+    resources: tuple[str, ...] = ()
+    """The resources in a loop of constraints."""
+    value: str = ""
+    """The value from the document that `text` quotes. ACL filtering depends on it."""
 
     def at(self, line: int, column: int = 0) -> Report:
         """Return this report about another place in the same file."""
-        return Report(
-            self.code, self.severity, self.text, self.element, self.id, line, self.source, self.attribute, column
-        )
+        return msgspec.structs.replace(self, line=line, column=column)
 
     def of_file(self, source: str) -> Report:
         """Return this report about something in a file."""
-        return Report(
-            self.code, self.severity, self.text, self.element, self.id, self.line, source, self.attribute, self.column
-        )
+        return msgspec.structs.replace(self, source=source)
 
     def sentence(self) -> str:
         """The report as one line: place, element, what is wrong."""
