@@ -222,8 +222,7 @@ def about_corosync(engine: Engine) -> list[Finding]:
     if engine == "corosync" and on_corosync.strangers_conf() is None:
         return []
     others = set(other_software(but_corosync=True))
-    found = [each for each in other_software() if each not in others]
-    return [each for each in found if engine != "corosync" or " runs " in each.text]
+    return [each for each in other_software(only_running=engine == "corosync") if each not in others]
 
 
 def confirm_corosync_files(session: ShellSession) -> None:

@@ -76,14 +76,16 @@ def addresses_of(name: str) -> tuple[str, ...]:
         return ()
 
 
-def other_software(root: Path = Path("/"), *, but_corosync: bool = False) -> Iterator[Finding]:
+def other_software(
+    root: Path = Path("/"), *, but_corosync: bool = False, only_running: bool = False
+) -> Iterator[Finding]:
     """Other cluster software on this machine, which would fight for the same resources."""
     running = sorted({_OTHERS[name] for name in _processes(root) if name in _OTHERS})
     running = [service for service in running if not (but_corosync and service == "corosync")]
     for service in running:
         yield Finding(f"{service} runs on this machine: two clusters would start the same things", _stop(service))
     for service in ("pacemaker",) if but_corosync else ("corosync", "pacemaker"):
-        if service not in running and _is_enabled(service, root):
+        if not only_running and service not in running and _is_enabled(service, root):
             yield Finding(f"{service} will start with this machine", _stop(service))
 
 
