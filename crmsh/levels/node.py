@@ -11,6 +11,7 @@ from crmsh.levels.confirmations import has_person
 from crmsh.levels.framework import Command, CommandError, Level, Run, ShellSession, commands
 from ipc.on_demand import on_demand
 from manage.actions.editing import ActionError, edit, read_copy
+from manage.actions.fencing_now import request_fencing
 from manage.actions.leftovers import remove_node_everywhere
 from manage.actions.nodes import (
     Lifetime,
@@ -179,14 +180,24 @@ def fence(session: ShellSession, arguments: list[str]) -> None:
     if not session.confirm(f"Fence node {name}: it will be powered off or reset. Go on?"):
         raise CommandError(f"'{name}' was not fenced: say yes, or use -F")
     try:
-        session.backend.client().fence(name, "reboot")
+        request_fencing(session.backend.client(), name)
     except ClientError as error:
-        raise CommandError(f"'{name}' was not fenced: {error.text}", error.details, error.rc) from error
+        raise CommandError(error.text, error.details, error.rc) from error
     session.info(f"'{name}' was fenced")
 
 
+def _about_clearstate() -> str:
+    return (
+        "Warning: this command does not check the node and does not power it off. The\n"
+        "cluster starts the node's resources elsewhere at once. If the node is still\n"
+        "running, they run twice and can corrupt data.\n\n"
+        "Use it when fencing has failed. First make sure that the node is powered off,\n"
+        "for example at its BMC. Always give NODE: the default is the local node."
+    )
+
+
 def clearstate(session: ShellSession, arguments: list[str]) -> None:
-    """Say that a node is down."""
+    """Declare a node down without fencing it, after a confirmation."""
     name = arguments[0] if arguments else own_name(session.backend)
     has_person(session)
     if not session.confirm(f"Is node {name} certainly off, with nothing of it running? Data can be lost if it is not."):
@@ -275,7 +286,8 @@ LEVEL = Level(
                 minimum=3, maximum=4, arguments=_VALUE, changes=True, example="status-attr n1 show pingd"),
         Command("fence", _acting(fence), "fence NODE", "fence a node now", minimum=1, maximum=1,
                 arguments=("node",), changes=True, example="fence n2"),
-        Command("clearstate", _acting(clearstate), "clearstate [NODE]", "say that a node is down", maximum=1,
+        Command("clearstate", _acting(clearstate), "clearstate [NODE]",
+                "declare a powered-off node down, without fencing it", maximum=1, more=_about_clearstate,
                 arguments=("node",), changes=True, example="clearstate n2"),
         Command("add", _acting(add), "add NODE…", "give a new node a vote", minimum=1, changes=True,
                 example="add n3"),
