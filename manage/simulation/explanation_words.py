@@ -1,115 +1,130 @@
 """The words for the reasons of `pengine.explain.values`: what is so, and what would change it.
 
 Fields in braces are those of the reason; {id} is the resource that is explained. An empty remedy: nothing that a
-person could or should do about this alone. In brackets is the command of a remedy, apart from what it is given.
+person could or should do about this alone. A remedy has the form `Instruction [command|argument|argument]`.
 """
 
 from __future__ import annotations
 
-from manage.ground.remedy import Remedy
+from manage.ground.remedy import Remedy, advise
 from pengine.explain.values import Reason
 
 _OBSTACLES = {
-    "offline": ("{node} is offline", "start the cluster on {node}"),
+    "offline": ("{node} is offline", "Start the cluster software [crm cluster start|{node}]"),
     "unclean": (
         "{node} is unclean: what runs there is not known until it is fenced",
-        "see why fencing has not succeeded; if {node} is surely off: [stonith_admin --confirm|{node}]",
+        "If fencing fails, make sure that {node} is powered off, then declare it down [stonith_admin --confirm|{node}]",
     ),
     "unclean-fenced": ("{node} may still run, and has to be fenced", ""),
-    "unconnected": ("{node} is not connected: {subject} is not active", "see why {subject} does not run"),
-    "absent": ("{node} is offline: {detail}", "start pacekeeper-remoted on {node}; it is taken in by itself"),
+    "unconnected": (
+        "{node} is not connected: {subject} is not active",
+        "Show why {subject} does not run [crm explain|{subject}]",
+    ),
+    "absent": ("{node} is offline: {detail}", "Start the remote daemon [systemctl start|pacekeeper-remoted]"),
     "without-connection": ("{node} is a remote node that no connection leads to", ""),
-    "shutdown": ("{node} is shutting down", "start the cluster on {node} again"),
-    "pending": ("{node} has not joined the cluster yet", "wait until it has, or see why it does not"),
-    "standby": ("{node} is in standby", "[crm node online|{node}]"),
+    "shutdown": (
+        "{node} is shutting down",
+        "When it has stopped, start the cluster software again [crm cluster start|{node}]",
+    ),
+    "pending": ("{node} has not joined the cluster yet", "Wait for {node} to join, or check its log"),
+    "standby": ("{node} is in standby", "Bring the node online [crm node online|{node}]"),
     "standby-on-fail": (
         "{node} is in standby because an operation with on-fail=standby failed there",
-        "crm resource cleanup of the resource that failed",
+        "Fix the cause, then clear the node's failures [crm_resource --cleanup --node|{node}]",
     ),
-    "node-maintenance": ("{node} is in maintenance", "[crm node ready|{node}]"),
+    "node-maintenance": (
+        "{node} is in maintenance",
+        "When the work is finished, end the maintenance [crm node ready|{node}]",
+    ),
     "not-allowed": (
         "no location constraint allows {id} on {node}, and symmetric-cluster is false",
-        "crm configure location NAME {id} 0: {node}",
+        "Allow it on {node} [crm configure location|{base}-on-{node}|{base}|0:|{node}]",
     ),
     "not-considered": ("it can't run on {node} by what the two are", ""),
     "location": (
         "location constraint {constraint} forbids {node}",
-        "if it may run there: [crm configure delete|{constraint}]",
+        "If it may run there, delete the constraint [crm configure delete|{constraint}]",
     ),
-    "moved-away": ("'crm resource move' or 'ban' keeps it off {node} ({constraint})", "[crm resource clear|{id}]"),
-    "health": ("the health attributes of {node} forbid it", "mend {node}, then set its #health attributes to green"),
+    "moved-away": (
+        "'crm resource move' or 'ban' keeps it off {node} ({constraint})",
+        "Remove the constraint [crm resource clear|{id}]",
+    ),
+    "health": ("the health attributes of {node} forbid it", "Repair {node}, then set its #health attributes to green"),
     "ticket": (
         "ticket {subject} is not granted here (constraint {constraint})",
-        "if no other site has it: [crm site ticket|grant|{subject}]",
+        "Make sure that no other site has the ticket, then grant it [crm site ticket|grant|{subject}]",
     ),
     "migration-threshold": (
         "{detail} on {node}, which reaches its migration-threshold",
-        "mend the cause, then: [crm resource cleanup|{subject}|{node}]",
+        "Fix the cause, then clear the failure [crm resource cleanup|{subject}|{node}]",
     ),
     "failed-there": (
         "its {constraint} failed on {node}{words}{often}",
-        "mend the cause, then: [crm resource cleanup|{subject}|{node}]",
+        "Fix the cause, then clear the failure [crm resource cleanup|{subject}|{node}]",
     ),
     "shutdown-lock": (
         "it is locked to {subject}, which was shut down cleanly (shutdown-lock)",
-        "start {subject}, or give the lock up: [crm resource refresh|{id}|{subject}]",
+        "Start {subject}, or release the lock [crm resource refresh|{id}|{subject}]",
     ),
     "exclusive-discovery": (
         "a location constraint with resource-discovery=exclusive allows only other nodes",
-        "add {node} to those constraints",
+        "Add {node} to those constraints",
     ),
     "not-installed": (
         "its agent or software is missing on {node}{said}",
-        "install it, then: [crm resource cleanup|{subject}|{node}]",
+        "Install it, then clear the failure [crm resource cleanup|{subject}|{node}]",
     ),
     "hard-error": (
         "it can't work on {node}{said}",
-        "mend the cause, then: [crm resource cleanup|{subject}|{node}]",
+        "Fix the cause, then clear the failure [crm resource cleanup|{subject}|{node}]",
     ),
     "fatal-error": (
         "its configuration is wrong, says its agent on {node}{said}",
-        "correct its parameters, then: [crm resource cleanup|{subject}]",
+        "Correct its parameters, then clear the failure [crm resource cleanup|{subject}]",
     ),
     "masked-probe-failure": (
         "the probe on {node} said that it can't work there{said}",
-        "if it should run there: mend the cause, then [crm resource refresh|{subject}|{node}]",
+        "If it should run there, fix the cause, then probe it again [crm resource refresh|{subject}|{node}]",
     ),
     "stop-failure": (
         "it could not be stopped on {node}{said}",
-        "mend the cause, then: [crm resource cleanup|{subject}|{node}]",
+        "Fix the cause, then clear the failure [crm resource cleanup|{subject}|{node}]",
     ),
     "on-fail": (
         "an operation with on-fail=stop failed{said} ({constraint})",
-        "mend the cause, then: [crm resource cleanup|{subject}]",
+        "Fix the cause, then clear the failure [crm resource cleanup|{subject}]",
     ),
     "multiple-active": (
         "it was active on several nodes, and multiple-active is stop_only",
-        "once it is stopped everywhere: [crm resource refresh|{id}]",
+        "When it is stopped on all nodes, probe it again [crm resource refresh|{id}]",
     ),
-    "utilization": ("{node} has no room for it ({detail})", "free some of it, or raise the capacity of {node}"),
-    "clone-full": ("{node} has {detail} already (clone-node-max of {subject})", "raise clone-node-max of {subject}"),
+    "utilization": (
+        "{node} has no room for it ({detail})",
+        "Move other resources away, or raise the capacity of {node}",
+    ),
+    "clone-full": ("{node} has {detail} already (clone-node-max of {subject})", "Raise clone-node-max of {subject}"),
     "clone-taken": ("{node} was given to another instance of {subject}", ""),
     "apart": (
         "it must not be with {subject}, which is there (colocation {constraint})",
-        "move {subject}, or, if they may be together: [crm configure delete|{constraint}]",
+        "Move {subject}, or delete the constraint if they may run together [crm configure delete|{constraint}]",
     ),
-    "with-nowhere": ("it must be with {subject}{by}, which has no node", "see: [crm explain|{subject}]"),
+    "with-nowhere": ("it must be with {subject}{by}, which has no node", "Show the reason [crm explain|{subject}]"),
     "with-nowhere-role": (
         "it must be with {subject} as {detail}{by}, which is so nowhere",
-        "see: [crm explain|{subject}]",
+        "Show the reason [crm explain|{subject}]",
     ),
-    "with-elsewhere": ("it must be with {subject}{by}, which is on {detail}", "move {subject}"),
+    "with-elsewhere": ("it must be with {subject}{by}, which is on {detail}", "Move {subject}"),
     "with-instance": ("it must be with the instance of {subject} that belongs to it{by}, which is elsewhere", ""),
     "colocation": (
         "colocation {constraint} forbids {node}",
-        "if it may run there: [crm configure delete|{constraint}]",
+        "If it may run there, delete the constraint [crm configure delete|{constraint}]",
     ),
     "dependent": (
         "{subject}, which must be with it (colocation {constraint}), can't be there",
-        "see: [crm explain|{subject}|{node}]",
+        "Show the reason [crm explain|{subject}|{node}]",
     ),
-    "negative": ("its score there is below zero ({detail})", "raise one of the contributions above zero"),
-    "node": ("{node} itself has the score -INFINITY", "change the score of {node}"),
+    "negative": ("its score there is below zero ({detail})", "Raise one of the contributions above zero"),
+    "node": ("{node} itself has the score -INFINITY", "Change the score of {node}"),
     "container": ("it belongs to {subject}", ""),
     "remote": ("connections and fence devices do not run on remote nodes", ""),
     "bundle": ("it belongs to bundle {subject}", ""),
@@ -120,7 +135,10 @@ _CAUSES = {
     "only-node": ("no other node can run it", ""),
     "highest": ("it has its highest score there ({detail})", ""),
     "lower": ("its score is lower there ({detail})", ""),
-    "stays-unmanaged": ("it is not managed and stays on {subject}", "[crm resource manage|{detail}]"),
+    "stays-unmanaged": (
+        "it is not managed and stays on {subject}",
+        "Let the cluster manage it [crm resource manage|{detail}]",
+    ),
     "tie-present": ("{subject} and {node} are equally good, and it is on {subject} already", ""),
     "tie-fewer": (
         "{subject} and {node} are equally good, and {subject} had fewer resources when it was chosen ({detail})",
@@ -142,50 +160,63 @@ _CAUSES = {
     "recovery": ("it failed", ""),
     "blocked": (
         "it is blocked after a failure: nothing is done with it until it is cleaned up",
-        "make sure by hand that it is in order, then: [crm resource cleanup|{subject}]",
+        "Check the resource's real state, then clear the failure [crm resource cleanup|{subject}]",
     ),
     "blocked-multiple": (
         "it is active on {detail} at once, and multiple-active is block",
-        "stop it by hand on all nodes but one, then: [crm resource refresh|{subject}]",
+        "Stop it manually on all nodes but one, then probe it again [crm resource refresh|{subject}]",
     ),
     "ticket-frozen": (
         "ticket {subject} was lost, and loss-policy of {constraint} is freeze",
-        "if no other site has it: [crm site ticket|grant|{subject}]",
+        "Make sure that no other site has the ticket, then grant it [crm site ticket|grant|{subject}]",
     ),
     "removed": ("it is no longer configured", ""),
-    "not-run": ("{detail}", "[crm configure delete|{id}], or leave it for a cluster that runs it"),
+    "not-run": ("{detail}", "If it is not needed, delete it [crm configure delete|{id}]"),
     "removed-kept": (
         "it is no longer configured, and stop-orphan-resources is false",
-        "stop it by hand, or: [crm configure property|stop-orphan-resources=true]",
+        "Stop it manually, or let the cluster stop all removed resources "
+        "[crm configure property|stop-orphan-resources=true]",
     ),
-    "maintenance-mode": ("maintenance-mode is on", "[crm configure property|maintenance-mode=false]"),
-    "resource-maintenance": ("it is in maintenance", "[crm resource maintenance|{subject}|off]"),
-    "is-managed": ("is-managed is false", "[crm resource manage|{subject}]"),
-    "not-managed": ("{subject} is not managed", "[crm resource manage|{subject}]"),
+    "maintenance-mode": (
+        "maintenance-mode is on",
+        "When the work is finished, end maintenance mode [crm configure property|maintenance-mode=false]",
+    ),
+    "resource-maintenance": (
+        "it is in maintenance",
+        "When the work is finished, end the maintenance [crm resource maintenance|{subject}|off]",
+    ),
+    "is-managed": ("is-managed is false", "Let the cluster manage it [crm resource manage|{subject}]"),
+    "not-managed": ("{subject} is not managed", "Let the cluster manage it [crm resource manage|{subject}]"),
     "no-fence-device": (
         "fencing is enabled and no fence device is configured",
-        "configure a fence device, or, where no data are shared: crm configure property stonith-enabled=false",
+        "Configure a fencing device [crm cluster fence-setup]",
     ),
-    "target-role": ("its target-role is Stopped", "[crm resource start|{subject}]"),
-    "stop-all": ("stop-all-resources is true", "[crm configure property|stop-all-resources=false]"),
-    "no-quorum": ("the cluster has no quorum", "bring back enough nodes, or see no-quorum-policy"),
+    "target-role": ("its target-role is Stopped", "Start it [crm resource start|{subject}]"),
+    "stop-all": (
+        "stop-all-resources is true",
+        "Allow the resources to start [crm configure property|stop-all-resources=false]",
+    ),
+    "no-quorum": ("the cluster has no quorum", "Start or reconnect enough nodes to restore quorum"),
     "quorum-freeze": (
         "the cluster has no quorum, and no-quorum-policy=freeze starts nothing new",
-        "bring back enough nodes",
+        "Start or reconnect enough nodes to restore quorum",
     ),
-    "clone-max": ("{subject} has its clone-max of {detail} instances elsewhere", "raise clone-max of {subject}"),
+    "clone-max": ("{subject} has its clone-max of {detail} instances elsewhere", "Raise clone-max of {subject}"),
     "awaits-promotion": ("it starts on {node} after a replica of {subject} that has the data is promoted", ""),
     "clone-surplus": (
         "{subject} has one instance on every node that can run it ({detail})",
         "",
     ),
-    "on-fail-stop": ("on-fail of that operation is stop", "mend the cause, then: [crm resource cleanup|{subject}]"),
+    "on-fail-stop": (
+        "on-fail of that operation is stop",
+        "Fix the cause, then clear the failure [crm resource cleanup|{subject}]",
+    ),
     "no-partner": (
         "there is no instance of {subject} left that it could be with{constraint_by}",
-        "see: [crm explain|{subject}]",
+        "Show the reason [crm explain|{subject}]",
     ),
     "no-usable-node": ("no node can run it", ""),
-    "no-node": ("{subject} has no node", "see: [crm explain|{subject}]"),
+    "no-node": ("{subject} has no node", "Show the reason [crm explain|{subject}]"),
     "blocked-by": ("it needs {task} of {subject}{constraint_by}, which can't be done", ""),
     "blocked-by-point": ("not enough of what {detail} stands for can be done", ""),
     "unrunnable": ("its node can't do that now", ""),
@@ -197,16 +228,31 @@ _CAUSES = {
     "promotion-banned": ("a constraint, or what it must be with, forbids its promotion (score {detail})", ""),
     "promotion-negative": (
         "its promotion score is {detail}: its agent has set none on {node} that is 0 or more",
-        "see attribute master-{subject} of {node}",
+        "Check the attribute master-{subject} of {node}",
     ),
     "promotion-lower": ("its promotion score is {detail}, and {subject} is promoted", ""),
     "promotion-none": ("promoted-max or the state of its node leaves no room (promotion score {detail})", ""),
     "promotion-ticket": (
         "ticket {subject} is not granted here (constraint {constraint})",
-        "if no other site has it: [crm site ticket|grant|{subject}]",
+        "Make sure that no other site has the ticket, then grant it [crm site ticket|grant|{subject}]",
     ),
-    "promotion-no-quorum": ("nothing is promoted without quorum", "bring back enough nodes"),
+    "promotion-no-quorum": ("nothing is promoted without quorum", "Start or reconnect enough nodes to restore quorum"),
 }
+
+_TICKET_RISK = "If two sites hold the ticket, its resources run at both and can corrupt data."
+_STILL_ACTIVE_RISK = (
+    "If the resource is still active and its agent reports otherwise, it runs twice and can corrupt data."
+)
+_RISKS = {
+    "unclean": "If {node} is declared down while it is running, its resources run twice and can corrupt data.",
+    "ticket": _TICKET_RISK,
+    "ticket-frozen": _TICKET_RISK,
+    "promotion-ticket": _TICKET_RISK,
+    "stop-failure": _STILL_ACTIVE_RISK,
+    "blocked": _STILL_ACTIVE_RISK,
+}
+"""The risk of following the advice for a kind of reason."""
+_RUN_ON_THE_NODE = frozenset({"offline", "shutdown", "absent"})
 
 _CONTRIBUTIONS = {
     "location": "location {constraint}",
@@ -308,13 +354,11 @@ def remedy(reason: Reason, identifier: str) -> Remedy | None:
     text = next((table[reason.kind][1] for table in (_CAUSES, _OBSTACLES) if reason.kind in table), "")
     if not text:
         return None
-    before, _, rest = text.partition("[")
-    command, _, after = rest.partition("]")
-    action, *arguments = (_fill(word, reason, identifier) for word in command.split("|"))
-    given = tuple(word for word in arguments if word)
-    line = " ".join([action, *given])
-    whole = _fill(before, reason, identifier) + line + _fill(after, reason, identifier)
-    return Remedy(action, given, whole)
+    instruction, _, command = text.removesuffix("]").partition(" [")
+    words = filter(None, (_fill(word, reason, identifier) for word in command.split("|")))
+    risk = _fill(_RISKS.get(reason.kind, ""), reason, identifier)
+    on = reason.node if reason.kind in _RUN_ON_THE_NODE else ""
+    return advise(_fill(instruction, reason, identifier), *words, on=on, risk=risk)
 
 
 def contribution(source: str, constraint: str, amount: str) -> str:
@@ -345,6 +389,7 @@ def _fill(text: str, reason: Reason, identifier: str) -> str:
     constraint = reason.constraint
     return text.format(
         id=identifier,
+        base=identifier.partition(":")[0],
         node=reason.node,
         subject=reason.subject,
         constraint=constraint,

@@ -32,7 +32,7 @@ def test_the_first_line_is_the_answer_and_every_constraint_is_told_with_what_it_
         "r runs on n2 because it has its highest score there (50, n1: -20): +50 location near.",
         "  n1: score -20",
         "    Not usable: its score there is below zero (-20)",
-        "      To change it: raise one of the contributions above zero",
+        "      To change it: Raise one of the contributions above zero",
         "    -20 location away -> -20",
         "  n2: score 50 (chosen, it is there now)",
         "    +50 location near -> 50",
@@ -42,15 +42,19 @@ def test_the_first_line_is_the_answer_and_every_constraint_is_told_with_what_it_
 def test_a_ban_is_told_with_what_would_have_to_change() -> None:
     lines = explained("location never r -INFINITY n1", node="N1")
     assert lines[0] == "r is not on n1 because location constraint never forbids n1."
-    assert lines[1] == "  To change it: if it may run there: crm configure delete never"
+    assert lines[1] == "  To change it: If it may run there, delete the constraint: run 'crm configure delete never'"
 
 
 @pytest.mark.parametrize(
     ("state", "why", "remedy"),
     [
-        ("node n3 standby=on", "n3 is in standby", "crm node online n3"),
-        ("node n3 offline", "n3 is offline", "start the cluster on n3"),
-        ("node n3 maintenance=true", "n3 is in maintenance", "crm node ready n3"),
+        ("node n3 standby=on", "n3 is in standby", "Bring the node online: run 'crm node online n3'"),
+        ("node n3 offline", "n3 is offline", "Start the cluster software: run 'crm cluster start n3' on n3"),
+        (
+            "node n3 maintenance=true",
+            "n3 is in maintenance",
+            "When the work is finished, end the maintenance: run 'crm node ready n3'",
+        ),
     ],
 )
 def test_a_node_that_can_run_nothing_says_why_and_what_to_do(state: str, why: str, remedy: str) -> None:
