@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from cib.document import Document
 from console.document_source import Contact, Outlined, Reading
 from console.page_thread import Engine
+from crmd.health_report import READ_HEALTH, HealthReport
 from crmd.incidents.files import NodeIncidents
 from crmd.incidents.last_drill import LAST_DRILL, Drilled, drilled_in_answer
 from crmd.incidents.records import Incident, merged
@@ -32,10 +33,13 @@ from crmd.messages import (
     ClientRequest,
     ClusterState,
     Disks,
+    Divergence,
+    Divergences,
     Failed,
     FenceHistory,
     FenceRecords,
     FencingChecked,
+    ListDivergences,
     Messaging,
     Outline,
     Output,
@@ -45,9 +49,12 @@ from crmd.messages import (
 )
 from crmd.wire import MalformedClientMessage, decode_reply, encode
 from heartbeat.messages import Status
+from host.health.assessment import about_divergences
 from ipc import exit_codes, unix
 from manage.ground.failure import Failure
 from manage.history.incidents import account_in
+from manage.status.background_checks import NO_DC, decode_report, findings_in, not_run
+from manage.status.finding import Finding
 from manage.status.live_parts import LiveParts, fencing_views
 from manage.status.sent_document import SentDocument
 from pengine.explain.service_values import Service
@@ -71,6 +78,10 @@ OUTLINE_S = 1.0
 INCIDENTS_KEPT, INCIDENTS_S = 5, 30 * 86400
 """So many of the last ones are at hand, and none that is older."""
 WITNESSES = 3
+JOIN_S = 60.0
+FIRST_HEALTH_S = 2.0
+"""How long the first page waits for the DC's health report."""
+_Answer = Output | Disks | Divergences | FencingChecked | Failed
 _SUBSCRIPTION, _STATE, _FENCING, _DOCUMENT, _MESSAGING, _OUTLINE, _OTHERS = range(1, 8)
 
 
@@ -123,8 +134,11 @@ class ClusterFeed:
         self._incidents: tuple[Incident, ...] = ()
         self._has_changed = asyncio.Event()
         """Since they were asked for."""
+        self._checked: tuple[Finding, ...] = (not_run("the DC has not answered yet"),)
+        self._diverged: tuple[Divergence, ...] = ()
+        self._has_health = asyncio.Event()
         self._numbers = itertools.count(_OTHERS)
-        self._awaited: dict[int, asyncio.Future[Output | Disks | FencingChecked | Failed]] = {}
+        self._awaited: dict[int, asyncio.Future[_Answer]] = {}
 
     @property
     def contact(self) -> Contact:
@@ -161,7 +175,7 @@ class ClusterFeed:
         answer = await self._answer(AskDisks)
         return answer if isinstance(answer, Disks) else None
 
-    async def _answer(self, request: Callable[[int], ClientRequest]) -> Output | Disks | FencingChecked | Failed:
+    async def _answer(self, request: Callable[[int], ClientRequest]) -> _Answer:
         number = next(self._numbers)
         if self._connection is None:
             return Failed(number, exit_codes.DISCONNECT, f"the cluster on {self._node} does not answer")
@@ -179,7 +193,11 @@ class ClusterFeed:
         for _ in range(BEGIN_TURNS):  # a console gives way to all else on a busy machine: that time does not count
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._known.wait(), LOST_S / BEGIN_TURNS)
-                return
+                break
+        if self._connection is not None and not self._has_health.is_set():
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._has_health.wait(), FIRST_HEALTH_S)
+            self._has_health.set()
 
     async def until(self, holds: Callable[[], bool]) -> None:
         """Return once something holds that only a change can bring about."""
@@ -223,7 +241,8 @@ class ClusterFeed:
         connection = self._connection = unix.Connection(reader, writer)
         self._is_asking = False  # what the connection before was asked is not answered any more
         self._is_subscribed = False
-        asking = [asyncio.create_task(each()) for each in (self._ask_again, self._ask_outlines, self._learn_incidents)]
+        pollers = (self._ask_again, self._ask_outlines, self._learn_incidents, self._poll_health)
+        asking = [asyncio.create_task(each()) for each in pollers]
         try:
             if self._is_wanted:
                 self._subscribe()
@@ -257,7 +276,7 @@ class ClusterFeed:
                 return isinstance(reply, CibContent) or bool(reply.patch)
             case Outline() | Failed() if reply.id == _OUTLINE:
                 return self._take_outline(reply)
-            case Output() | Disks() | FencingChecked() | Failed() if reply.id >= _OTHERS:
+            case Output() | Disks() | Divergences() | FencingChecked() | Failed() if reply.id >= _OTHERS:
                 if (awaited := self._awaited.get(reply.id)) is not None and not awaited.done():
                     awaited.set_result(reply)
                 return False
@@ -317,6 +336,32 @@ class ClusterFeed:
         before, self._incidents = self._incidents, tuple(reversed(merged(seen, now_ms)))[:INCIDENTS_KEPT]
         if before != self._incidents:
             await self._tell()
+
+    async def _poll_health(self) -> None:
+        await self.until(lambda: self._state is not None and self._known.is_set())
+        view, settled_at = -1, 0.0
+        while True:
+            if self._state is not None and self._state.view != view:
+                view, settled_at = self._state.view, self._loop.time() + JOIN_S
+            # Configurations diverge only when nodes join. The controller reads them from its disk, so ask rarely.
+            if self._loop.time() < settled_at and isinstance(kept := await self._answer(ListDivergences), Divergences):
+                self._diverged = kept.kept
+            is_pending = not self.is_part and await self._fetch_health()
+            self._has_health.set()
+            await asyncio.sleep(OUTLINE_S if is_pending else TICK_S)
+
+    async def _fetch_health(self) -> bool:
+        """Fetch the DC's background report with the user's own rights. Return whether a result is expected soon."""
+        report = HealthReport(b"", NO_DC, is_pending=True)
+        if dc := self._state.dc if self._state is not None else "":
+            answer = await self._answer(lambda number: ReadIncidents(number, dc, READ_HEALTH))
+            assert isinstance(answer, Output | Failed)
+            report = decode_report(answer.out) if isinstance(answer, Output) else HealthReport(b"", answer.text)
+        diverged = about_divergences(self._diverged, int(time.time()))
+        before, self._checked = self._checked, (*findings_in(report), *diverged)
+        if before != self._checked:
+            await self._tell()
+        return report.is_pending
 
     async def _ask_outlines(self) -> None:
         """The first answer says whether the cluster is large."""
@@ -391,7 +436,16 @@ class ClusterFeed:
         records, state = self._fencing.records if self._fencing is not None else (), self._state
         live = LiveParts(list(state.advice) if state is not None else [], fencing_views(records))
         read_only = "" if state is None or state.quorate else "this part of the cluster has no quorum"
-        return Reading(document, self.contact.node, at, zone_here(), live=live, read_only=read_only, cluster=state)
+        return Reading(
+            document,
+            self.contact.node,
+            at,
+            zone_here(),
+            live=live,
+            read_only=read_only,
+            cluster=state,
+            checked=self._checked,
+        )
 
     def _read_soon(self) -> None:
         self._subscribe()

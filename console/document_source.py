@@ -19,12 +19,14 @@ from cib.errors import CibError
 from crmd.incidents.records import Incident
 from crmd.messages import ClusterState
 from heartbeat.messages import Status
+from host.health.assessment import A_FILE
 from ipc import exit_codes
 from manage.backend import Backend, FileBackend
 from manage.ground.failure import Failure
 from manage.ground.packing import read_file
 from manage.history.kept_inputs import kept_input, kept_inputs
 from manage.history.source import HistorySource, NodeLogs, open_source
+from manage.status.finding import Finding
 from manage.status.live_parts import LiveParts
 from manage.status.news import News
 from pengine.document.state import ClusterState as EngineState
@@ -69,6 +71,8 @@ class Reading(Struct, frozen=True):
     """It is no more than an outline, without resources; None: it has them."""
     cluster: ClusterState | None = None
     """What a controller says of itself."""
+    checked: tuple[Finding, ...] = (A_FILE,)
+    """The results of the health checks that query the nodes."""
 
 
 class Contact(Struct, frozen=True):

@@ -13,6 +13,7 @@ from cib.document import Document
 from cib.errors import CibError
 from cib.values.reports import Report
 from console.document_source import ClusterOrigin, Contact, Reading
+from host.health.assessment import all_findings
 from ipc import exit_codes
 from manage.actions.move_constraints import leftovers
 from manage.backend import Backend
@@ -22,11 +23,11 @@ from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
 from manage.ground.remedy import Remedy
 from manage.simulation.explanation import ways_out
-from manage.simulation.plans import plans
+from manage.simulation.plans import PlannedStep, planned_steps
 from manage.simulation.standstill import standstills
 from manage.simulation.summary import TransitionSummary, summarize
 from manage.status.finding import Finding
-from manage.status.health import findings, findings_at_a_glance
+from manage.status.health import findings_at_a_glance
 from manage.status.model import ClusterStatus
 from manage.status.not_running import names_to_explain
 from manage.status.readable_part import without_guesses
@@ -160,11 +161,18 @@ class Picture:
     @cached_property
     def findings(self) -> list[Finding]:
         """What is wrong, at risk and well, the worst first. Raises Failure."""
-        if not self.is_whole:
-            return findings_at_a_glance(self.glance, OUTLINED if self.reading.part is None else A_PART)
-        standing = names_to_explain(self.glance)
-        why = standstills(self._decided, standing) if standing else None
-        return findings(self.glance, self.configured.reports, leftovers(self.copy), why=why)
+        reading = self.reading
+        if reading.part is not None:
+            return findings_at_a_glance(self.glance, A_PART)
+        if reading.outlined is not None:
+            return findings_at_a_glance(self.glance, OUTLINED, reading.checked)
+        # Only the complete status has the bans, which decide whether a failed probe matters.
+        probe_failed = any(each.probe_failures for top in self.glance.resources for each in top.primitives())
+        status = replace(self.glance, bans=self.status.bans) if probe_failed else self.glance
+        standing = names_to_explain(status)
+        why = standstills(self._decided, standing) if standing else {}
+        reports = self.configured.reports
+        return all_findings(reading.document, status, reports, leftovers(self.copy), why, reading.checked)
 
     @cached_property
     def _decided(self) -> Cluster:
@@ -187,16 +195,21 @@ class Picture:
     @property
     def plans(self) -> list[str]:
         """What the cluster would do next, a clause for each resource or node: `move db from n1 to n2`."""
-        return self.supposed_plans if self.is_whole else []
+        return [step.text for step in self.supposed_steps] if self.is_whole else []
+
+    @property
+    def supposed_plans(self) -> list[str]:
+        """The texts of `supposed_steps`."""
+        return [step.text for step in self.supposed_steps]
 
     @cached_property
-    def supposed_plans(self) -> list[str]:
+    def supposed_steps(self) -> list[PlannedStep]:
         """The same if nothing were hidden: only how they differ from those of another such picture says anything."""
         decide = self.reading.decide if self.reading.state is not None and "summary" not in vars(self) else None
         if decide is None:
-            return plans(self.summary)
+            return planned_steps(self.summary)
         with paused_collector():
-            return plans(summarize(decide(self.at)))
+            return planned_steps(summarize(decide(self.at)))
 
     def explanation(self, resource: str, node: str = "") -> Explanation:
         """Why a resource is where it is, or is (not) on a node. Raises Failure for names that do not exist."""
@@ -229,10 +242,10 @@ class Picture:
         if not self.is_whole:
             return []
         try:
-            parts = engine.explain(self._decided, resource).parts
+            explanation = engine.explain(self._decided, resource)
         except engine.NothingToExplain:
             return []
-        return ways_out(parts[0]) if parts else []
+        return ways_out(explanation.decisive_part) if explanation.parts else []
 
 
 class Watcher:

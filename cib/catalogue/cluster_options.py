@@ -180,6 +180,14 @@ CLUSTER_OPTIONS = (
         "fence-test.",
     ),
     Setting(
+        "health-check-interval",
+        "duration",
+        "60s",
+        "How often the DC runs the health check in the background",
+        "The check runs only while the console, the REST API, an unprivileged user or an alert uses its result. "
+        "The shortest effective interval is 10s. 0 disables it.",
+    ),
+    Setting(
         "drill-time",
         "time_of_day",
         "04:30",

@@ -2,27 +2,25 @@
 
 from __future__ import annotations
 
-import re
 from functools import lru_cache
 
 from msgspec import Struct
 
-from console.answers.remedies import Way, last_remedy, way
+from console.answers.remedies import Way, way
 from console.answers.wording import begun, plainly
 from console.picture import Picture
-from manage.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
+from manage.status.checks import CheckResult, check_results
+from manage.status.finding import LEVELS, RISK, UNSEEN, WELL, WRONG, Fact, Finding
 from manage.status.model import ClusterStatus
 from manage.status.not_running import listed
 from manage.status.service_findings import names_of
 
 ALL_WELL = "All is well"
+INCOMPLETE = "No problem was found, but some checks were not run"
 OFF, BUSY = "off", "busy"
 """Levels beside those of findings: stopped on request or not known, and changing at this moment."""
-_LEVELS = (WRONG, RISK, UNSEEN, WELL)
 _WAYS_MAX = 3
 """The page of the resource has all."""
-_PLACE_OF_CAUSE = re.compile(r"[:;] | \((?=.*[:;] .*\)$)")
-"""It comes after a stop, or at the end in parentheses that have stops of their own."""
 
 
 class Trouble(Struct, frozen=True):
@@ -44,6 +42,13 @@ class Trouble(Struct, frozen=True):
     """It is over when a node is known to be off."""
     deed: str = ""
     """The change of the configuration that it comes of, as `changed` of a version names it; empty: of none."""
+    code: str = ""
+    """A stable identifier, such as `nodes.standby`."""
+    check: str = ""
+    facts: dict[str, Fact] = {}
+    """Further values. The keys depend on the code."""
+    checked_at: int = 0
+    """When the evidence was collected, in seconds since the epoch. 0 if it is the current cluster state."""
 
 
 class Health(Struct, frozen=True):
@@ -56,6 +61,7 @@ class Health(Struct, frozen=True):
     """The number of the state that this is of."""
     tone: str = ""
     """As `level`, but busy where the cluster is at work on all that is wrong, and off where little is known."""
+    checks: list[CheckResult] = []
 
 
 @lru_cache(maxsize=1)  # every page begins with it
@@ -68,12 +74,18 @@ def health(picture: Picture) -> Health:
     waiting |= {node.name for node in status.nodes if node.unclean}
     troubles = [_trouble(picture, finding, names, waiting) for finding in picture.findings]
     # What only has to be waited for comes after what somebody can do something about.
-    troubles.sort(key=lambda each: (_LEVELS.index(each.level), bool(each.resources) and not each.ways))
-    sentence = _sentence(troubles, status)
-    if sentence == ALL_WELL and not picture.is_whole:
-        sentence = "What you may see is well" if picture.reading.part is not None else "All services run"
+    troubles.sort(key=lambda each: (LEVELS.index(each.level), bool(each.resources) and not each.ways))
+    sentence = _sentence(troubles, status) or _without_problems(troubles, picture)
     level = troubles[0].level if troubles else WELL
-    return Health(sentence, level, troubles, status.summary.state, _tone(troubles, status))
+    return Health(
+        sentence, level, troubles, status.summary.state, _tone(troubles, status), check_results(picture.findings)
+    )
+
+
+def _without_problems(troubles: list[Trouble], picture: Picture) -> str:
+    if not picture.is_whole:
+        return "What you may see is well" if picture.reading.part is not None else "All services run"
+    return INCOMPLETE if any(each.level == UNSEEN for each in troubles) else ALL_WELL
 
 
 def _tone(troubles: list[Trouble], status: ClusterStatus) -> str:
@@ -82,11 +94,12 @@ def _tone(troubles: list[Trouble], status: ClusterStatus) -> str:
         return BUSY if all(each.is_mending for each in wrong) else WRONG
     if any(each.level == RISK for each in troubles):
         return RISK
-    return OFF if any(each.state == "unknown" for each in status.services) else WELL
+    is_incomplete = any(each.level == UNSEEN for each in troubles)
+    return OFF if is_incomplete or any(each.state == "unknown" for each in status.services) else WELL
 
 
 def _sentence(troubles: list[Trouble], status: ClusterStatus) -> str:
-    """The state of the cluster in one sentence. What is on its way or waits comes first: it is what clients feel."""
+    """Summarize the problems, or return "" if there are none. Service outages come first."""
     wrong = [trouble for trouble in troubles if trouble.level == WRONG]
     needing = [trouble for trouble in wrong if not trouble.is_mending]
     risks = sum(trouble.level == RISK for trouble in troubles)
@@ -102,37 +115,35 @@ def _sentence(troubles: list[Trouble], status: ClusterStatus) -> str:
         return f"It is not known whether {which}{'s' * (len(unknown) == 1 < len(status.services))}: {unknown[0].cause}"
     if risks:
         return f"Nothing is wrong now; {'one thing is' if risks == 1 else f'{risks} things are'} at risk"
-    return ALL_WELL
+    return ""
 
 
 def _trouble(picture: Picture, finding: Finding, names: set[str], waiting: set[str]) -> Trouble:
     """`names`: of all resources and nodes; `waiting`: of those that wait for a fencing."""
-    whole, remedy = (finding.text, finding.remedy) if finding.remedy is not None else last_remedy(finding.text)
-    text, cause = _parted(plainly(whole))
-    remedies = [remedy] if remedy is not None else []
-    ways = [way(picture, each) for each in remedies]
+    ways = [way(picture, finding.remedy)] if finding.remedy is not None else []
     ways = [each for each in ways if each.resource not in finding.resources]  # that one is linked anyway
     if not ways and finding.level == WRONG and finding.resources and not finding.is_mending:
         ways = [way(picture, each) for each in picture.ways_out(finding.resources[0])[:_WAYS_MAX]]
     failed = [one.last_change or 0 for one in picture.glance.failures if one.resource in finding.resources[:1]]
+    is_about_state = finding.check in ("nodes", "resources", "failures")
     return Trouble(
         level=finding.level,
-        text=begun(text, names),
-        cause=begun(cause, names),
+        text=begun(plainly(finding.summary or finding.text), names),
+        cause=begun(plainly(finding.cause), names),
         ways=tuple(ways),
-        last=finding.last or max(failed, default=0) or None,
+        last=finding.last or (max(failed, default=0) if is_about_state else 0) or None,
         resources=finding.resources,
         node=finding.node,
         is_mending=finding.is_mending,
-        is_about_fencing=not waiting.isdisjoint((finding.node, *finding.resources)),
+        is_about_fencing=is_about_state and not waiting.isdisjoint((finding.node, *finding.resources)),
         deed=finding.deed,
+        code=finding.code,
+        check=finding.check,
+        facts=finding.facts,
+        checked_at=finding.checked_at,
     )
 
 
-def _parted(text: str) -> tuple[str, str]:
-    """What is the matter, and what there is to say of it."""
-    place = _PLACE_OF_CAUSE.search(text)
-    if place is None:
-        return text, ""
-    cause = text[place.end() :]
-    return text[: place.start()], cause.removesuffix(")") if place[0] == " (" else cause
+def problems_of(picture: Picture, check: str) -> list[Trouble]:
+    """Return the findings of one check that did not pass. Raises Failure."""
+    return [each for each in health(picture).findings if each.check == check and each.level != WELL]

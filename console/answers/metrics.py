@@ -6,6 +6,7 @@ exporter has them. What begins with `pacekeeper_` is our own.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from datetime import datetime
 from email.utils import parsedate
@@ -21,6 +22,8 @@ from crmd.messages import Disks
 from heartbeat.messages import Status
 from host.health.links import rings, votes_needed
 from ipc.decoding import from_json
+from manage.status.checks import RESULTS, check_results
+from manage.status.finding import WELL
 from manage.status.model import ClusterStatus, ResourceView
 from pengine.explain.service_values import STATES
 
@@ -44,6 +47,7 @@ def metrics(picture: Picture, disks: Disks | None = None) -> str:
         *_family("pacemaker_node_attributes", "Attributes of the nodes", _attributes(status)),
         *_family("scrape_success", "Whether that part of the cluster answers", _answering(contact, disks, drbd)),
         *_services(picture.glance),
+        *_health(picture),
     ]
     if contact is not None and contact.messaging is not None and not contact.is_lost:
         lines += _messaging(contact.messaging, {node.name: node.id for node in status.nodes})
@@ -191,6 +195,28 @@ def _services(status: ClusterStatus) -> Iterator[str]:
     parts = zip(("admin_epoch", "epoch", "num_updates"), status.summary.state.split("."), strict=False)
     text = "The number of the state that all this is of"
     yield from _family("state", text, (({"part": part}, number) for part, number in parts), prefix="pacekeeper_")
+
+
+def _health(picture: Picture) -> Iterator[str]:
+    findings = [] if picture.contact is not None and picture.contact.is_lost else picture.findings
+    checks = check_results(findings)
+    results = (
+        ({"check": each.name, "result": result}, str(int(result == each.result)))
+        for each in checks
+        for result in RESULTS.values()
+    )
+    yield from _family("health_check", "The health checks; one line for each result", results, prefix="pacekeeper_")
+    times = (({"check": each.name}, str(each.checked_at)) for each in checks if each.checked_at)
+    text = "When the oldest evidence of a background check was collected"
+    yield from _family("health_check_timestamp_seconds", text, times, prefix="pacekeeper_")
+    problems = Counter(
+        (each.code, RESULTS[each.level], each.node, next(iter(each.resources), ""))
+        for each in findings
+        if each.level != WELL
+    )
+    labels = ("code", "result", "node", "resource")
+    counts = ((dict(zip(labels, values, strict=True)), str(count)) for values, count in problems.items())
+    yield from _family("health_findings", "The number of findings that did not pass", counts, prefix="pacekeeper_")
 
 
 def _fail_counts(status: ClusterStatus) -> Iterator[Sample]:

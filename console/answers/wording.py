@@ -6,13 +6,10 @@ import re
 from collections.abc import Container
 
 _PLAINER = {
-    "is lost and not fenced yet": "does not answer, and may still run",
     "UNCLEAN (offline)": "lost, may still run",
     "UNCLEAN (online)": "has to be fenced",
     "(UNCLEAN)": "(may still run)",
     "peer is no longer part of the cluster": "it left the cluster without saying so",
-    "is left of a move or ban": "is left over from a move",
-    "is left of a move": "is left over from a move",
     "colocation group:members": "its group",
     "masked-probe-failure": "the probe said that it can't work there",
 }

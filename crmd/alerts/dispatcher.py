@@ -65,6 +65,10 @@ class Alerts:
         attributes = is_dc and any("attribute" in alert.kinds for alert in wanted)
         self.tell(self._watch.see(event, effects, document, WallSeconds(int(now)), attributes=attributes))
 
+    def wants_health(self) -> bool:
+        """Return whether an alert is configured for health findings."""
+        return any("health" in alert.kinds for alert in self._alerts or ())
+
     def tell(self, events: list[AlertEvent]) -> None:
         """Tell what has just happened."""
         if events and self._alerts:

@@ -15,9 +15,9 @@ from lrmd.messages import Finished, OperationStatus, inner_name
 from pengine.explain.service_values import Service
 from stonith.messages import FenceRecord
 
-Kind = Literal["node", "fencing", "resource", "attribute", "service"]
+Kind = Literal["node", "fencing", "resource", "attribute", "service", "health"]
 KINDS: tuple[Kind, ...] = get_args(Kind)
-OWN_KINDS: dict[Kind, str] = {"service": "services"}
+OWN_KINDS: dict[Kind, str] = {"service": "services", "health": "health"}
 """Kinds that Pacemaker lacks, each with the meta attribute that asks for it (true, only). They have no `select`: the
 grammar is Pacemaker's, and its agents are not told what they do not know."""
 FENCING_FAILED = -201
@@ -120,6 +120,10 @@ def example_event(kind: Kind, node: str) -> AlertEvent:
         "attribute": {"nodeid": node, "attribute_name": "test", "attribute_value": "1"},
         "service": {
             "service": "test", "service_state": "runs", "served": "1", "desc": f"test runs on {node}", "state": "0.0.0",
+        },
+        "health": {
+            "check": "test", "code": "test.ok", "result": "pass", "rsc": "", "advice": "",
+            "desc": "This is a test of the health alert",
         },
     }  # fmt: skip
     return AlertEvent(kind, {"node": node, **values[kind]})

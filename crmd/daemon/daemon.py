@@ -41,6 +41,7 @@ from crmd.daemon.daily_check import CHECK_CLIENT, DailyCheck
 from crmd.daemon.drill_undo import UNDO_CLIENT, DrillUndo
 from crmd.daemon.errands import Errands
 from crmd.daemon.event_loop import Pump, boottime_ms
+from crmd.daemon.health_monitor import HealthMonitor
 from crmd.daemon.input_writer import InputWriter
 from crmd.daemon.link import Link
 from crmd.daemon.machine_links import MachineLinks
@@ -57,6 +58,7 @@ from crmd.events import (
     ControllerSettings,
     DoErrand,
     Effect,
+    ErrandDone,
     Event,
     ExecutorConnected,
     ExecutorGone,
@@ -74,11 +76,12 @@ from crmd.events import (
     ToHeartbeat,
     ToPolicyEngine,
 )
+from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH
 from crmd.incidents.files import DIRECTORY as INCIDENTS
 from crmd.incidents.files import IncidentFiles
 from crmd.incidents.tracker import IncidentTracker
 from crmd.log import NoteLog
-from crmd.messages import ClientRequest, Failed
+from crmd.messages import ClientRequest, Failed, ReadIncidents
 from crmd.pacemaker_files import open_store
 from crmd.remote_access.authority_fetch import AuthorityFetch
 from crmd.remote_access.port import RemotePort
@@ -202,6 +205,12 @@ class ControllerDaemon:
             self._alerts.tell,
             log.note,
         )
+        self._health = HealthMonitor(
+            lambda: (self._core.cluster_state(), self._core.document),
+            self._alerts.wants_health,
+            self._alerts.tell,
+            log.note,
+        )
         self._drill_undo = DrillUndo(
             directories,
             lambda: (self._core.cluster_state(), self._core.document),
@@ -240,6 +249,7 @@ class ControllerDaemon:
             self._task(self._alerts.run()),
             self._task(self._daily_check.run()),
             self._task(self._drill.run()),
+            self._task(self._health.run()),
             self._task(self._drill_undo.run()),
             self._task(self._authority.run()),
             self._task(self._incidents.run()),
@@ -323,6 +333,8 @@ class ControllerDaemon:
                 self._persistence.put(effect)
             case Examine() | TryOut() | ReadDocument() | PatchCopy():
                 self._apart.put(effect)
+            case DoErrand(request=ReadIncidents(since_ms=wanted)) if wanted in (READ_HEALTH, EXPIRE_HEALTH):
+                self._pump.post(ErrandDone(effect.sender, effect.number, self._health.answer(wanted)))
             case DoErrand():
                 self._errands.begin(effect)
             case OpenLink() | OverLink() | CloseLink():
@@ -367,6 +379,7 @@ class ControllerDaemon:
                         self._import.run(lambda: (self._core.cluster_state(), self._core.document))
                     )
             case KeepInput(transition, severity):
+                self._health.expire()  # A transition changes where the services run.
                 limit = cluster_options(self._core.document).inputs_max
                 self._inputs.keep(transition, severity, self._whole_document(), self._decided_at, limit)
             case Note():

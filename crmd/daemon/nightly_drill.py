@@ -6,7 +6,6 @@ The other members fetch the answers from it. So the next DC knows what to compar
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import datetime, timedelta
@@ -18,6 +17,7 @@ from cib.catalogue.in_force import OptionsInForce
 from cib.configuration import cluster_options, nodes
 from cib.document import Document
 from crmd.alerts.events import AlertEvent, drill_event
+from crmd.daemon.background_job import run_job
 from crmd.incidents.last_drill import (
     LAST_DRILL,
     Drilled,
@@ -39,7 +39,6 @@ BUSY_MAX = timedelta(minutes=30)
 """So long it waits for a cluster that has something to do: what is on its way would be left out."""
 LONGEST_S = 1800.0
 ANSWER_S = 30.0
-NICENESS = 19
 
 
 class NightlyDrill:
@@ -147,24 +146,8 @@ class NightlyDrill:
 
     async def _foretold(self) -> Drilled | str:
         """What the process has found, or why it has not."""
-        pipe = asyncio.subprocess.PIPE
-        try:
-            process = await asyncio.create_subprocess_exec(*self._command, stdin=pipe, stdout=pipe, stderr=pipe)
-        except OSError as error:
-            return str(error)
-        try:
-            with suppress(OSError):
-                os.setpriority(os.PRIO_PROCESS, process.pid, NICENESS)
-            given = msgspec.json.encode(self._last)
-            out, err = await asyncio.wait_for(process.communicate(given), LONGEST_S)
-        except TimeoutError:
-            return f"it was ended after {LONGEST_S:g} s"
-        finally:
-            with suppress(ProcessLookupError):
-                process.kill()
-            await process.wait()
-        said = err.decode(errors="replace").strip().rpartition("\n")[2]
-        return await asyncio.to_thread(drilled_in, out) or said or f"its process ended with {process.returncode}"
+        out, error = await run_job(self._command, msgspec.json.encode(self._last), LONGEST_S)
+        return await asyncio.to_thread(drilled_in, out) or error
 
 
 def _id_of(document: Document, name: str) -> str:

@@ -109,7 +109,7 @@ class _Open:
     """A request that the controller has to answer; it counts, and is written down, though its tool may be gone."""
 
     counted: str
-    what: str
+    what: audit.Deed
     lasting: bool
     asker: Asker
     client: ToolClient

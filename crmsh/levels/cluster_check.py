@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from ipaddress import ip_address
+
+from msgspec.structs import replace
 
 from crmd.client import ClientError
 from crmd.remote_access.authority_fetch import is_in_use
@@ -20,7 +22,7 @@ from host.joining.machine import addresses_of, interfaces, other_software
 from host.joining.messages import Finding
 from host.joining.whole_packets import AddressPair, about_packets
 from ipc.directories import NodeDirectories
-from manage.actions.watchdog_fencing import watchdog_problems
+from manage.actions.watchdog_fencing import about_watchdogs
 from manage.backend import BackendError
 from manage.ground.remedy import Remedy
 from manage.status.finding import RISK, WELL, WRONG
@@ -48,30 +50,31 @@ def check(session: ShellSession, arguments: list[str]) -> None:
     subjects = [
         *compare(told.members, off, took_ms),
         Aspect("no node is refused", tuple(refused.values())),
-        Aspect("whole packets get through from here", tuple(about_packets(_ways(own, others)))),
-        Aspect("the nodes' names lead to them from here", tuple(_names(here, others))),
-        Aspect("no other cluster software is on this machine", tuple(other_software(but_corosync=on_corosync))),
+        Aspect("whole packets get through from here", _converted(about_packets(_ways(own, others)))),
+        Aspect("the nodes' names lead to them from here", _converted(_names(here, others))),
+        Aspect("no other cluster software is on this machine", _converted(other_software(but_corosync=on_corosync))),
     ]
-    if problems := tuple(map(Finding, watchdog_problems(session.backend.parsed(), told.members))):
+    watchdogs = about_watchdogs(session.backend.parsed(), told.members)
+    if problems := tuple(replace(each, level=WRONG) if each.level == RISK else each for each in watchdogs):
         subjects.append(Aspect("watchdog fencing works", problems))
     if is_in_use(session.backend.parsed()):
-        lacking = tuple(shared_authority.compare(config, [member.node for member in told.members]))
+        lacking = _converted(shared_authority.compare(config, [member.node for member in told.members]))
         subjects.append(Aspect("all members have the certificate for remote nodes", lacking))
-    lines = [line for subject in subjects for line in _lines(subject)]
-    session.out("\n".join(finding.line(0) for finding in lines))
-    count = sum(finding.level != WELL for finding in lines)
+    lines = [line for subject in subjects for line in subject.findings or [Line(WELL, subject.well)]]
+    session.out("\n".join(finding.line(int(time.time())) for finding in lines))
+    count = sum(finding.level in (WRONG, RISK) for finding in lines)
     if count:
         raise CommandError(
             "one thing is not as it should be" if count == 1 else f"{count} things are not as they should be"
         )
 
 
-def _lines(subject: Aspect) -> Iterator[Line]:
-    if not subject.findings:
-        yield Line(WELL, subject.well)
-    for finding in subject.findings:
-        remedy = Remedy(action="", arguments=(), text=finding.remedy) if finding.remedy else None
-        yield Line(WRONG if finding.refuses else RISK, finding.text, remedy)
+def _converted(problems: Iterable[Finding]) -> tuple[Line, ...]:
+    """Convert the results of checks that `crm cluster join` also runs."""
+    return tuple(
+        Line(WRONG if each.refuses else RISK, each.text, Remedy("", (), each.remedy) if each.remedy else None)
+        for each in problems
+    )
 
 
 def _ways(own: NodeNow | None, others: dict[str, NodeNow]) -> list[AddressPair]:

@@ -8,6 +8,7 @@ import msgspec
 
 from crmsh.levels.framework import CommandError, ShellSession
 from host.health.examining import examine
+from manage.status.checks import check_results
 from manage.status.finding import WELL, WRONG
 
 _QUIET = ("--quiet", "-q")
@@ -18,10 +19,11 @@ def health(session: ShellSession, arguments: list[str]) -> None:
     if unknown := [word for word in arguments if word not in (*_QUIET, "--json")]:
         raise CommandError(f"health: unknown word '{unknown[0]}': expected --quiet or --json")
     seen, found = examine(session.backend)
+    checks = check_results(found)
     if any(word in _QUIET for word in arguments):
         found = [each for each in found if each.level != WELL]
     if "--json" in arguments:
-        told = {"state": seen.summary.state, "services": seen.services, "findings": found}
+        told = {"state": seen.summary.state, "services": seen.services, "findings": found, "checks": checks}
         session.out(msgspec.json.format(msgspec.json.encode(told)).decode())
     else:
         session.out("\n".join(finding.line(int(time.time())) for finding in found))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Callable, Iterator, Sequence
 
@@ -11,21 +12,21 @@ from msgspec.structs import replace
 from crmd.messages import NodeFiles
 from heartbeat.addresses import is_ipv6
 from heartbeat.config.alike import OF_STARTS, differences
-from heartbeat.config.key_compatibility import ADVICE, key_conflicts
-from heartbeat.file_changes import LinkNow, NodeNow
+from heartbeat.config.key_compatibility import key_conflicts
+from heartbeat.file_changes import FilesTaken, LinkNow, NodeNow
 from host.health import ring_alike
 from host.joining.join_checks import CLOCKS_MS_MAX
-from host.joining.messages import Finding
 from host.restarting.risks import file_risks
 from ipc.distribution import this_family
 from manage.ground.durations import in_words
-from manage.status.finding import REMEMBERED_S
+from manage.ground.remedy import Remedy, advise
+from manage.status.finding import REMEMBERED_S, RISK, WRONG, Finding
 
 _HA_CF = "/etc/ha.d/ha.cf"
 _AUTHKEYS = "/etc/ha.d/authkeys"
 _STATE = "/var/lib/pacekeeper"
-_COPY = f"'crm cluster copy {_HA_CF}' from a node where it is right, then 'heartbeat reload'"
-_KEYS_FIRST = "repair authkeys first"
+_COPY = advise("On a node whose ha.cf is correct, copy the file to the other nodes", "crm cluster copy", _HA_CF)
+_KEYS_FIRST = advise("Repair authkeys first")
 _INFO = re.compile(r": info: ")
 _ERROR = re.compile(r": error: ")
 
@@ -74,11 +75,17 @@ def _of_corosync(rings: ring_alike.Rings, members: set[str]) -> Iterator[Aspect]
 
 def _absent(members: Sequence[NodeFiles], off: Sequence[str]) -> Iterator[Finding]:
     for node in off:
-        yield Finding(f"{node} is not in the cluster now", "'crm cluster health' says more")
+        advice = advise("Show the reason", "crm cluster health")
+        yield Finding.of(WRONG, "machines.offline", f"{node} is not in the cluster now", remedy=advice, node=node)
     for member in members:
         if member.taken.now is None:
             why = " ".join(member.taken.problems) or "its version is older"
-            yield Finding(f"{member.node} told nothing of itself: {why}", "'heartbeat check' there says more")
+            summary, advice = f"{member.node} told nothing of itself", _check_files(member.node)
+            yield Finding.of(WRONG, "machines.no-answer", summary, why, remedy=advice, node=member.node)
+
+
+def _check_files(node: str) -> Remedy:
+    return advise("Check the node's files", "heartbeat check", on=node)
 
 
 def _files(members: Sequence[NodeFiles], unlike: dict[str, str], conflicts: dict[str, str]) -> Iterator[Finding]:
@@ -87,22 +94,34 @@ def _files(members: Sequence[NodeFiles], unlike: dict[str, str], conflicts: dict
     `unlike`: the differences between the members' ha.cf, by directive. `conflicts`: the result of `key_conflicts`.
     """
     trials = {member.node: member.taken for member in members}
-    for conflict in conflicts.values():
-        yield Finding(conflict, f"do not reload or restart that node; {ADVICE}")
-    wait = "not to be put in force before ha.cf is alike on all nodes" if unlike else ""
+    for node, conflict in conflicts.items():
+        advice = advise(f"Do not reload or restart {node}. Restore its previous authkeys")
+        yield Finding.of(WRONG, "machines.key-conflict", conflict, remedy=advice, node=node)
+    wait = advise("Make ha.cf the same on all nodes before you apply this change") if unlike else None
     if conflicts:
         wait = _KEYS_FIRST
-    for member in members:
-        for line in member.taken.problems:
+    for node, taken in trials.items():
+        for line in taken.problems:
             if not _INFO.search(line):
-                yield Finding(f"{member.node}: {line}", refuses=bool(_ERROR.search(line)))
-        for text in member.taken.changes:
-            changed = f"{member.node}: its files were changed, and it goes on without that: {text}"
-            yield Finding(changed, wait or "'heartbeat reload' there", refuses=False)
-        for text in member.taken.later:
+                level, summary = WRONG if _ERROR.search(line) else RISK, f"a file on {node} has a problem"
+                finding = Finding.of(level, "machines.file-problem", summary, line, remedy=_check_files(node))
+                yield replace(finding, text=f"{node}: {line}", node=node)
+        for text in taken.changes:
+            summary = f"{node}: its files were changed, and it goes on without that"
+            advice = wait or advise("Apply the change", "heartbeat reload", on=node)
+            yield Finding.of(RISK, "machines.reload-pending", summary, text, remedy=advice, node=node)
+        for text in taken.later:
             if text.partition(":")[0] not in unlike:
-                way = wait or next(file_risks(trials, member.node), "") or "'heartbeat restart' there, when it suits"
-                yield Finding(f"{member.node}: {text}", way, refuses=False)
+                summary, advice = f"a change on {node} needs a restart", wait or _restart(trials, node)
+                finding = Finding.of(RISK, "machines.restart-pending", summary, text, remedy=advice, node=node)
+                yield replace(finding, text=f"{node}: {text}")
+
+
+def _restart(trials: dict[str, FilesTaken], node: str) -> Remedy:
+    if risk := next(file_risks(trials, node), ""):
+        return advise(f"Do not restart {node} yet", risk=f"{risk}.")
+    risk = f"A restart stops or moves the resources on {node}."
+    return advise("Restart the cluster software", "heartbeat restart", on=node, risk=risk)
 
 
 def _alike(members: Sequence[NodeFiles]) -> str:
@@ -123,12 +142,15 @@ def _unlike(members: Sequence[NodeFiles], in_files: dict[str, str]) -> Iterator[
         if name not in in_force:
             force = next((one.in_force for each in members for one in each.taken.settings if one.name == name), "")
             where = f"; {force} is in force on all" if force else ""
-        yield Finding(f"{sentence} in ha.cf{where}", f"first give all nodes the same {name} in {_HA_CF}", is_in_force)
+        level, summary = WRONG if is_in_force else RISK, f"{sentence} in ha.cf{where}"
+        advice = advise(f"Give all nodes the same {name} in {_HA_CF}")
+        yield Finding.of(level, "machines.setting-differs", summary, remedy=advice, facts={"id": name})
     for name, sentence in in_force.items():
         if name not in in_files:
             behind = [m.node for m in members for s in m.taken.settings if s.name == name and s.in_force != s.in_file]
-            way = f"their files are alike, and not in force on {', '.join(behind)} yet"
-            yield Finding(f"until the next start {sentence}", way)
+            cause = f"their files are alike, and not in force on {', '.join(behind)} yet"
+            summary = f"until the next start {sentence}"
+            yield Finding.of(WRONG, "machines.setting-pending", summary, cause, facts={"id": name})
 
 
 def _nodes(now: dict[str, NodeNow]) -> Iterator[Finding]:
@@ -136,13 +158,13 @@ def _nodes(now: dict[str, NodeNow]) -> Iterator[Finding]:
     for node, told in now.items():
         missing = [name for name in known if name not in told.nodes]
         if missing:
-            yield Finding(
-                f"{node}: its {_HA_CF} does not name {', '.join(missing)}, as others do", _COPY, refuses=False
-            )
+            summary = f"{node}: its {_HA_CF} does not name {', '.join(missing)}, as others do"
+            yield Finding.of(RISK, "machines.node-missing", summary, remedy=_COPY, node=node)
 
 
 def _addresses(now: dict[str, NodeNow]) -> Iterator[Finding]:
     """A node that has moved is answered all the same, but one that starts with the old address does not find it."""
+    in_use = {link.address for told in now.values() for link in told.all_links}
     named = {node: {address for link in told.all_links for address in link.named} for node, told in now.items()}
     for node, told in now.items():
         for address in (link.address for link in told.all_links if link.named):
@@ -153,7 +175,15 @@ def _addresses(now: dict[str, NodeNow]) -> Iterator[Finding]:
             ]
             if lacking:
                 text = f"{node} has the address {address}, which ha.cf on {', '.join(lacking)} does not name"
-                yield Finding(text, f"'crm cluster address OLD {address}'", refuses=False)
+                advice = _update_address(address, {each for other in lacking for each in named[other]} - in_use)
+                yield Finding.of(RISK, "machines.address-missing", text, remedy=advice, node=node)
+
+
+def _update_address(new: str, unused: set[str]) -> Remedy:
+    if len(unused) == 1:
+        (old,) = unused
+        return advise(f"If {old} was its previous address, replace it", "crm cluster address", old, new)
+    return advise(f"Add a ucast line for {new} to ha.cf on those nodes, then reload each of them", "heartbeat reload")
 
 
 def unclaimed(now: dict[str, NodeNow], gone: str = "") -> dict[str, list[str]]:
@@ -178,7 +208,8 @@ def _left_over(now: dict[str, NodeNow]) -> Iterator[Finding]:
             nodes.setdefault(address, []).append(node)
     for address, having in nodes.items():
         text = f"ha.cf on {', '.join(having)} has a ucast line for {address}, which is no node's address"
-        yield Finding(text, "take that line out, then 'heartbeat reload' there", refuses=False)
+        advice = advise("Remove that line, then apply the change", "heartbeat reload", on=", ".join(having))
+        yield Finding.of(RISK, "machines.address-unused", text, remedy=advice, facts={"id": address})
 
 
 def _keys(members: Sequence[NodeFiles]) -> Iterator[Finding]:
@@ -191,7 +222,8 @@ def _keys(members: Sequence[NodeFiles]) -> Iterator[Finding]:
         usual = max(held.values(), key=list(held.values()).count)
         others = ", ".join(node for node, keys in held.items() if keys != usual)
         text = f"authkeys has other keys on {others} than on the other nodes"
-        yield Finding(text, f"on a node whose file was not edited, run 'crm cluster copy {_AUTHKEYS}'")
+        advice = advise("On a node whose file was not edited, copy it to the others", "crm cluster copy", _AUTHKEYS)
+        yield Finding.of(WRONG, "machines.keys-differ", text, remedy=advice)
 
 
 def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
@@ -204,7 +236,9 @@ def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
     cut_off = {name: _cut_off(pairs) for name, pairs in silent.items()}
     for name, nodes in cut_off.items():
         if nodes:
-            yield Finding(f"{nodes} do not hear each other on link {name}", "look at its cables, interfaces and switch")
+            text = f"{nodes} do not hear each other on link {name}"
+            advice = advise("Check its cables, interfaces and switch")
+            yield Finding.of(WRONG, "machines.link-down", text, remedy=advice, facts={"id": name})
     for node, told in now.items():
         for link in told.all_links:
             others = _others_on(link, node, now)
@@ -213,14 +247,15 @@ def _links(now: dict[str, NodeNow]) -> Iterator[Finding]:
             deaf = [name for name in others if name not in link.heard]
             if deaf:
                 text = f"{node} does not hear {', '.join(deaf)} on its link {_shared_name(link, told)} ({link.address})"
-                yield Finding(text, "look at cable and switch, and whether a firewall lets its UDP port pass")
+                advice = advise("Check the cable and the switch, and that no firewall blocks the link's UDP port")
+                yield Finding.of(WRONG, "machines.link-silent", text, remedy=advice, node=node, facts={"id": link.name})
             alone = [name for name in others if name in link.heard and name not in link.connected and node < name]
             if alone:
                 text = f"{node} and {', '.join(alone)} hear each other on {_shared_name(link, told)}"
                 port = "of the same number" if told.ring is None else "of the streams (694, or streamport in ha.cf)"
-                yield Finding(
-                    f"{text}, but have no TCP connection", f"let the TCP port {port} pass in the firewalls of both"
-                )
+                text += ", but have no TCP connection"
+                advice = advise(f"Open the TCP port {port} in the firewalls of both nodes")
+                yield Finding.of(WRONG, "machines.link-no-tcp", text, remedy=advice, node=node, facts={"id": link.name})
 
 
 def _shared_name(link: LinkNow, told: NodeNow) -> str:
@@ -244,8 +279,11 @@ def _narrow(now: dict[str, NodeNow]) -> Iterator[Finding]:
                     found.setdefault((node, link.name, path.lost, path.passes), []).append(path.peer)
     for (node, name, lost, passes), peers in found.items():
         text = f"on link {name} packets of {lost} bytes do not get through between {node} and {', '.join(peers)}"
-        way = f"repair the way, or give its interfaces the MTU that it carries: 'ip link set DEVICE mtu {passes}'"
-        yield Finding(f"{text}, those of {passes} do", way)
+        text += f", those of {passes} do"
+        advice = advise(f"Repair the network path, or set the MTU of the link's interfaces to {passes} on all nodes")
+        if now[node].ring is None and (device := name.split()[1:2]):
+            advice = advise(advice.instruction, "ip link set", *device, "mtu", str(passes))
+        yield Finding.of(WRONG, "machines.link-mtu", text, remedy=advice, node=node, facts={"id": name, "mtu": passes})
 
 
 def _without_ipv6(now: dict[str, NodeNow]) -> Iterator[Finding]:
@@ -253,7 +291,8 @@ def _without_ipv6(now: dict[str, NodeNow]) -> Iterator[Finding]:
     for node, told in now.items():
         if names and told.ipv6_links is None:
             text = f"the version on {node} knows only IPv4, so it is not on {names}"
-            yield Finding(text, "keep an IPv4 link until it is updated: docs/user/upgrade.md", refuses=False)
+            advice = advise(f"Keep an IPv4 link until {node} is upgraded")
+            yield Finding.of(RISK, "machines.no-ipv6", text, remedy=advice, node=node)
 
 
 def _cut_off(silent: set[tuple[str, str]]) -> str:
@@ -269,8 +308,9 @@ def _cut_off(silent: set[tuple[str, str]]) -> str:
 def _disks(now: dict[str, NodeNow]) -> Iterator[Finding]:
     for node, told in now.items():
         if told.disk:
-            text = f"{node} can't keep changes of the configuration on its disk: {told.disk}"
-            yield Finding(text, f"make room there, or mount it writable: 'df {_STATE}'")
+            text = f"{node} can't keep changes of the configuration on its disk"
+            advice = advise("Free some space or remount the disk writable. Check its usage", "df", _STATE, on=node)
+            yield Finding.of(WRONG, "machines.disk", text, told.disk, remedy=advice, node=node)
 
 
 def _clocks(now: dict[str, NodeNow], took_ms: int) -> Iterator[Finding]:
@@ -281,17 +321,43 @@ def _clocks(now: dict[str, NodeNow], took_ms: int) -> Iterator[Finding]:
     margin = CLOCKS_MS_MAX + took_ms
     if clocks[-1][0] - clocks[0][0] <= margin:
         return
-    way = f"have it set by the network there: {this_family().install('chrony')}"
     middle = clocks[len(clocks) // 2][0]
     wrong = [(clock, node) for clock, node in clocks if abs(clock - middle) > margin]
     if len(clocks) > 2 and len(wrong) * 2 < len(clocks):
         for clock, node in wrong:
             apart = in_words(round(abs(clock - middle) / 1000))
-            yield Finding(f"the clock of {node} is {apart} {'ahead' if clock > middle else 'behind'}", way)
+            text = f"the clock of {node} is {apart} {'ahead' if clock > middle else 'behind'}"
+            yield Finding.of(WRONG, "machines.clock", text, remedy=_install_ntp(node), node=node)
         return
     (first, behind), (last, ahead) = clocks[0], clocks[-1]
     text = f"the clocks of {behind} and {ahead} differ by {in_words(round((last - first) / 1000))}"
-    yield Finding(text, f"have both set by the network: {this_family().install('chrony')}")
+    yield Finding.of(WRONG, "machines.clock", text, remedy=_install_ntp(f"{behind}, {ahead}"))
+
+
+def _install_ntp(nodes: str) -> Remedy:
+    return advise("Synchronize the time with NTP", this_family().install("chrony"), on=nodes)
+
+
+def about_stalls(members: Sequence[NodeFiles]) -> Iterator[Finding]:
+    """Report each node's longest recent stall, unless the deadtime has since been raised to twice its length."""
+    for node, state in ((each.node, each.taken.now) for each in members if each.taken.now is not None):
+        stall = next((each for each in state.stalls if state.clock_ms // 1000 - each.at < REMEMBERED_S), None)
+        if stall is None or stall.duration_ms <= state.lost_after_ms // 2:
+            continue
+        advice = advise("Check the node for overload, swapping or a paused virtual machine")
+        if stall.duration_ms < state.lost_after_ms:
+            instruction = f"{advice.instruction}. If such stalls are expected, raise the deadtime, which slows failover"
+            advice = advise(instruction, "crm cluster timing set", str(math.ceil(3 * stall.duration_ms / 1000)))
+        yield Finding.of(
+            RISK,
+            "machines.stalled",
+            f"{node} stalled for up to {stall.duration_ms} ms",
+            f"a node is declared lost after {state.lost_after_ms} ms",
+            remedy=advice,
+            node=node,
+            last=stall.at,
+            facts={"duration_ms": stall.duration_ms, "deadtime_ms": state.lost_after_ms},
+        )
 
 
 def _deaths(now: dict[str, NodeNow]) -> Iterator[Finding]:
@@ -300,8 +366,9 @@ def _deaths(now: dict[str, NodeNow]) -> Iterator[Finding]:
             ago = max(0, told.clock_ms // 1000 - death.at)
             if ago < REMEMBERED_S:
                 text = f"{death.process} on {node} ended {in_words(ago)} ago ({death.how}), and was started again"
-                way = "its log there has the last words; 'dmesg' says whether memory ran out"
-                yield Finding(text, way, refuses=False)
+                advice = advise("Read the node's log, and check whether memory ran out", "dmesg", on=node)
+                facts = {"id": death.process}
+                yield Finding.of(RISK, "machines.daemon-restarted", text, remedy=advice, node=node, facts=facts)
 
 
 def refused_nodes(
@@ -324,14 +391,16 @@ def refused_nodes(
             if sender.address in known
         }
         if why:
-            text = f"{node} runs, but {', '.join(why)} refuse{'s' * (len(why) == 1)} what it sends"
+            text = f"node {node} runs, but {', '.join(why)} refuse{'s' * (len(why) == 1)} what it sends"
             # Where most are together, the one that is left out is the odd one; else nobody can say who is right.
-            way = (
-                f"it has another authkeys: 'crm cluster copy {_AUTHKEYS} {node}', then 'heartbeat restart' there"
-                if len(members) > len(missing)
-                else f"their {_AUTHKEYS} differ: copy it from where it is right, then 'heartbeat restart' there"
-            )
-            found[node] = Finding(f"{text}: {', '.join(dict.fromkeys(why.values()))}", way)
+            if len(members) > len(missing):
+                instruction = f"Copy {_AUTHKEYS} from {members[0].node} to {node}, then restart the cluster software"
+                advice = advise(instruction, "heartbeat restart", on=node)
+            else:
+                instruction = f"Copy the correct {_AUTHKEYS} to the node with the wrong one, then restart that node"
+                advice = advise(instruction, "heartbeat restart")
+            cause = ", ".join(dict.fromkeys(why.values()))
+            found[node] = Finding.of(WRONG, "nodes.refused", text, cause, remedy=advice, node=node)
     return found
 
 
@@ -339,4 +408,4 @@ def _versions(now: dict[str, NodeNow]) -> Iterator[Finding]:
     versions = {node: told.version for node, told in now.items()}
     if len(set(versions.values())) > 1:
         told = ", ".join(f"{node} has {version}" for node, version in versions.items())
-        yield Finding(told, "finish the upgrade: docs/user/upgrade.md", refuses=False)
+        yield Finding.of(RISK, "machines.versions-differ", told, remedy=advise("Finish the rolling upgrade"))

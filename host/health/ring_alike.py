@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 
+from msgspec.structs import replace
+
 from heartbeat.file_changes import RingNow
 from host.corosync.rollout import ENCRYPTION_PATHS
-from host.joining.messages import Finding
+from manage.ground.remedy import advise
+from manage.status.finding import RISK, WRONG, Finding
 
 Rings = Mapping[str, RingNow]
 """By node."""
@@ -16,48 +19,56 @@ def about_files(rings: Rings) -> Iterator[Finding]:
     """corosync.conf and the key: readable, alike, in force."""
     for node, ring in rings.items():
         if ring.trouble:
-            yield Finding(f"{node}: {ring.trouble}")
+            summary = f"Corosync's files on {node} cannot be used"
+            finding = Finding.of(WRONG, "machines.corosync-unreadable", summary, ring.trouble, node=node)
+            yield replace(finding, text=f"{node}: {ring.trouble}")
     keys = _odd(rings, lambda ring: ring.key if ring.is_encrypted else b"")
     if odd := _odd(rings, lambda ring: ring.conf):
-        way = "'crm corosync diff' shows how; 'crm corosync push' on a node where it is right"
-        yield Finding(f"corosync.conf differs between {odd}", way)
+        advice = advise("On a node whose file is correct, copy it to the others", "crm corosync push")
+        yield Finding.of(WRONG, "machines.corosync-differs", f"corosync.conf differs between {odd}", remedy=advice)
     elif late := {node: ring.not_in_force for node, ring in rings.items() if ring.not_in_force}:
         paths = ", ".join(dict.fromkeys(path for each in late.values() for path in each))
-        text = f"corosync.conf was changed, and Corosync on {', '.join(late)} goes on without that: {paths}"
-        way = "'crm corosync reload'; what that does not take waits for a restart"
+        summary = f"corosync.conf was changed, and Corosync on {', '.join(late)} goes on without that"
+        advice = advise("Apply the settings that need no restart", "crm corosync reload")
         if keys:
-            way = "do not reload Corosync before the key files match"
+            advice = advise("Do not reload Corosync before the key files match")
         elif any(path.startswith(ENCRYPTION_PATHS) for each in late.values() for path in each):
-            way = "run 'crm cluster restart --all' in maintenance mode; a reload may lose a node"
-        yield Finding(text, way, refuses=False)
+            risk = "A reload may lose a node, and a restart outside maintenance mode stops all services."
+            advice = advise("Enter maintenance mode, then restart all nodes", "crm cluster restart", "--all", risk=risk)
+        yield Finding.of(RISK, "machines.corosync-pending", summary, paths, remedy=advice)
     if keys:
-        text = f"Corosync's key file differs between {keys}: a node that restarts may not be heard"
-        yield Finding(text, "'crm cluster rotate-key' gives all a new one")
+        summary, cause = f"Corosync's key file differs between {keys}", "a node that restarts may not be heard"
+        advice = advise("Give all nodes a new key", "crm cluster rotate-key")
+        yield Finding.of(WRONG, "machines.corosync-keys-differ", summary, cause, remedy=advice)
 
 
 def about_encryption(rings: Rings) -> Iterator[Finding]:
     """Whoever is on the network can read the configuration otherwise."""
     if not all(ring.is_encrypted for ring in rings.values()):
-        text = "Corosync does not encrypt: who is on the nodes' network can read the configuration, with its passwords"
-        yield Finding(text, "'crm cluster rotate-key' switches it on, where the transport is knet", refuses=False)
+        cause = "who is on the nodes' network can read the configuration, with its passwords"
+        advice = advise("If the transport is knet, enable encryption", "crm cluster rotate-key")
+        yield Finding.of(RISK, "machines.corosync-unencrypted", "Corosync does not encrypt", cause, remedy=advice)
 
 
 def about_members(rings: Rings, members: set[str]) -> Iterator[Finding]:
     """Who has a vote in the ring, and takes no part."""
     for name in sorted({name for ring in rings.values() for name in ring.ring} - members):
-        text = f"on {name} Corosync runs without Pacekeeper: it has a vote, and takes no service"
-        yield Finding(text, "there: 'crm cluster start', or 'crm cluster stop'", refuses=False)
+        summary, cause = f"on {name} Corosync runs without Pacekeeper", "it has a vote, and takes no service"
+        advice = advise("Start the cluster software", "crm cluster start", on=name)
+        yield Finding.of(RISK, "machines.corosync-alone", summary, cause, remedy=advice, node=name)
 
 
 def about_device(rings: Rings) -> Iterator[Finding]:
     """Without its vote, the loss of a node may be the loss of quorum."""
     if stopped := [node for node, ring in rings.items() if ring.device == "stopped"]:
-        text = f"the daemon of the quorum device does not run on {', '.join(stopped)}: its vote is missing there"
-        yield Finding(text, "'crm cluster start' there; 'journalctl -u corosync-qdevice' says why it ended")
+        summary = f"the daemon of the quorum device does not run on {', '.join(stopped)}"
+        advice = advise("Start corosync-qdevice", "crm cluster start", on=", ".join(stopped))
+        yield Finding.of(WRONG, "machines.qdevice-stopped", summary, "its vote is missing there", remedy=advice)
     if without := [node for node, ring in rings.items() if ring.device == "withholds"]:
-        text = f"the quorum device is not reached from {', '.join(without)}, or gives no vote"
-        way = "is corosync-qnetd running, and its TCP port open? 'crm corosync status qdevice' says more"
-        yield Finding(f"{text}: the loss of a node may stop all services", way)
+        summary = f"the quorum device is not reached from {', '.join(without)}, or gives no vote"
+        advice = advise("Check that corosync-qnetd is running and reachable", "crm corosync status", "qdevice")
+        cause = "the loss of a node may stop all services"
+        yield Finding.of(WRONG, "machines.qdevice-no-vote", summary, cause, remedy=advice)
 
 
 def _odd(rings: Rings, mark_of: Callable[[RingNow], bytes]) -> str:

@@ -17,7 +17,7 @@ from manage.configuration.nesting import Nesting
 from manage.configuration.sections import section_for
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.errors import did_you_mean
-from manage.ground.remedy import Remedy, remedy
+from manage.ground.remedy import Remedy, advise
 
 _PREFER, _BAN = "cli-prefer-", "cli-ban-"
 _DURATION = re.compile(r"P(?:(\d+)W)?(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$")
@@ -171,7 +171,7 @@ class MoveConstraint(Struct, frozen=True):
     @property
     def remedy(self) -> Remedy:
         """What removes it."""
-        return remedy("crm resource clear", self.resource, text="{} removes it")
+        return advise("Remove the constraint, which may move the resource", "crm resource clear", self.resource)
 
 
 def leftovers(copy: WorkingCopy) -> list[MoveConstraint]:

@@ -12,6 +12,8 @@ from heartbeat.file_changes import WatchdogNow
 from ipc import exit_codes
 from manage.configuration.fencing_check import unreached_nodes
 from manage.ground.failure import Failure
+from manage.ground.remedy import advise
+from manage.status.finding import RISK, UNSEEN, Finding
 from stonith.device import is_same_node
 
 
@@ -28,18 +30,33 @@ def relied_on(document: Document, members: Sequence[NodeFiles]) -> dict[str, Wat
     }
 
 
-def watchdog_problems(document: Document, members: Sequence[NodeFiles]) -> Iterator[str]:
-    """Yield one sentence for each member whose watchdog cannot fence it."""
+def about_watchdogs(document: Document, members: Sequence[NodeFiles]) -> Iterator[Finding]:
+    """Report each watchdog that fencing relies on and that is not known to be armed."""
+    options = cluster_options(document)
+    if not members and options.stonith_enabled and options.watchdog_timeout_ms:
+        yield Finding.of(UNSEEN, "fencing.watchdog-unknown", "the nodes did not report their watchdogs")
     for node, watchdog in relied_on(document, members).items():
-        if watchdog is None or not watchdog.is_wanted or watchdog.is_promised:
+        if watchdog is None:
+            yield Finding.of(UNSEEN, "fencing.watchdog-unknown", f"{node} did not report its watchdog", node=node)
+            continue
+        if not watchdog.is_wanted or watchdog.is_promised:
             continue
         if not watchdog.timeout_ms:
-            reason = "it has no working watchdog. Check 'watchdog' in its ha.cf"
+            cause = "it has no working watchdog"
+            advice = advise("Check the device and the 'watchdog' line in ha.cf", "heartbeat check", on=node)
         elif watchdog.timeout_ms < watchdog.needed_ms:
-            reason = f"its watchdog timeout is {watchdog.timeout_ms}ms, but {watchdog.needed_ms}ms is required"
+            cause = f"its watchdog timeout is {watchdog.timeout_ms}ms, but {watchdog.needed_ms}ms is required"
+            advice = advise("Shorten the deadtime, or use a watchdog that supports the required timeout")
         else:
-            reason = "it is waiting for answers from a majority of the nodes"
-        yield f"watchdog fencing does not work for {node}: {reason}"
+            cause = "it is waiting for answers from a majority of the nodes"
+            advice = advise("Check its links", "heartbeat status", on=node)
+        summary = f"watchdog fencing does not work for {node}"
+        yield Finding.of(RISK, "fencing.watchdog-unarmed", summary, cause, remedy=advice, node=node)
+
+
+def watchdog_problems(document: Document, members: Sequence[NodeFiles]) -> Iterator[str]:
+    """Yield one sentence for each member whose watchdog cannot fence it."""
+    return (each.text for each in about_watchdogs(document, members) if each.level == RISK)
 
 
 def refuse_loss_of_fencing(document: Document, leaving: Collection[str]) -> None:

@@ -20,7 +20,7 @@ class Remedy(Struct, frozen=True):
     risk: str = ""
     """Complete sentences that describe how following the advice can damage data or interrupt a service."""
     on: str = ""
-    """The node on which the command must be run. Empty if any member will do."""
+    """The nodes on which the command must be run. Empty if any member will do."""
 
     @property
     def command(self) -> str:

@@ -29,7 +29,7 @@ class Finding(Struct, frozen=True):
 
     level: str
     text: str
-    """The summary, followed by the cause."""
+    """The complete description. `summary` and `cause` give the same information as a heading and a paragraph."""
     remedy: Remedy | None = None
     last: int = 0
     """The time of the last occurrence, in seconds since the epoch. 0 if it is unknown, or for a current state."""
@@ -85,4 +85,6 @@ class Finding(Struct, frozen=True):
             text += f", as last seen at {clock(self.well_at, now, zone_here())} or later"
         elif self.last:
             text += f", last {in_words(max(0, now - self.last))} ago"
+        if self.checked_at:
+            text += f" (checked {in_words(max(0, now - self.checked_at))} ago)"
         return f"{self.level:<5}  {self.remedy.after(text) if self.remedy is not None else text}"

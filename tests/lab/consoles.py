@@ -36,6 +36,11 @@ def start_consoles(lab: Lab, users: Sequence[str] = ("alice",)) -> None:
         lab.wait_for("the console is there", node.directories().console_socket.exists)
 
 
+def wait_until_nothing_is_wrong(window: chromium.Window) -> None:
+    """Wait for a headline without a failure. The fencing devices may be untested, and a busy node may have stalled."""
+    window.wait_until("/All is well|No problem was found|Nothing is wrong now/.test(document.body?.innerText)")
+
+
 @contextmanager
 def browser_beside(lab: Lab, home: Path, hosts: Mapping[str, str] | None = None) -> Iterator[chromium.Chromium]:
     """It knows the nodes by their names. `hosts`: more names with their addresses."""

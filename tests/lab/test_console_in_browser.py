@@ -11,7 +11,7 @@ from lab.namespaces.lab import Lab
 from lab.namespaces.node import INTERFACE
 from lab.probe import boottime_ms
 from tests.lab.conftest import ClusterMaker, TestCluster
-from tests.lab.consoles import MARKS, PORT, browser_beside, start_consoles
+from tests.lab.consoles import MARKS, PORT, browser_beside, start_consoles, wait_until_nothing_is_wrong
 from tests.unit.console import chromium
 from tests.unit.console.chromium import Window
 from tests.unit.console.served import log_in
@@ -128,7 +128,7 @@ def test_whatever_fails_the_page_says_so_and_leads_on(cluster: TestCluster, wind
     give_address(lab, "node1")
     window.open(CONSOLE)
     log_in(window)
-    window.wait_for("All is well")
+    wait_until_nothing_is_wrong(window)
     lose_the_controller_and_then_the_cluster(lab, window)
     lab.fencing_refused = "the switch has no power"
     lose_quorum(lab, window)

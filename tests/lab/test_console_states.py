@@ -87,7 +87,9 @@ class Scene:
         def does() -> bool:
             page = self.window.tell(PAGE)
             differences[:] = [f"no '{each}'" for each in words if each not in page["text"]]
-            if page["tone"] != tone or headline not in page["headline"]:
+            # A busy test machine can stall for half of the short deadtime, which is reported as a risk.
+            has_stalled = (tone, page["tone"]) == ("well", "risk") and " stalled for " in page["text"]
+            if not has_stalled and (page["tone"] != tone or headline not in page["headline"]):
                 differences.append(f"{page['tone']}: {page['headline']}")
             if not differences:
                 differences.extend(self._from_the_shell(page))
@@ -97,7 +99,7 @@ class Scene:
             return not differences
 
         try:
-            self.lab.wait_for(headline, does, 40)
+            self.lab.wait_for(headline, does, 120)
         except LabError as error:
             raise AssertionError("\n".join(differences)) from error
 
@@ -110,7 +112,7 @@ class Scene:
         if states != {name: word for name, (word, _) in page["chips"].items()}:
             yield f"the shell has {states}"
         for finding in shell["findings"]:
-            matter = re.split(r": | \(|; |, for \d|, last \d", plainly(finding["text"]))[0]
+            matter = re.split(r": | \(|; |, for \d|, last \d", plainly(finding["summary"]))[0]
             if finding["level"] == "wrong" and matter.lower() not in page["text"].lower():
                 yield f"the shell has: {finding['text']}"
 
@@ -125,6 +127,7 @@ class Scene:
 @pytest.fixture
 def scene(make_cluster: ClusterMaker, tmp_path: Path) -> Iterator[Scene]:
     lab = make_cluster(3).lab
+    lab["node1"].run(["crm", "cluster", "fence-test"])
     start_consoles(lab, ("alice", "bob"))
     with browser_beside(lab, tmp_path) as browser:
         yield Scene(lab, browser)

@@ -118,9 +118,11 @@ def test_a_password_that_was_changed_at_the_board_is_found_by_health_and_its_adv
     site.configure(f"primitive board stonith:fence_ipmilan {board} op monitor interval=5s timeout=40s\n")
     site.wait_running("board")
     site.do("sed -i s/secret/other/ node2; systemctl restart board-node2", RACK)
-    told = tells(site, r"^wrong  board runs nowhere: its start failed on node1, node2: (.*), last .*then: (crm .*)$")
+    told = tells(site, r"^wrong  board runs nowhere: its start failed on node1, node2: (.*), last .*: run '(crm .*)'$")
     assert told[1].startswith("Failed: Unable to obtain")
     assert told[1].endswith("(wrong user, password, address or plug?)")
-    site.do(f"crm resource param board set password other; {told[2]}")
+    site.do("crm resource param board set password other")
+    if "crm resource cleanup board" in site.do(told[2]):  # The advice was to show the agent's error output first.
+        site.do("crm resource cleanup board")
     site.wait_running("board")
     tells(site, r"^board +node1 +node2 +on ", "crm cluster fence-test")

@@ -58,7 +58,7 @@ def test_what_differs_is_told_and_what_is_gone_leaves_no_line() -> None:
         lab.wait_for("node3 is back", partial(is_online, first, " ".join(NAMES)))
         assert f"{sentence} in ha.cf, and works with it" in told(first, "crm cluster health")
         third.run(["sed", "-i", "s/^deadtime.*/deadtime 15/", HA_CF])
-        assert "node3: deadtime: 15000ms, until then 30000ms: 'heartbeat restart'" in told(first, "crm cluster health")
+        assert "node3: deadtime: 15000ms, until then 30000ms. Warning: A restart" in told(first, "crm cluster health")
 
         crm(third, "cluster leave -y")
         assert third.address not in first.file(HA_CF).read_text()

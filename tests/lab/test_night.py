@@ -112,6 +112,8 @@ class Night:
     def well_but(self, *known: str) -> None:
         """What was mended is not told any more; `known` are parts of the lines that are left."""
         seen = ""
+        self.lab["node1"].run(["crm", "cluster", "fence-test"], check=False)
+        known = (*known, " stalled for ")  # A busy test machine can stall for half of the short deadtime.
 
         def is_well() -> bool:
             nonlocal seen

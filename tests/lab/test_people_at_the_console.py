@@ -10,7 +10,7 @@ from urllib.parse import quote
 import pytest
 
 from tests.lab.conftest import TestCluster, clusters
-from tests.lab.consoles import MARKS, PORT, browser_beside, start_consoles
+from tests.lab.consoles import MARKS, PORT, browser_beside, start_consoles, wait_until_nothing_is_wrong
 from tests.lab.kept_inputs import KeptInputs
 from tests.unit.console.chromium import DESK, READY, Chromium, Window
 from tests.unit.console.served import log_in
@@ -199,7 +199,7 @@ def test_who_reads_types_or_points_is_not_disturbed(house: House, browser: Chrom
 def test_without_scripts_who_was_shown_less_is_asked_again(house: House, browser: Chromium) -> None:
     window, before = browser.window(scripts=False), house.stops("four")
     window.open(house.crm("console", "open", on="node1").strip())
-    window.wait_for("All is well")
+    wait_until_nothing_is_wrong(window)
     window.click("Resources")
     window.wait_for("fence_lab")
     window.click("four")
@@ -389,7 +389,7 @@ def test_what_is_done_at_night_or_often_needs_no_mouse(house: House, browser: Ch
     house.is_mended("four")
     press(window, "Try four again", "Try four again")
     window.wait_for("Done: Try four again")
-    window.wait_for("All is well")
+    wait_until_nothing_is_wrong(window)
 
     window.press("g", "s")
     window.wait_for("2 of 2 are there")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from hashlib import md5
 from xml.sax.saxutils import quoteattr
 
@@ -59,6 +60,22 @@ WELL = cluster(
     node(1, ("power", operation("power", "start")), ("web", operation("web", "start")))
     + node(2, ("job", operation("job", "start")))
 )
+
+
+def monitored(document: str) -> str:
+    """Add a running monitor to web and job."""
+    for name in ("web", "job"):
+        primitive, start = f'<primitive id="{name}" {_SERVICE}', operation(name, "start")
+        configured = f'<operations><op id="{name}-monitor" name="monitor" interval="10s"/></operations>'
+        result = operation(name, "monitor").replace("_last_0", "_monitor_0").replace("_monitor_0", "_monitor_10000")
+        result = result.replace('interval="0"', 'interval="10000"').replace('call-id="5"', 'call-id="6"')
+        document = document.replace(f"{primitive}/>", f"{primitive}>{configured}</primitive>")
+        document = document.replace(start, start + re.sub(' op-digest="[^"]*"', "", result))
+    return document
+
+
+HEALTHY = monitored(WELL)
+"""A cluster that passes every health check."""
 
 _OFF = 'in_ccm="false" crmd="offline" join="down"'
 LOST = cluster(

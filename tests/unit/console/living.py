@@ -28,6 +28,7 @@ from console.web.guard import LoginQuotas, RequestGuard
 from console.web.login import NodeAuthenticator
 from console.web.other_consoles import Peers
 from console.web.subjects import Subjects
+from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthReport
 from crmd.incidents.files import NodeIncidents
 from crmd.incidents.records import Incident
 from crmd.messages import (
@@ -42,11 +43,13 @@ from crmd.messages import (
     ClientRequest,
     ClusterState,
     Disks,
+    Divergences,
     Done,
     Failed,
     FenceHistory,
     FenceRecord,
     FenceRecords,
+    ListDivergences,
     Output,
     QueryCib,
     ReadIncidents,
@@ -59,6 +62,7 @@ from ipc import exit_codes, unix
 from ipc.directories import NodeDirectories
 from ipc.note import Note
 from manage.ground.failure import Failure
+from manage.status.finding import WELL, Finding
 from pengine.wire import Seen
 from tests.unit.console import deeds
 
@@ -86,6 +90,7 @@ class Controller:
         """The documents before that."""
         self.fencings: tuple[FenceRecord, ...] = ()
         self.incidents: list[Incident] = []
+        self.checked = [Finding.of(WELL, f"{check}.ok", f"{check} passed") for check in ("machines", "surroundings")]
         self.seen: Seen | None = None
         self.orders: list[ClientRequest] = []
         """What was asked besides, in order."""
@@ -129,6 +134,13 @@ class Controller:
                 case AskOutline():
                     document = Document.from_bytes(self.document.encode() or b"<cib/>")
                     connection.send(encode(outline(request, document, self.seen)))
+                case ReadIncidents() if request.since_ms == READ_HEALTH:
+                    report = HealthReport(msgspec.json.encode(self.checked))
+                    connection.send(encode(Output(request.id, 0, msgspec.json.encode(report))))
+                case ListDivergences():
+                    connection.send(encode(Divergences(request.id, ())))
+                case ReadIncidents() if request.since_ms == EXPIRE_HEALTH:
+                    connection.send(encode(Output(request.id, 0, b"")))
                 case ReadIncidents():
                     told = zlib.compress(
                         msgspec.json.encode(NodeIncidents(1, self.incidents if request.node == "n2" else []))

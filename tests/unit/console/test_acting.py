@@ -57,12 +57,12 @@ def test_a_service_is_stopped_and_that_is_taken_back(tmp_path: Path) -> None:
     assert told.startswith("Take back: Stop web? Nothing that runs is interrupted.")
     assert person.agrees().startswith("Done: Take back: Stop web")
     assert "target-role" not in person.path.read_text()
-    assert "All is well" in person.opens("/")
+    assert "Nothing is wrong now" in person.opens("/")
 
 
 def test_a_finding_has_the_button_that_mends_it(tmp_path: Path) -> None:
     person = Person(tmp_path / "cib.xml", SICK)
-    assert "Mend the cause, then do this. Try web again" in person.opens("/")
+    assert "Fix the cause, then clear the failure. Try web again" in person.opens("/")
     told = person.opens(person.link("Try web again"))
     assert "The cluster will then start web on n2" in told
     person.agrees()

@@ -7,7 +7,7 @@ import threading
 
 from bench.generated import mixed
 from tests.unit.console.chromium import DESK, PHONE, Window
-from tests.unit.console.clusters import SICK, WELL
+from tests.unit.console.clusters import HEALTHY, SICK, WELL
 from tests.unit.console.served import Served
 
 MORE = WELL.replace(
@@ -50,7 +50,7 @@ def test_what_is_read_aloud_is_true_then_and_so_is_the_recovery(console: Served,
     # Within the pause after that: a second trouble that passes, then all is well.
     console.change(SICK.replace('have-quorum="1"', 'have-quorum="0"'))
     window.wait_for("no quorum")
-    console.change(WELL)
+    console.change(HEALTHY)
     window.wait_for("All is well")
     window.wait_until("heard.at(-1) === 'All is well'")
     window.wait(30_000)

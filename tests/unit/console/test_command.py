@@ -12,7 +12,7 @@ from http.cookiejar import CookieJar
 from pathlib import Path
 from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 
-from tests.unit.console.clusters import SICK, WELL
+from tests.unit.console.clusters import HEALTHY, SICK
 from tests.unit.crmsh.past import PastNode
 
 ROOT = Path(__file__).parents[3]
@@ -40,11 +40,11 @@ def first_page(address: str) -> str:
 
 
 def test_files_shadow_copies_and_reports_are_served(tmp_path: Path) -> None:
-    (tmp_path / "shadow.trial").write_text(WELL)
+    (tmp_path / "shadow.trial").write_text(HEALTHY)
     node = PastNode(tmp_path / "report/n1/ha-log.txt", tmp_path / "report/n1/pengine", "n1")
-    node.decided(5, WELL)
+    node.decided(5, HEALTHY)
     node.decided(9, SICK)
-    for name, says in (("shadow:trial", "All is well"), ("report", "web runs nowhere")):
+    for name, says in (("shadow:trial", "No problem was found"), ("report", "web runs nowhere")):
         with console(name, tmp_path) as address:
             assert address.startswith("http://127.0.0.1:")
             assert says in first_page(address)

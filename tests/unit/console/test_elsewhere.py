@@ -11,7 +11,7 @@ import pytest
 from console.web.other_consoles import Peers
 from tests.unit.console.browsing import Browser
 from tests.unit.console.chromium import Window
-from tests.unit.console.clusters import SICK, WELL
+from tests.unit.console.clusters import HEALTHY, SICK
 from tests.unit.console.served import Served
 
 
@@ -42,7 +42,7 @@ def test_what_another_node_sees_is_told_with_its_name_and_followed(
     window.wait_for("The cluster on n1 does not answer.")
     window.wait_for("Seen by n2 at")
     window.wait_until_visible("web runs nowhere, and job waits for it")
-    other.sees(WELL)
+    other.sees(HEALTHY)
     window.wait_until("document.querySelector('#seen .sentence')?.textContent.includes('All is well')")
     window.open(f"{console.address}/elsewhere")
     window.wait_for("Go on at the console of n2")

@@ -8,18 +8,18 @@ from pathlib import Path
 import pytest
 
 from bench.generated import mixed
-from console.answers.remedies import last_remedy, way
+from console.answers.remedies import way
 from console.answers.wording import begun
 from console.document_source import FileOrigin
 from console.picture import Watcher
 from crmd.incidents.records import Incident, Outage, Step
 from crmd.messages import FenceRecord
-from manage.ground.remedy import Remedy, remedy
+from manage.ground.remedy import advise
 from manage.status.served import read_served
 from pengine.wire import Seen
 from stonith.messages import FencingState
 from tests.unit.console.browsing import Browser
-from tests.unit.console.clusters import LOST, SICK, WELL, cluster, node, operation
+from tests.unit.console.clusters import HEALTHY, LOST, SICK, WELL, cluster, node, operation
 from tests.unit.console.living import House, house
 from tests.unit.console.test_emergencies import Person, at_night
 from tests.unit.console.test_outcomes import OFF, POWER
@@ -53,7 +53,7 @@ def headline(page: str) -> tuple[str, str]:
 @pytest.mark.parametrize(
     ("document", "tone", "sentence", "chip"),
     [
-        (WELL, "well", "All is well", "web runs on n1 Stop Move job runs on n2 Stop Move"),
+        (HEALTHY, "off", "No problem was found", "web runs on n1 Stop Move job runs on n2 Stop Move"),
         (SICK, "wrong", "web runs nowhere", "web down job down"),
         (MENDED, "busy", "job is down, and is being started on n", "job changing on n"),
         (LOST, "busy", "web counts as down, and waits for the fencing of n2", "web waits"),
@@ -115,7 +115,7 @@ def test_incidents_are_on_it_and_have_pages(tmp_path: Path, monkeypatch) -> None
         assert "Available job " in await person.opens("/history/incidents")
         assert (await person.browser.get("/history/incidents/1000")).status_code == 404
 
-    at_night(tmp_path, WELL, play)
+    at_night(tmp_path, HEALTHY, play)
 
 
 def test_a_large_cluster_is_read_only_when_another_page_is_opened(tmp_path: Path, monkeypatch) -> None:
@@ -150,14 +150,9 @@ def test_a_large_cluster_is_read_only_when_another_page_is_opened(tmp_path: Path
 @pytest.mark.parametrize(
     ("given", "sentence", "command"),
     [
-        (remedy("crm resource clear", "web", text="{} removes it"), "", "crm resource clear web"),
-        (remedy("crm node online", "n2", text="if it is well, {} says so"), "If it is well, say so.",
-         "crm node online n2"),
-        (remedy("crm resource start", "web", text="if it may run: {}"), "Do this if it may run.",
-         "crm resource start web"),
-        (Remedy("", (), "ask there; 'heartbeat status' says why"), "Ask there; this says why.", "heartbeat status"),
-        (Remedy("", (), "look at its log"), "Look at its log.", ""),
-        (last_remedy("n1 has another file: 'heartbeat restart' there")[1], "Do this there.", "heartbeat restart"),
+        (advise("Remove it", "crm resource clear", "web"), "Remove it.", "crm resource clear web"),
+        (advise("Read its log"), "Read its log.", ""),
+        (advise("Restart", "heartbeat restart", on="n1"), "Restart. Run this command on n1.", "heartbeat restart"),
     ],
 )  # fmt: skip
 def test_no_sentence_runs_through_a_button_or_a_command(tmp_path: Path, given, sentence, command) -> None:

@@ -21,7 +21,7 @@ from console.web.guard import LoginQuotas, TooMuch
 from console.web.listener import let_callers_in
 from console.web.server import HEAD_S, PatientProtocol, configuration
 from manage.certificates import issue_for_browsers, make_ca
-from tests.unit.console.clusters import WELL
+from tests.unit.console.clusters import HEALTHY
 from tests.unit.console.living import HOST, House, house, user_line
 
 ALICE = user_line("alice", "open sesame")
@@ -103,7 +103,7 @@ def test_previews_wait_for_their_turn_and_not_for_ever(monkeypatch: pytest.Monke
 
 def test_who_asks_too_much_is_told_when_to_ask_again(tmp_path: Path) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE, requests_per_s=3) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE, requests_per_s=3) as here, here.browser() as browser:
             await browser.post("/login", data=SIGN_IN, headers=FROM_HERE)
             answers = [await browser.get("/api/v1/none") for _ in range(20)]
             refused = next(answer for answer in answers if answer.status_code == 429)
@@ -114,7 +114,7 @@ def test_who_asks_too_much_is_told_when_to_ask_again(tmp_path: Path) -> None:
 
 def test_the_same_key_gets_the_same_answer_and_another_request_none(tmp_path: Path) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await browser.post("/login", data=SIGN_IN, headers=FROM_HERE)
 
             async def preview(name: str, key: str) -> httpx2.Response:
@@ -139,7 +139,7 @@ async def at_the_port(tmp_path: Path) -> AsyncIterator[tuple[House, int, ssl.SSL
     ca, key = make_ca("test")
     (tmp_path / "server.pem").write_bytes(issue_for_browsers(ca, key, ["localhost"]))
     context = ssl.create_default_context(cadata=ca.decode())
-    async with house(tmp_path, WELL, ALICE) as here:
+    async with house(tmp_path, HEALTHY, ALICE) as here:
         with socket.create_server(("127.0.0.1", 0)) as port:
             server = Server(configuration(here.guard, certificate=str(tmp_path / "server.pem")))
             serving = asyncio.create_task(server.serve([]))

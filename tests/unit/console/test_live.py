@@ -17,7 +17,7 @@ from console.web.stream import events_of
 from crmd.messages import FenceRecord
 from stonith.messages import FencingState
 from tests.unit.console.browsing import looks_again
-from tests.unit.console.clusters import LOST, SICK, WELL, cluster, node, operation
+from tests.unit.console.clusters import HEALTHY, LOST, SICK, cluster, node, operation
 from tests.unit.console.living import HOST, house, user_line
 from tests.unit.lrmd.process import eventually
 
@@ -39,7 +39,7 @@ async def page_that_says(text: str, browser: httpx2.AsyncClient) -> str:
 
 def test_root_enters_by_a_word_that_counts_once_and_not_for_long(tmp_path: Path) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL) as here, here.browser() as browser, here.browser() as other:
+        async with house(tmp_path, HEALTHY) as here, here.browser() as browser, here.browser() as other:
             assert "Log in" in (await browser.get("/")).text
             now = int(time.time())
             word, old = here.people.new_word(now), here.people.new_word(now - WORD_S)
@@ -54,7 +54,7 @@ def test_root_enters_by_a_word_that_counts_once_and_not_for_long(tmp_path: Path)
 
 def test_a_user_logs_in_and_out_and_sees_what_the_controller_gives_him(tmp_path: Path) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser, here.browser() as second:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser, here.browser() as second:
             page = await logged_in(browser, to="/nodes/n1")
             assert (page.url.path, ">alice</a>" in page.text) == ("/nodes/n1", True)
             cookie = page.history[0].headers["set-cookie"]
@@ -73,7 +73,7 @@ def test_a_user_logs_in_and_out_and_sees_what_the_controller_gives_him(tmp_path:
 
 def test_who_comes_after_another_has_left_sees_a_cluster_that_answers(tmp_path: Path) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser, here.browser() as other:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser, here.browser() as other:
             for _ in range(5):
                 assert "does not answer" not in (await logged_in(browser)).text
                 await browser.post("/logout", headers=FROM_HERE)
@@ -96,7 +96,7 @@ def test_a_controller_that_hangs_holds_up_no_page(tmp_path: Path, monkeypatch: p
     monkeypatch.setattr("console.cluster_feed.LOST_S", 3600.0)  # who waits for a connection waits for so long
 
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
             here.controller.stop()
             (tmp_path / "crmd.socket").unlink()
@@ -114,7 +114,7 @@ def test_a_controller_that_hangs_holds_up_no_page(tmp_path: Path, monkeypatch: p
 @pytest.mark.parametrize("to", ["//shop.example/", "/\\shop.example", "https://shop.example/", "/%0d\r\nx: y"])
 def test_a_login_leads_to_no_other_place(tmp_path: Path, to: str) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             assert str((await logged_in(browser, to=to)).url) == f"{HOST}/"
 
     asyncio.run(play())
@@ -124,7 +124,7 @@ def test_wrong_passwords_are_slowed_down_and_written_down(tmp_path: Path, monkey
     monkeypatch.setattr("console.privileged.questions.WRONG_LOGIN_PAUSE_S", 0)
 
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             for _ in range(5):
                 assert (await logged_in(browser, "open")).status_code == 403
             answer = await logged_in(browser)
@@ -137,7 +137,7 @@ def test_wrong_passwords_are_slowed_down_and_written_down(tmp_path: Path, monkey
 
 def test_another_password_ends_sessions_and_what_they_have_open(tmp_path: Path) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
             (tmp_path / "users").write_text(user_line("alice", "another one"))
             here.connections.look(here.people.may_stay)
@@ -148,7 +148,7 @@ def test_another_password_ends_sessions_and_what_they_have_open(tmp_path: Path) 
 
 def test_programs_send_user_and_password_each_time(tmp_path: Path) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as program:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as program:
             for _ in range(3):
                 answer = await program.get("/api/v1/health", auth=("alice", "open sesame"))
                 assert (answer.json()["level"], "set-cookie" in answer.headers) == ("well", False)
@@ -162,7 +162,7 @@ def test_programs_send_user_and_password_each_time(tmp_path: Path) -> None:
 
 def test_the_page_follows_the_cluster_and_says_when_that_is_gone(tmp_path: Path) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
             here.controller.change(SICK)
             assert "does not answer" not in await page_that_says("web runs nowhere", browser)
@@ -205,7 +205,7 @@ def test_events_tell_of_changes_and_of_a_login_that_has_ended(tmp_path: Path, mo
     monkeypatch.setattr("console.web.stream.TICK_S", 0.1)
 
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here:
+        async with house(tmp_path, HEALTHY, ALICE) as here:
             token = here.people.log_in("alice", int(time.time()))
             visitor = await here.subjects.visitor(LoggedIn(0, "alice"), token, "127.0.0.1")
             assert visitor.sight is not None
@@ -236,7 +236,7 @@ def test_events_tell_of_changes_and_of_a_login_that_has_ended(tmp_path: Path, mo
 @pytest.mark.parametrize("host", ["n1/static/", "n1:x", "[", "", "shop.example"])
 def test_a_name_in_the_request_opens_nothing(tmp_path: Path, host: str) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             assert (await browser.get("/api/v1/health", headers={"host": host})).status_code == 401
             await logged_in(browser)
             cookies = "; ".join(f"{name}={value}" for name, value in browser.cookies.items())
@@ -248,7 +248,7 @@ def test_a_name_in_the_request_opens_nothing(tmp_path: Path, host: str) -> None:
 
 def test_without_a_cluster_the_console_says_so_and_shows_it_once_it_is_there(tmp_path: Path) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             here.controller.stop()
             page = await logged_in(browser)
             assert (page.status_code, "heartbeat start" in page.text) == (503, True)
@@ -271,7 +271,7 @@ async def done(browser: httpx2.AsyncClient, order: str) -> str:
 
 def test_orders_are_given_by_who_is_logged_in_and_followed_to_their_end(tmp_path: Path) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
             assert "Done: Restart web" in await done(browser, "action=resource.restart&name=web")
             assert "cli-ban-web" in here.controller.former[-1]
@@ -298,7 +298,7 @@ def test_a_part_without_quorum_says_whom_it_does_not_know_of(tmp_path: Path) -> 
 
 def test_fifty_viewers_cost_what_one_costs(tmp_path: Path) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
             sight, _ = vars(here.subjects)["_sights"]["alice"]
             engine, made = vars(sight)["_engine"], []
@@ -327,7 +327,7 @@ def test_a_cluster_for_which_there_is_no_memory_is_told_of_without_being_read(
     monkeypatch.setattr("manage.status.sent_document.memory_left", lambda: 1000)
 
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             page = await logged_in(browser)
             assert page.status_code == 503
             assert "too little memory on n1" in page.text
@@ -342,7 +342,7 @@ def test_who_asks_for_a_large_cluster_is_told_at_once_that_it_is_being_read(
     monkeypatch.setattr("manage.status.sent_document.LARGE_BYTES", 1000)
 
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             page = await logged_in(browser)
             assert (page.status_code, "it is being read" in page.text, "n1, n2" in page.text) == (503, True, True)
             assert 'http-equiv="refresh"' in page.text

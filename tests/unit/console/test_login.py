@@ -15,7 +15,7 @@ from cib.requests import Request
 from console.privileged.messages import LoggedIn, Refused
 from crmd.client import Client, ClientError
 from ipc.blocking import FramedSocket
-from tests.unit.console.clusters import WELL
+from tests.unit.console.clusters import HEALTHY
 from tests.unit.console.living import HOST, house, user_line
 
 ALICE = user_line("alice", "open sesame")
@@ -26,7 +26,7 @@ def test_who_has_guessed_too_often_is_told_when_to_try_again(tmp_path: Path, mon
     monkeypatch.setattr("console.privileged.questions.WRONG_LOGIN_PAUSE_S", 0)
 
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser, here.browser() as program:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser, here.browser() as program:
             for _ in range(5):
                 await browser.post("/login", data={"user": "alice", "password": "x"}, headers=FROM_HERE)
             page = await logged_in(browser)
@@ -39,7 +39,7 @@ def test_who_has_guessed_too_often_is_told_when_to_try_again(tmp_path: Path, mon
 
 def test_what_is_too_long_for_a_login_is_none_and_hurts_nobody_else(tmp_path: Path) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             long = "x" * 40_000
             for form in ({"user": "alice", "password": long}, {"user": long, "password": ""}):
                 assert (await browser.post("/login", data=form, headers=FROM_HERE)).status_code == 403
@@ -66,7 +66,7 @@ def test_a_token_lets_a_program_in_for_as_long_as_it_and_its_user_are_there(tmp_
     later = int(time.time()) + 1000
 
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE + token_line(later, "all")) as here, here.browser() as program:
+        async with house(tmp_path, HEALTHY, ALICE + token_line(later, "all")) as here, here.browser() as program:
             for _ in range(2):
                 assert (await program.get("/api/v1/health", headers=bearer())).json()["level"] == "well"
             assert [note.event for note in here.notes] == ["console.logged_in"]
@@ -86,7 +86,7 @@ def test_a_token_lets_a_program_in_for_as_long_as_it_and_its_user_are_there(tmp_
 
 def test_many_wrong_tokens_are_told_once_and_lock_nobody_out(tmp_path: Path) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             for number in range(10):
                 await browser.get("/metrics", headers=bearer(str(number)))
             assert [note.event for note in here.notes] == ["console.refused"]
@@ -106,7 +106,7 @@ ORDERS = 'href="/act'
 
 def test_who_looks_only_has_no_buttons_gives_no_orders_and_switches_back(tmp_path: Path) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser)
             order = {"action": "resource.stop", "name": "web"}
             assert ORDERS in (await browser.get("/resources/web")).text
@@ -136,7 +136,7 @@ def test_who_looks_only_has_no_buttons_gives_no_orders_and_switches_back(tmp_pat
 )
 def test_on_a_phone_a_session_begins_without_orders(tmp_path: Path, headers: dict[str, str], looks: bool) -> None:
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await logged_in(browser, **headers)
             assert (ORDERS in (await browser.get("/resources/web")).text) is not looks
 
@@ -147,7 +147,7 @@ def test_who_logs_in_again_goes_on_where_he_was_and_as_he_was(tmp_path: Path) ->
     phone = {"sec-ch-ua-mobile": "?1"}
 
     async def play() -> None:
-        async with house(tmp_path, WELL, ALICE) as here, here.browser() as browser:
+        async with house(tmp_path, HEALTHY, ALICE) as here, here.browser() as browser:
             await browser.get(f"/enter/{here.people.new_word(int(time.time()))}", headers=phone)
             await browser.post("/look", data={"orders": "yes"}, headers=FROM_HERE)
             assert 'value="root"' in (await browser.get("/login?to=/nodes")).text
@@ -167,7 +167,7 @@ def test_a_session_that_looks_only_gets_a_connection_that_changes_nothing(tmp_pa
 
     async def play() -> None:
         later = int(time.time()) + 1000
-        async with house(tmp_path, WELL, ALICE + token_line(later, "look")) as here:
+        async with house(tmp_path, HEALTHY, ALICE + token_line(later, "look")) as here:
             known = await here.privileged.use_token(TOKEN, "127.0.0.1")
             assert isinstance(known, LoggedIn)
             assert isinstance(await here.privileged.switch(known.token, looks_only=False), Refused)
@@ -194,7 +194,7 @@ def test_a_session_that_looks_only_gets_a_connection_that_changes_nothing(tmp_pa
 
 @pytest.mark.parametrize(("name", "shown"), [("shop", "shop"), ("&lt;b>", "&lt;b&gt;"), (None, "the cluster")])
 def test_the_page_says_which_cluster_and_node_one_logs_in_to(tmp_path: Path, name: str | None, shown: str) -> None:
-    document = WELL.replace('value="shop"', f'value="{name}"') if name else WELL.replace("cluster-name", "other")
+    document = HEALTHY.replace('value="shop"', f'value="{name}"') if name else HEALTHY.replace("cluster-name", "other")
 
     async def play() -> None:
         async with house(tmp_path, document, ALICE) as here, here.browser() as browser:

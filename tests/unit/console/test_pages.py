@@ -12,7 +12,7 @@ import pytest
 from bench.generated import mixed
 from console.web.pages import STATIC
 from tests.unit.console.browsing import Browser
-from tests.unit.console.clusters import HOSTILE, HOSTILE_TEXT, SECRET, SICK, WELL, cluster, node, operation
+from tests.unit.console.clusters import HEALTHY, HOSTILE, HOSTILE_TEXT, SECRET, SICK, WELL, cluster, node, operation
 
 PAGES = ("/", "/resources", "/resources/web", "/resources/power", "/nodes", "/nodes/n1")
 
@@ -22,9 +22,9 @@ def words(page: str) -> str:
     return " ".join(unescape(re.sub(r"<[^>]*>", " ", page[page.index("<main") : page.index("</main>")])).split())
 
 
-def test_the_first_sentence_says_that_all_is_well(tmp_path: Path) -> None:
-    page = Browser(tmp_path / "cib.xml", WELL).get("/").text
-    assert words(page).startswith("All is well")
+def test_the_first_sentence_says_that_a_file_cannot_be_checked_completely(tmp_path: Path) -> None:
+    page = Browser(tmp_path / "cib.xml", HEALTHY).get("/").text
+    assert words(page).startswith("No problem was found, but some checks were not run")
     assert "2 of 2 nodes are there, with quorum" in words(page)
 
 
@@ -34,15 +34,15 @@ def test_a_sick_cluster_is_told_with_cause_and_command(tmp_path: Path) -> None:
         "web runs nowhere, and job waits for it Wrong: web runs nowhere, and job waits for it "
         "Its start failed on n1, n2: can't mount /dev/vg/web"
     )
-    assert "Mend the cause, then do this. Try web again In a shell crm resource cleanup web" in page
+    assert "Fix the cause, then clear the failure. Try web again In a shell crm resource cleanup web" in page
 
 
 def test_each_of_several_ways_out_is_named(tmp_path: Path) -> None:
     failed = operation("web", "start", 1, "no such device") + operation("web", "stop")
     off = '<node_state id="2" uname="n2" in_ccm="false" crmd="offline" join="down" expected="down"/>'
     page = words(Browser(tmp_path / "cib.xml", cluster(node(1, ("web", failed), failed="web") + off)).get("/").text)
-    assert "Mend the cause, then do this. Try web again on n1 In a shell crm resource cleanup web n1" in page
-    assert "Start the cluster on n2" in page
+    assert "Fix the cause, then clear the failure. Try web again on n1 In a shell crm resource cleanup web n1" in page
+    assert "Run this command on n2. In a shell crm cluster start n2" in page
 
 
 def test_want_of_quorum_is_seen_at_once(tmp_path: Path) -> None:

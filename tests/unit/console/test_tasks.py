@@ -74,7 +74,7 @@ def test_patching_takes_four_clicks_there_and_back(console: Served, window: Wind
 )
 def test_the_tasks_of_a_week(console: Served, window: Window, controls: list[str], says: str) -> None:
     window.resize(DESK)
-    window.wait_for("All is well")
+    window.wait_for("Nothing is wrong now")
     clicks(window, *controls)
     window.wait_for(says)
 

@@ -46,7 +46,7 @@ def test_moving_makes_a_preference_and_says_how_to_remove_it(cib: Path) -> None:
 def test_what_is_left_of_a_move_is_told_with_the_status(cib: Path) -> None:
     run(cib, "resource move site beta --keep")
     for line in ("status", "resource status"):
-        assert "is left of a move or ban: 'crm resource clear site' removes it" in run(cib, line).err
+        assert "which may move the resource: run 'crm resource clear site'" in run(cib, line).err
     assert not run(cib, "status xml").err
     run(cib, "resource clear site")
     assert not run(cib, "status").err

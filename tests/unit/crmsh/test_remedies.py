@@ -9,7 +9,7 @@ from crmsh.levels.root import LEVEL
 from host.commands import COMMANDS
 from tests.run import ROOT
 
-IN_CODE = re.compile(r'\b[Rr]emedy\(\s*"([^"]+)"')
+IN_CODE = re.compile(r'\b(?:[Rr]emedy\(|advise\(\s*(?:f?"[^"]*"|[\w.]+),)\s*"((?:crm|stonith_admin|heartbeat)[^"]*)"')
 """Some have words alone."""
 IN_WORDS = re.compile(r'"[^"]*\[((?:crm|stonith_admin)[^|\]]*)[|\]]')
 

@@ -34,7 +34,11 @@ def member(name: str, running: str = "", file: str = "", named: tuple[str, ...] 
 
 
 def told(*members: NodeFiles) -> list[str]:
-    return [f"{each.text}: {each.remedy}" for subject in compare(members, (), 0) for each in subject.findings]
+    return [
+        each.remedy.after(each.text) if each.remedy else each.text
+        for subject in compare(members, (), 0)
+        for each in subject.findings
+    ]
 
 
 @pytest.mark.parametrize(
@@ -59,7 +63,8 @@ def test_a_change_of_all_files_is_told_until_each_node_has_it() -> None:
     new = "deadtime 30"
     found = told(member("n1", new, new), member("n2", new, new), member("n3", "", new))
     assert found == [
-        "n3: deadtime: 30000ms, until then 5000ms: 'heartbeat restart' there, when it suits",
+        "n3: deadtime: 30000ms, until then 5000ms. Warning: A restart stops or moves the resources on n3. "
+        "Restart the cluster software: run 'heartbeat restart' on n3",
         "until the next start n3 has another deadtime than n1 and n2 (5s, not 30s): "
         "their files are alike, and not in force on n3 yet",
     ]

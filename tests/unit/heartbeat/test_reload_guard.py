@@ -120,4 +120,4 @@ def test_health_advises_no_reload_or_restart_with_conflicting_keys(others, is_re
 
 
 def test_health_advises_a_harmless_reload():
-    assert "changed: 'heartbeat reload' there" in told(*(with_keys(name, ADDED) for name in ("n1", "n2", "n3")))[0]
+    assert "run 'heartbeat reload' on n1" in told(*(with_keys(name, ADDED) for name in ("n1", "n2", "n3")))[0]

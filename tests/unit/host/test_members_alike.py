@@ -109,7 +109,7 @@ def test_a_node_with_another_key_runs_and_is_not_let_in() -> None:
     addresses = {"n3": ("10.0.0.3",), "n4": ("10.0.0.4",)}
     found = refused_nodes(members, list(addresses), addresses.__getitem__)
     assert {node: finding.text for node, finding in found.items()} == {
-        "n3": "n3 runs, but n1, n2 refuse what it sends: wrong digest"
+        "n3": "node n3 runs, but n1, n2 refuse what it sends: wrong digest"
     }
     assert refused_nodes([ONE, TWO], ["n3"], {}.__getitem__) == {}, "no name is looked up for nothing"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from manage.configuration.plan import standstills_of
-from manage.status.finding import REMEMBERED_S, WELL, WRONG
+from manage.status.finding import REMEMBERED_S, WELL, WRONG, Finding
 from manage.status.health import findings
 from manage.status.live_parts import LiveParts
 from manage.status.model import FencingView
@@ -23,9 +23,13 @@ STATE = """<cib><configuration><crm_config/><nodes><node id="1" uname="alpha"/><
 </cib>"""
 
 
+def command(finding: Finding) -> str | None:
+    return f"'{finding.remedy.command}'" if finding.remedy else None
+
+
 def wrong(up: str, crmd: str, join: str) -> list[str]:
     status = read_status(STATE.format(up=up, crmd=crmd, join=join).encode())
-    return [f"{each.text}: {each.remedy}" for each in findings(status, [], []) if each.level == WRONG]
+    return [f"{each.text}: {command(each)}" for each in findings(status, [], []) if each.level == WRONG]
 
 
 def test_a_node_that_is_heard_and_has_to_be_fenced_is_not_called_lost() -> None:
@@ -34,9 +38,7 @@ def test_a_node_that_is_heard_and_has_to_be_fenced_is_not_called_lost() -> None:
 
 
 def test_a_node_that_fell_silent_is_lost() -> None:
-    assert "node alpha is lost and not fenced yet: if it is off, 'crm node clearstate' says so" in wrong(
-        "false", "offline", "down"
-    )
+    assert "node alpha is lost and not fenced yet: 'crm node clearstate alpha'" in wrong("false", "offline", "down")
 
 
 def test_without_fencing_a_node_that_fell_silent_while_it_left_is_lost_too() -> None:
@@ -61,7 +63,7 @@ def told(document: str, *fencings: FencingView, without: str = WELL) -> list[str
     status = read_status(data)
     status.fencing = list(fencings)
     found = findings(status, [], [], why=standstills_of(data, names_to_explain(status)))
-    return [f"{each.level}: {each.text}: {each.remedy}" for each in found if each.level != without]
+    return [f"{each.level}: {each.text}: {command(each)}" for each in found if each.level != without]
 
 
 FAILED_START = """<lrm_resource id="db" class="ocf" provider="heartbeat" type="Dummy">
@@ -89,7 +91,7 @@ def test_a_cause_is_one_line_with_the_agents_words_and_what_waits_for_it() -> No
 def test_want_of_quorum_is_told_once_with_all_that_it_stops() -> None:
     lines = told(NOTHING_RUNS.replace('have-quorum="1"', 'have-quorum="0"').replace("INFINITY", "0"))
     assert [line for line in lines if "web" in line or "db" in line or "quorum" in line] == [
-        "wrong: there is no quorum (no-quorum-policy stop), so web and db can't run: None"
+        "wrong: there is no quorum (no-quorum-policy stop), so web and db can't run: 'heartbeat status'"
     ]
 
 
@@ -110,7 +112,7 @@ def test_why_a_node_was_fenced_is_told_for_a_day_after_it_is_back() -> None:
 
     (line,) = about(fenced(now - 180))
     assert line.startswith("risk: node alpha was fenced 3 min ")
-    assert line.endswith("ago: stop of db failed there: it hangs: 'stonith_admin --cleanup -H alpha' forgets it")
+    assert line.endswith("ago: stop of db failed there: it hangs: 'stonith_admin --cleanup -H alpha'")
     assert about(fenced(now - REMEMBERED_S - 60)) == []
     assert about(fenced(now, why="")) == [], "somebody wanted it so"
 
@@ -153,10 +155,7 @@ def test_what_could_not_be_stopped_is_one_line_also_where_it_was_to_be_stopped()
     document = TWO_NODES[:start] + stop + TWO_NODES[TWO_NODES.index("/>", start) + 2 :]
     for text in (document, document.replace('<group id="site">', '<group id="site">' + STOPPED)):
         lines = [line for line in told(text) if "vip" in line or "web" in line]
-        assert lines == [
-            "wrong: vip is blocked: its stop failed on alpha: it hangs: "
-            "make sure by hand that it does not run there, then 'crm resource cleanup vip'"
-        ]
+        assert lines == ["wrong: vip is blocked: its stop failed on alpha: it hangs: 'crm resource cleanup vip'"]
 
 
 STOPPED = '<meta_attributes id="site-m"><nvpair id="site-r" name="target-role" value="Stopped"/></meta_attributes>'
@@ -209,7 +208,7 @@ def test_an_agent_that_is_missing_on_all_other_nodes_is_told_before_it_is_needed
     )
     document = TWO_NODES[: TWO_NODES.index('<node_state id="beta"')] + probe + "</status></cib>"
     (line,) = [line for line in told(document) if " alone" in line]
-    assert line == "risk: web can run on alpha alone; beta: Not installed: 'crm explain web' says what is missing there"
+    assert line == "risk: web can run on alpha alone; beta: Not installed: 'crm explain web'"
     ban = '<rsc_location id="not-there" rsc="site" node="beta" score="-INFINITY"/></constraints>'
     wanted = document.replace("</constraints>", ban)
     assert not [line for line in told(wanted) if " alone" in line]

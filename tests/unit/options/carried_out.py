@@ -27,6 +27,7 @@ from lab.simulator.agents import AgentFault
 from lab.simulator.stage import Stage
 from lrmd.messages import OcfExit, OperationStatus
 from tests.transcripts.pengine.clusters import read
+from tests.unit.crmd.test_health_monitor import Dc as HealthDc
 from tests.unit.options.effect import Effect
 
 NODES = ("n1", "n2", "n3")
@@ -218,6 +219,13 @@ def at_which_hours_devices_are_checked(setting):
         return DailyCheck(lambda: now, print, print, print, lambda: at).is_due()
 
     return list(filter(is_due, range(24)))
+
+
+@effect("cluster", "health-check-interval", {None: [0, 60, 120], "2min": [0, 120], "0": []})
+def when_the_background_health_check_runs(setting):
+    dc = HealthDc(Watched(f"{FENCED}; option {setting}").up().controller("n1").document)
+    dc.read()
+    return dc.at(0, 30, 60, 90, 120)
 
 
 @effect("cluster", "drill-time", {None: [5, 6, 7], "23:00": [0, 1, 2, 23], "never": []})

@@ -1,0 +1,31 @@
+"""Runs a child process of the controller at the lowest priority."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Sequence
+from contextlib import suppress
+
+NICENESS = 19
+
+
+async def run_job(command: Sequence[str], given: bytes, timeout_s: float) -> tuple[bytes, str]:
+    """Run a command with `given` as its input. Return its output, and the reason to report if that is unusable."""
+    pipe = asyncio.subprocess.PIPE
+    try:
+        process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, stderr=pipe)
+    except OSError as error:
+        return b"", str(error)
+    try:
+        with suppress(OSError):
+            os.setpriority(os.PRIO_PROCESS, process.pid, NICENESS)
+        out, err = await asyncio.wait_for(process.communicate(given), timeout_s)
+    except TimeoutError:
+        return b"", f"it was ended after {timeout_s:g} s"
+    finally:
+        with suppress(ProcessLookupError):
+            process.kill()
+        await process.wait()
+    last_line = err.decode(errors="replace").strip().rpartition("\n")[2]
+    return out, last_line or f"its process ended with {process.returncode}"

@@ -1,0 +1,127 @@
+"""Runs the health check in the background on the DC, while a client or an alert uses its result."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+
+import msgspec
+
+from cib.catalogue.in_force import OptionsInForce
+from cib.configuration import cluster_options
+from cib.document import Document
+from crmd.alerts.events import AlertEvent
+from crmd.alerts.health_changes import HealthChanges
+from crmd.daemon.background_job import run_job
+from crmd.health_report import EXPIRE_HEALTH, HealthReport, HealthRun
+from crmd.messages import ClusterState, Output
+from ipc.decoding import from_json
+from ipc.module_command import child_command
+from ipc.note import Note
+
+DEMAND_S = 3600.0
+"""How long the check keeps running after the last request for its result."""
+PAUSE_MIN_S = 10.0
+"""The shortest pause between two runs, however often the result is expired."""
+BUSY_MAX_S = 30.0
+"""How long a run waits for a transition to end, so that it does not slow down a failover."""
+TIMEOUT_S = 180.0
+POLL_S = 2.0
+
+
+async def _run_check(with_problems: bool) -> tuple[bytes, str]:
+    options = ["--problems"] if with_problems else []
+    return await run_job([*child_command("crmsh.tools.health_check"), *options], b"", TIMEOUT_S)
+
+
+class HealthMonitor:
+    """Holds the last result, and decides when to run the check again."""
+
+    def __init__(
+        self,
+        cluster: Callable[[], tuple[ClusterState, Document]],
+        has_alert: Callable[[], bool],
+        alert: Callable[[list[AlertEvent]], None],
+        note: Callable[[Note], None],
+        clock: Callable[[], float] = time.monotonic,
+        run_check: Callable[[bool], Awaitable[tuple[bytes, str]]] = _run_check,
+    ) -> None:
+        self._cluster, self._has_alert, self._alert, self._note = cluster, has_alert, alert, note
+        self._clock, self._run_check = clock, run_check
+        self._report = HealthReport(b"")
+        self._changes = HealthChanges()
+        self._requested_at = self._finished_at = -math.inf
+        self._due_since = math.inf
+        self._checked: tuple[int, ...] = ()
+        """The membership view and configuration version of the last run. Empty once its result has been expired."""
+        self._wakeup = asyncio.Event()
+
+    def answer(self, request: int) -> Output:
+        """Answer READ_HEALTH or EXPIRE_HEALTH without waiting for a run."""
+        if request == EXPIRE_HEALTH:
+            self.expire()
+            return Output(0, 0, b"")
+        self._requested_at = self._clock()
+        self._wakeup.set()
+        return Output(0, 0, msgspec.json.encode(self._current()))
+
+    def expire(self) -> None:
+        """Repeat the check early, because its result may have changed."""
+        self._checked = ()
+
+    async def run(self) -> None:
+        """Run the check whenever it is due, until cancelled."""
+        while True:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(POLL_S):
+                    await self._wakeup.wait()
+            self._wakeup.clear()
+            await self.run_if_due()
+
+    async def run_if_due(self) -> None:
+        """Run the check once if it is due."""
+        now, has_alert = self._clock(), self._has_alert()
+        if not has_alert:
+            self._changes = HealthChanges()
+            if now - self._requested_at > DEMAND_S:
+                return
+        state = self._cluster()[0]
+        if state.dc != state.node:
+            self._finished_at, self._changes = -math.inf, HealthChanges()
+            return
+        inputs, interval = (state.view, *state.cib_version[:2]), self._interval()
+        pause = max(interval if inputs == self._checked else 0, PAUSE_MIN_S)
+        if not interval or now - self._finished_at < pause:
+            return
+        self._due_since = min(self._due_since, now)
+        if state.idle or now - self._due_since >= BUSY_MAX_S:
+            self._checked, self._due_since = inputs, math.inf
+            self._finish(*await self._run_check(has_alert))
+
+    def _finish(self, output: bytes, error: str) -> None:
+        self._finished_at = self._clock()
+        try:
+            run = from_json(output, HealthRun)
+        except msgspec.MsgspecError:
+            text = f"the background health check failed: {error}"
+            if text != self._report.reason:
+                self._note(Note("warning", "health.failed", text))
+            self._report = HealthReport(b"", text)
+            self._alert(self._changes.failed(text))
+        else:
+            self._report = HealthReport(run.findings)
+            self._alert(self._changes.checked(run.problems))
+
+    def _current(self) -> HealthReport:
+        interval = self._interval()
+        if not interval:
+            return HealthReport(b"", "the background health check is disabled (health-check-interval=0)")
+        if self._clock() - self._finished_at > interval + BUSY_MAX_S + TIMEOUT_S:
+            return HealthReport(b"", "the background health check has not finished yet", is_pending=True)
+        return self._report
+
+    def _interval(self) -> float:
+        return OptionsInForce(cluster_options(self._cluster()[1]).values).milliseconds("health-check-interval") / 1000

@@ -1,0 +1,35 @@
+"""The process in which the DC runs the background health check. It prints a `HealthRun` as JSON."""
+
+from __future__ import annotations
+
+import signal
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from host.health.publishing import run_in_background
+from manage.backend import LiveBackend
+from manage.ground.failure import Failure
+
+SECONDS_MAX = 200
+"""Ends the process if the controller, which has a shorter timeout, has died."""
+
+
+def main() -> int:
+    """Return the exit code."""
+    signal.alarm(SECONDS_MAX)
+    with suppress(OSError):
+        Path("/proc/self/oom_score_adj").write_text("1000")
+    try:
+        run = run_in_background(LiveBackend(), with_problems="--problems" in sys.argv)
+    except Failure as error:
+        sys.stderr.write(f"{error.text}\n")
+        return error.rc
+    sys.stdout.buffer.write(msgspec.json.encode(run))
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,45 @@
+"""The health assessment that the shell, the console, the metrics and the alerts share. It queries no node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+from cib.document import Document
+from cib.values.reports import Report
+from crmd.messages import Divergence
+from host.health.database_replication import about_replication
+from manage.actions.move_constraints import MoveConstraint
+from manage.configuration.monitors_check import check_monitors, unmonitored
+from manage.ground.remedy import advise
+from manage.simulation.standstill import Standstill
+from manage.status.background_checks import not_run
+from manage.status.finding import REMEMBERED_S, RISK, Finding
+from manage.status.health import findings
+from manage.status.model import ClusterStatus
+
+A_FILE = not_run("this is a file, not a running cluster")
+
+
+def all_findings(
+    document: Document,
+    status: ClusterStatus,
+    reports: list[Report],
+    leftovers: list[MoveConstraint],
+    why: Mapping[str, Standstill],
+    live: Sequence[Finding],
+) -> list[Finding]:
+    """Return all findings, the most severe first. See `manage.status.health.findings` for the arguments."""
+    if status.is_known and any(each.code == "live.not-run" for each in live):
+        live = [*live, *about_replication(status, document, is_live=False)]
+    names = unmonitored(document)
+    disabled = set(names) - {report.id for report in check_monitors(document)} if names else set()
+    return findings(status, reports, leftovers, why, live, names, disabled)
+
+
+def about_divergences(kept: Iterable[Divergence], now: int) -> Iterator[Finding]:
+    """Report configurations that this node recently set aside, because somebody's change may have been lost."""
+    summary = "a configuration is kept aside on this node and does not count"
+    advice = advise("List the discarded configurations", "crm cib divergences")
+    for each in kept:
+        if now - each.kept_at < REMEMBERED_S:
+            yield Finding.of(RISK, "configuration.diverged", summary, each.reason, remedy=advice, last=each.kept_at)

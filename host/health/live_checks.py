@@ -1,0 +1,69 @@
+"""The health checks that query the nodes: machines, fencing, replication and the surroundings of services."""
+
+from __future__ import annotations
+
+import time
+
+from msgspec.structs import replace
+
+from crmd.client import ClientError
+from host.health.database_replication import about_replication
+from host.health.fencing_state import about_last_test
+from host.health.members_alike import about_stalls, compare, refused_nodes
+from host.health.surroundings import about_surroundings
+from host.joining.machine import addresses_of
+from ipc import exit_codes
+from manage.actions.asking_devices import last_test
+from manage.actions.watchdog_fencing import about_watchdogs
+from manage.backend import Backend
+from manage.ground.failure import Failure
+from manage.status.background_checks import NO_DC, not_run
+from manage.status.finding import RISK, UNSEEN, WELL, WRONG, Finding
+from manage.status.model import ClusterStatus
+from manage.status.not_running import listed
+
+_MACHINES = "links, disks, clocks and files"
+
+
+class NotPrivileged(Failure):
+    """The controller does not allow this user to query the nodes."""
+
+
+def run_live_checks(backend: Backend, status: ClusterStatus, data: bytes) -> list[Finding]:
+    """Query the nodes now. `data` is the CIB of `status`. Raises NotPrivileged and BackendError."""
+    if not status.is_known or not backend.client().state().dc:
+        return [not_run(NO_DC)]
+    found = _about_machines(backend)
+    if status.summary.fencing_enabled:
+        found += about_last_test(backend.parsed(), last_test(backend))
+    found += about_replication(status, data, is_live=True)
+    passed = Finding.of(WELL, "surroundings.ok", "no conflicting unit, process or address and no full disk was found")
+    return [*found, *(about_surroundings(backend, found) or [passed])]
+
+
+def _about_machines(backend: Backend) -> list[Finding]:
+    started = time.monotonic()
+    try:
+        answer = backend.client().change_files(None, trial=True)
+    except ClientError as error:
+        if error.rc == exit_codes.INSUFFICIENT_PRIVILEGES:
+            raise NotPrivileged(error.rc, error.text) from error
+        return [_not_checked("the nodes", error.text), *about_watchdogs(backend.parsed(), ())]
+    took_ms = round((time.monotonic() - started) * 1000)
+    found = [
+        replace(finding, level=WRONG if aspect.urgent else RISK)
+        for aspect in compare(answer.members, (), took_ms)
+        for finding in aspect.findings
+    ]
+    found += about_stalls(answer.members)
+    if answer.off:
+        found.append(_not_checked(listed(list(answer.off)), "only online nodes can be checked"))
+    return [
+        *refused_nodes(answer.members, answer.off, addresses_of).values(),
+        *(found or [Finding.of(WELL, "machines.ok", f"{_MACHINES} of the nodes are as they should be")]),
+        *about_watchdogs(backend.parsed(), answer.members),
+    ]
+
+
+def _not_checked(nodes: str, reason: str) -> Finding:
+    return Finding.of(UNSEEN, "machines.not-run", f"{_MACHINES} of {nodes} were not checked", reason)

@@ -1,0 +1,47 @@
+"""Health findings for the notices of the controller and the scheduler that no other finding covers."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from ipc.notice import Notice
+from manage.status.finding import RISK, Finding
+from manage.status.model import ClusterStatus
+from manage.status.not_running import Idle
+
+_COVERED_BY = {
+    "no-quorum": {"quorum.lost", "quorum.partitioned"},
+    "fencing-disabled": {"fencing.disabled"},
+}
+"""For a notice's code, the codes of the findings that report the same condition."""
+
+
+def about_notices(status: ClusterStatus, idle: list[Idle], found: Sequence[Finding]) -> Iterator[Finding]:
+    """Yield a warning for each notice whose condition is not among the findings."""
+    codes = {each.code for each in found}
+    failing = {name for each in found for name in each.resources}
+    misconfigured = {each.facts["id"] for each in found if each.code == "configuration.report"}
+    stopped = {name for each in idle for name in each.names}
+    groups = ([member.id for member in resource.primitives()] for resource in status.resources)
+    explained = stopped | {member for members in groups if not stopped.isdisjoint(members) for member in members}
+    explained |= {node.name for node in status.nodes if node.unclean or node.absent}
+    covered = {"repeating": failing, "configuration": misconfigured, "state": explained}
+    for notice in map(_parse_released, status.advice):
+        if not codes.isdisjoint(_COVERED_BY.get(notice.code, ())):
+            continue
+        if not any(name in covered.get(notice.code, ()) for name in notice.subjects):
+            yield Finding.of(RISK, f"notices.{notice.code}", notice.text, facts={"id": ",".join(notice.subjects)})
+
+
+def _parse_released(text: str) -> Notice:
+    """Classify a notice of a released version, which sends only the text."""
+    if ignored := re.match(r"(?:constraint |resource |bundle )?(\S+) is (?:ignored|not run)", text):
+        return Notice("configuration", text, (ignored[1],))
+    if "no quorum" in text:
+        return Notice("no-quorum", text)
+    if text.startswith("Fencing is off"):
+        return Notice("fencing-disabled", text)
+    if text.startswith("The same is tried again and again"):
+        return Notice("repeating", text, tuple(re.findall(r" (\S+?)_(?:migrate_)?[a-z-]+_\d+\b", text)))
+    return Notice("state", text, (text.removeprefix("node ").partition(" ")[0],))

@@ -1,0 +1,132 @@
+"""Scheduling of the background health check, and the alerts that it sends."""
+
+from __future__ import annotations
+
+import asyncio
+
+import msgspec
+from msgspec.structs import replace
+
+from cib.document import Document
+from crmd.alerts.events import AlertEvent
+from crmd.alerts.health_changes import EVENTS_MAX, HealthChanges
+from crmd.daemon.health_monitor import BUSY_MAX_S, DEMAND_S, PAUSE_MIN_S, HealthMonitor
+from crmd.health_report import EXPIRE_HEALTH, READ_HEALTH, HealthRun
+from crmd.incidents.last_drill import LAST_DRILL
+from crmd.messages import ClusterState
+from host.health.publishing import problem_of, published
+from manage.status.background_checks import decode_report, findings_in, not_run
+from manage.status.finding import RISK, WELL, WRONG, Finding
+from tests.unit.crmsh.samples import EMPTY
+
+PASSED = Finding.of(WELL, "machines.ok", "passed")
+DISK = published(Finding.of(WRONG, "machines.disk", "n1 has a full disk", node="n1"), 5)
+
+
+class Dc:
+    """A monitor with a manual clock and a scripted check."""
+
+    def __init__(self, document: Document | None = None) -> None:
+        self.now, self.has_alert = 0.0, False
+        self.runs: list[float] = []
+        self.events: list[AlertEvent] = []
+        self.state = ClusterState(0, "n1", "n1", "S_IDLE", 1, ("n1",), True, "votes", True, (0, 1, 0), idle=True)
+        self.output = msgspec.json.encode(HealthRun(msgspec.json.encode([PASSED])))
+        cib = document or Document.from_bytes(EMPTY.encode())
+        self.monitor = HealthMonitor(
+            lambda: (self.state, cib), lambda: self.has_alert, self.events.extend, print, lambda: self.now, self._check
+        )
+
+    async def _check(self, with_problems: bool) -> tuple[bytes, str]:
+        self.runs.append(self.now)
+        return self.output, "out of memory"
+
+    def at(self, *times: float) -> list[float]:
+        for now in times:
+            self.now = now
+            asyncio.run(self.monitor.run_if_due())
+        return self.runs
+
+    def read(self) -> list[str]:
+        return [each.code for each in findings_in(decode_report(self.monitor.answer(READ_HEALTH).out))]
+
+
+def test_the_check_runs_only_while_its_result_is_used() -> None:
+    dc = Dc()
+    assert dc.at(0) == []
+    assert dc.read() == ["live.not-run"]
+    assert dc.at(1, 30, 61) == [1, 61]
+    assert dc.read() == ["machines.ok"]
+    assert dc.at(DEMAND_S + 100) == [1, 61]
+
+
+def test_an_outdated_result_is_reported_as_not_run() -> None:
+    dc = Dc()
+    dc.read()
+    dc.at(0)
+    dc.now = 1000
+    assert dc.read() == ["live.not-run"]
+
+
+def test_a_failed_run_replaces_a_passed_one_and_alerts_once() -> None:
+    dc = Dc()
+    dc.has_alert = True
+    dc.at(0)
+    dc.output = b""
+    dc.at(60, 120)
+    assert dc.read() == ["live.not-run"]
+    assert [each.values["desc"] for each in dc.events] == ["the background health check failed: out of memory"]
+
+
+def test_clients_cannot_make_the_check_run_continuously() -> None:
+    dc = Dc()
+    dc.read()
+    for second in range(15):
+        dc.monitor.answer(EXPIRE_HEALTH)
+        dc.at(second)
+    assert dc.runs == [0, PAUSE_MIN_S]
+
+
+def test_a_change_repeats_the_check_but_a_transition_goes_first() -> None:
+    dc = Dc()
+    dc.read()
+    dc.at(0)
+    dc.state = replace(dc.state, view=2, idle=False)
+    assert dc.at(20, 21, 20 + BUSY_MAX_S) == [0, 20 + BUSY_MAX_S]
+
+
+def test_a_former_dc_discards_its_result() -> None:
+    dc = Dc()
+    dc.read()
+    dc.at(0)
+    dc.state = replace(dc.state, dc="n2")
+    assert (dc.at(70), dc.read()) == ([0], ["live.not-run"])
+
+
+def test_the_answer_of_a_released_dc_means_not_run() -> None:
+    assert len({READ_HEALTH, EXPIRE_HEALTH, LAST_DRILL}) == 3
+    assert [each.code for each in findings_in(decode_report(b"x\x9c\xab"))] == ["live.not-run"]
+
+
+def alerts(changes: HealthChanges, *found: Finding) -> list[tuple[str, str]]:
+    return [(each.values["code"], each.values["result"]) for each in changes.checked(list(map(problem_of, found)))]
+
+
+def test_an_alert_is_sent_when_a_problem_begins_changes_its_level_or_ends() -> None:
+    changes = HealthChanges()
+    assert alerts(changes, DISK) == [("machines.disk", "fail")]
+    assert alerts(changes, replace(DISK, text="other words", checked_at=9)) == []
+    assert alerts(changes, replace(DISK, level=RISK)) == [("machines.disk", "warn")]
+    assert alerts(changes) == [("machines.disk", "pass")]
+
+
+def test_a_check_that_was_not_run_resolves_no_problem() -> None:
+    changes = HealthChanges()
+    alerts(changes, DISK)
+    assert alerts(changes, not_run("no DC")) == [("live.not-run", "not-run")]
+    assert alerts(changes, DISK) == [("live.not-run", "pass")]
+
+
+def test_many_problems_are_spread_over_several_runs() -> None:
+    changes, many = HealthChanges(), [replace(DISK, node=f"n{number}") for number in range(EVENTS_MAX + 3)]
+    assert [len(alerts(changes, *many)) for _ in range(3)] == [EVENTS_MAX, 3, 0]

@@ -1,0 +1,85 @@
+"""The command that `crm cluster health` prints resolves the finding. Advice that needs daemons has a lab test."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from host.health.examining import examine
+from manage.backend import FileBackend
+from manage.configuration.plan import destinations_of
+from manage.status.finding import Finding
+from tests.unit.crmsh.samples import TWO_NODES
+from tests.unit.crmsh.shell import run
+
+
+def follow_advice(cib: Path, is_wanted: Callable[[Finding], bool]) -> None:
+    finding = next(filter(is_wanted, examine(FileBackend(str(cib)))[1]))
+    (line,) = (each for each in run(cib, "cluster health").out.splitlines() if finding.text in each)
+    (command,) = re.findall(r"run 'crm (.+)'$", line)
+    done = run(cib, command)
+    assert not done.failed, done.err
+    assert finding.text not in run(cib, "cluster health").out
+
+
+@pytest.fixture
+def cib(tmp_path: Path) -> Path:
+    path = tmp_path / "cib.xml"
+    path.write_text(TWO_NODES)
+    return path
+
+
+@pytest.mark.parametrize(
+    ("fault", "code"),
+    [
+        ("node standby alpha", "nodes.standby"),
+        ("node maintenance alpha", "nodes.maintenance"),
+        ("maintenance on", "resources.maintenance-mode"),
+        ("maintenance on site", "resources.maintenance"),
+        ("maintenance on web", "resources.maintenance"),
+        ("resource unmanage site", "resources.unmanaged"),
+        ("configure rsc_defaults is-managed=false", "resources.unmanaged"),
+        ("configure property stop-all-resources=true", "resources.stop-all"),
+        ("resource ban site beta", "constraints.leftover"),
+        ("configure show", "monitors.missing"),
+    ],
+)
+def test_the_printed_command_resolves_the_finding(cib: Path, fault: str, code: str) -> None:
+    assert not run(cib, fault, force=True).failed
+    follow_advice(cib, lambda each: each.code == code)
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [
+        "configure location never db -inf: alpha",
+        "resource ban db alpha",
+        "resource unmanage db",
+        "configure property symmetric-cluster=false",
+    ],
+)
+def test_the_command_that_explain_prints_lets_the_resource_start(cib: Path, fault: str) -> None:
+    assert not run(cib, fault, force=True).failed
+    assert destinations_of(cib.read_bytes(), "db") == []
+    (command,) = set(re.findall(r"run 'crm (.+)'$", run(cib, "explain db").out, re.MULTILINE))
+    assert not run(cib, command).failed
+    assert destinations_of(cib.read_bytes(), "db") == ["alpha"]
+
+
+@pytest.mark.parametrize("option", ["stonith-enabled", "fencing-enabled"])
+def test_the_advice_enables_fencing_under_either_option_name(cib: Path, option: str) -> None:
+    device = '<primitive id="ipmi" class="stonith" type="fence_ipmilan"/></resources>'
+    cib.write_text(TWO_NODES.replace("stonith-enabled", option).replace("</resources>", device))
+    follow_advice(cib, lambda each: each.code == "fencing.disabled")
+
+
+def test_a_disabled_monitor_is_not_added_twice(cib: Path) -> None:
+    cib.write_text(TWO_NODES.replace('name="monitor" interval="10s"', 'name="monitor" interval="30s" enabled="false"'))
+    assert "Remove enabled=false from its monitor: run 'crm configure edit vip'" in run(cib, "cluster health").out
+
+
+def test_the_help_of_clearstate_warns_of_data_corruption(cib: Path) -> None:
+    assert "can corrupt data" in run(cib, "help node clearstate").out

@@ -1,0 +1,102 @@
+"""Health reports the actual state of the nodes, and never reports an unknown state as healthy."""
+
+from __future__ import annotations
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from cib.document import Document
+from heartbeat.file_changes import Stall, WatchdogNow
+from host.health.assessment import A_FILE
+from host.health.fencing_state import about_last_test
+from host.health.members_alike import about_stalls, compare
+from host.health.publishing import published
+from manage.actions.asking_devices import FencingTest
+from manage.actions.watchdog_fencing import about_watchdogs
+from manage.status.checks import check_results
+from manage.status.finding import REMEMBERED_S, UNSEEN, WRONG, Finding
+from manage.status.health import findings
+from manage.status.served import read_served
+from stonith.messages import DeviceAnswer
+from tests.unit.console.clusters import WELL
+from tests.unit.crmsh.samples import TWO_NODES
+from tests.unit.host.test_members_alike import ONE, TWO, changed, now
+
+
+def fenced_by(*devices: str, option: str = 'name="stonith-enabled" value="true"', more: str = "") -> Document:
+    primitives = "".join(f'<primitive id="{name}" class="stonith" type="fence_x"/>' for name in devices)
+    text = TWO_NODES.replace('name="stonith-enabled" value="false"', option)
+    return Document.from_bytes(text.replace("</resources>", f"{primitives}{more}</resources>").encode())
+
+
+def codes(found: list[Finding]) -> list[str]:
+    return [each.code for each in found]
+
+
+def test_a_fencing_test_is_evidence_only_for_the_devices_that_it_covered() -> None:
+    answer = DeviceAnswer(device="old", target="", ok=True, text="", took_ms=1)
+    test = FencingTest({"alpha": (answer,)}, {}, ["beta"], [], [], checked_at=77)
+    (finding,) = about_last_test(fenced_by("old"), test)
+    assert (finding.code, finding.node, finding.checked_at) == ("fencing.unreachable", "beta", 77)
+    assert codes(about_last_test(fenced_by("old"), replace(test, out_of_reach=[]))) == ["fencing.tested"]
+    assert codes(about_last_test(fenced_by("old", "new"), test)) == ["fencing.not-tested"]
+    assert codes(about_last_test(fenced_by("old"), None)) == ["fencing.not-tested"]
+
+
+@pytest.mark.parametrize(
+    ("watchdog", "result"),
+    [
+        (WatchdogNow(9000, 8000, 0, True, True), "pass"),
+        (WatchdogNow(7000, 8000, 0, True, False), "warn"),
+        (None, "not-run"),
+    ],
+)
+def test_fencing_passes_only_with_armed_watchdogs(watchdog: WatchdogNow | None, result: str) -> None:
+    document = fenced_by(option='name="stonith-watchdog-timeout" value="30s"')
+    live = list(about_watchdogs(document, [now(ONE, watchdog=watchdog)]))
+    found = findings(read_served(document), [], [], live=live)
+    assert {each.name: each.result for each in check_results(found)}["fencing"] == result
+    assert ("fencing.ok" in codes(found)) == (result == "pass")
+
+
+def test_checks_without_evidence_do_not_pass() -> None:
+    found = findings(read_served(fenced_by("ipmi")), [], [], live=[A_FILE])
+    results = {each.name: each.result for each in check_results(found)}
+    assert [results[name] for name in ("fencing", "machines", "surroundings", "quorum")] == [*["not-run"] * 3, "pass"]
+
+
+def test_no_observation_time_is_claimed_while_a_resource_is_unmonitored() -> None:
+    status = read_served(WELL.encode())
+    status.services = [replace(each, well_at=100) for each in status.services]
+    assert any(each.well_at for each in findings(status, [], []))
+    found = findings(status, [], [], unmonitored=[status.services[0].parts[0].name])
+    assert "monitors.missing" in codes(found)
+    assert not any(each.well_at for each in found)
+
+
+def test_a_stall_is_reported_for_a_day_or_until_the_deadtime_is_raised() -> None:
+    def reported(age_s: int, deadtime_ms: int) -> list[Finding]:
+        node = now(TWO, stalls=(Stall(1000 - age_s, 14_000),), lost_after_ms=deadtime_ms)
+        return list(about_stalls([ONE, node]))
+
+    (finding,) = reported(60, 20_000)
+    assert (finding.code, finding.node) == ("machines.stalled", "n2")
+    assert finding.remedy.command == "crm cluster timing set 42"
+    assert reported(60, 42_000) == reported(REMEMBERED_S, 20_000) == []
+
+
+def test_published_findings_do_not_quote_protected_files() -> None:
+    node = changed(TWO, problems=("ha.cf:3: error: hunter2",), changes=("hunter2",), later=("respawn: hunter2",))
+    found = [each for aspect in compare([ONE, changed(node, now=None)], (), 0) for each in aspect.findings]
+    assert sum("hunter2" in each.text for each in found) == 4
+    assert b"hunter2" not in msgspec.json.encode([published(each, 1) for each in found])
+
+
+@pytest.mark.parametrize(("maintenance", "level"), [("true", UNSEEN), ("false", WRONG)])
+def test_a_remote_node_waits_for_the_end_of_maintenance_after_a_restore(maintenance: str, level: str) -> None:
+    remote = '<primitive id="r1" class="ocf" provider="pacemaker" type="remote"/>'
+    document = fenced_by("ipmi", option=f'name="maintenance-mode" value="{maintenance}"', more=remote)
+    (finding,) = (each for each in findings(read_served(document), [], []) if each.node == "r1")
+    assert finding.level == level
+    assert level == WRONG or (finding.remedy.command, finding.is_mending) == ("crm maintenance off", False)
