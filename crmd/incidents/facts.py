@@ -85,6 +85,8 @@ class Fenced(Struct, frozen=True):
     event: Occurrence
     inside: tuple[str, ...] = ()
     """See `NodeLost`."""
+    key: str = ""
+    """Identifies the fencing operation on all nodes."""
 
     @property
     def is_off(self) -> bool:
@@ -219,7 +221,7 @@ class FactCollector:
             event = Occurrence(Code.CONFIRMED_OFF, node, user=record.client)
         else:
             event = Occurrence(Code.FENCED, node, user=user)
-        yield Fenced(at, event, _inside(document, node))
+        yield Fenced(at, event, _inside(document, node), record.key)
 
 
 def _was_released(document: Document, node: str) -> bool:

@@ -77,6 +77,7 @@ class NodeLosses:
         node = fact.event.node
         began, current = self._fencing.pop(node, None), self._current(node, fact.at)
         incident = self._add(current, fact.at, fact.event, is_planned=fact.is_off and self._is_reset(current, node))
+        incident.key = incident.key or fact.key
         if current is None and not fact.event.user:
             since = began.at if began is not None else fact.at
             self._incidents.untraced.append((Interruption("", node, since, fact.at), incident))

@@ -70,7 +70,7 @@ class Incident(Struct, omit_defaults=True):
     left: list[str] = []
     """What was left to do at its end."""
     key: str = ""
-    """The first result in it, which is the same for all who saw it, whatever their clocks say."""
+    """Identifies its first result or fencing operation. It is the same on all nodes, whatever their clocks say."""
 
     @property
     def began(self) -> int:

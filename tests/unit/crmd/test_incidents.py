@@ -313,6 +313,13 @@ def test_the_late_loss_of_a_fenced_node_is_no_second_incident():
     assert second.code == "node_lost"
 
 
+def test_a_fencing_is_one_incident_even_if_a_member_learns_of_it_late():
+    def account(node, at):
+        return look(watching(node), [Fenced(at, Occurrence(Code.FENCED, "n4"), key="k")], mail("n3"), at + 250)
+
+    assert [each.seen_by for each in merged(account("n1", 10_000) + account("n2", 13_000), 20_000)] == [["n1", "n2"]]
+
+
 def test_an_isolated_node_does_not_report_the_majority_as_lost():
     majority = Incident(["n2"], [step_of(1000, NodeLost(0, "n1", 0).event)], nodes=["n1"], ended=3000)
     outage = Outage("mail", 0, 0, 15_000, 15_000, ("n3",), "n3")
