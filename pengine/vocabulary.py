@@ -66,3 +66,9 @@ THEN_CANCELS_FIRST = 1 << 20
 
 ABSENT = -(1 << 50)
 """Stands in a table for a node that has no entry."""
+
+# The values of `Action.reason` that explanations depend on. The wording is Pacemaker's.
+REASON_NO_QUORUM = "no quorum"
+REASON_QUORUM_FREEZE = "quorum freeze"
+REASON_MULTIPLY_ACTIVE = "being multiply active"
+REASON_DEFINITION_CHANGE = "resource definition change"

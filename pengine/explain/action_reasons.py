@@ -14,12 +14,16 @@ from pengine.vocabulary import (
     OPTIONAL,
     PROMOTED,
     PSEUDO,
+    REASON_DEFINITION_CHANGE,
+    REASON_MULTIPLY_ACTIVE,
+    REASON_NO_QUORUM,
+    REASON_QUORUM_FREEZE,
     RUNNABLE,
     STOPPED,
 )
 
 _CHANGING = frozenset({"start", "stop", "promote", "demote", "reload-agent"})
-_QUORUM = {"no quorum": "no-quorum", "quorum freeze": "quorum-freeze"}
+_QUORUM = {REASON_NO_QUORUM: "no-quorum", REASON_QUORUM_FREEZE: "quorum-freeze"}
 
 
 def action_views(cluster: Cluster, resource: Resource) -> list[ActionView]:
@@ -76,9 +80,9 @@ def why_action(cluster: Cluster, action: Action) -> Reason:
 
 def _why_down(cluster: Cluster, action: Action, resource: Resource) -> Reason:
     node = action.node
-    if action.reason == "being multiply active" or len(resource.found.running_on) > 1:
+    if action.reason == REASON_MULTIPLY_ACTIVE or len(resource.found.running_on) > 1:
         return Reason("multiply-active", detail=", ".join(item.name for item in resource.found.running_on))
-    if action.reason == "resource definition change":
+    if action.reason == REASON_DEFINITION_CHANGE:
         return Reason("definition-changed")
     if resource.removed:
         return Reason("removed", resource.id)
@@ -97,7 +101,7 @@ def _why_down(cluster: Cluster, action: Action, resource: Resource) -> Reason:
 
 def _why_up(cluster: Cluster, action: Action, resource: Resource) -> Reason:
     node = action.node.name if action.node is not None else ""
-    if action.reason == "resource definition change":
+    if action.reason == REASON_DEFINITION_CHANGE:
         return Reason("definition-changed")
     if action.flags & PSEUDO and resource.found.orig_role != STOPPED:
         return Reason("live-migration")

@@ -32,6 +32,8 @@ from pengine.vocabulary import (
     ORDERED,
     PROMOTED,
     PSEUDO,
+    REASON_NO_QUORUM,
+    REASON_QUORUM_FREEZE,
     RUNNABLE,
     UNPROMOTED,
 )
@@ -225,13 +227,13 @@ def _apply_quorum_policy(cluster: Cluster, action: Action, resource: Resource) -
     policy = effective_quorum_policy(cluster, resource)
     if policy == "stop":
         action.clear(RUNNABLE)
-        action.reason = "no quorum"
+        action.reason = REASON_NO_QUORUM
     elif policy == "freeze":
         # What has only perhaps arrived does not run here yet, and may well run in the other part.
         is_doubted = any(each is resource for each, _, _ in cluster.possible_arrivals)
         if is_doubted or not is_active(resource, True) or resource.placement.next_role > resource.found.orig_role:
             action.clear(RUNNABLE)
-            action.reason = "quorum freeze"
+            action.reason = REASON_QUORUM_FREEZE
         # What may stay keeps what was found before: an action that had no node then stays blocked, so that a resource
         # whose definition changed is stopped and not started again.
     else:

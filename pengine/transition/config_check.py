@@ -31,11 +31,11 @@ from pengine.transition.unfencing import trigger_unfencing
 from pengine.vocabulary import (
     ORDERED,
     PRIMITIVE,
+    REASON_DEFINITION_CHANGE,
     RESCHEDULE,
     THEN_CANCELS_FIRST,
 )
 
-_REASON = "resource definition change"
 _CHECKED_ONCE = frozenset({"monitor", "start", "promote", "migrate_from"})
 
 
@@ -215,7 +215,7 @@ def _force_restart(cluster: Cluster, resource: Resource, node: Node, entry: Hist
         task = "start"
     key = operation_key(resource.id, task, entry.interval_ms)
     action = request(cluster, resource, key, task, None, False, entry.interval_ms)
-    set_reason(action, _REASON, overwrite=True)
+    set_reason(action, REASON_DEFINITION_CHANGE, overwrite=True)
 
 
 def _reload(cluster: Cluster, resource: Resource, node: Node) -> None:
@@ -226,7 +226,7 @@ def _reload(cluster: Cluster, resource: Resource, node: Node) -> None:
         return
     resource.work.reload = True
     reload = request_task(cluster, resource, "reload-agent", node, False)
-    set_reason(reload, _REASON)
+    set_reason(reload, REASON_DEFINITION_CHANGE)
     key = operation_key(resource.id, "reload-agent")
     for task in ("stop", "demote"):
         then = operation_key(resource.id, task)

@@ -29,6 +29,7 @@ from pengine.vocabulary import (
     PRIMITIVE,
     PROMOTED,
     PSEUDO,
+    REASON_MULTIPLY_ACTIVE,
     RUNNABLE,
     STARTED,
     STOP_START,
@@ -348,7 +349,7 @@ class _PrimitivePlan:
             if resource.placement.assigned is None:
                 set_reason(stop, "node availability", overwrite=True)
             elif self.stop_unexpected and self.restarting and resource.placement.next_role > STOPPED:
-                set_reason(stop, "being multiply active", overwrite=True)
+                set_reason(stop, REASON_MULTIPLY_ACTIVE, overwrite=True)
             if not resource.managed:
                 stop.clear(RUNNABLE)
             if cluster.options.remove_after_stop:
