@@ -93,11 +93,11 @@ class OpenIncidents:
             return self.of_node[event.node]
         if event.code == Code.OPERATION_FAILED and event.resource in self.of_node:  # a remote node's connection
             return self.of_node[event.resource]
+        for incident in reversed(self.of_failure.values()) if event.code in _FAILURES else ():
+            if any(_failure_key(step.event) == _failure_key(event) for step in incident.steps):
+                return incident
         for incident in reversed(self._all.values()):
-            if event.code in _FAILURES:
-                if any(_failure_key(step.event) == _failure_key(event) for step in incident.steps):
-                    return incident
-            elif incident.steps[0].event == event and (incident.began == cause.at or event.code == Code.DRILL):
+            if incident.steps[0].event == event and (incident.began == cause.at or event.code == Code.DRILL):
                 return incident
         return None
 
