@@ -236,7 +236,8 @@ class Chronicle:
         is_unreported = name in self._doubted and not part.nodes
         if is_start and places and (part.single or is_unreported) and self._is_served(name):
             self._goes_unobserved(name, part, self._changed_at, fact.at)
-            places.clear()
+            for each in self._services[name].parts:  # the other parts may have stopped unobserved too
+                self._places.get(each.name, set()).clear()
         was_served = self._is_served(name)
         incident = self._away[name][0] if name in self._away else None
         if (fault := _fault(fact, part, places)) is not None:
@@ -271,7 +272,11 @@ class Chronicle:
         incident = self._away[name][0] if name in self._away else self._incidents.of_failure.get(place)
         if incident is None and fact.node in self._losses.absent:
             incident = self._incidents.of_node.get(fact.node)
+        is_symptom = incident is None and fault.code == Code.NOT_RUNNING
         incident = self._incidents.of_failure[place] = self._incidents.add(incident, fact.at, fault)
+        if is_symptom:  # the resource may have ended with its guest node
+            since = self._doubted.setdefault(name, self._changed_at)
+            self._incidents.untraced.append((Interruption(fact.resource, fact.node, since, fact.at), incident))
         if name not in incident.services:
             incident.services.append(name)
         return incident

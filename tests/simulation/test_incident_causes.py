@@ -9,6 +9,7 @@ from cib.settings import set_property
 from crmd import drill_mark
 from crmd.events import ClientAsked
 from crmd.messages import ApplyCib, Fence, UpdateAttribute
+from lab.simulator.bundles import meta
 from lab.simulator.incidents.actions import Action
 from lab.simulator.incidents.cluster import run_seed
 from lab.simulator.incidents.observer import IncidentLog
@@ -29,14 +30,14 @@ class Site(Stage):
     """a is the DC. The group `site` prefers `home`, and `db` prefers c."""
 
     def __init__(self, constraints="", resources="", home="b"):
-        remotes = ("r1",) * (home == "r1")
+        remotes = () if home in MEMBERS else (home,)
         cib = f"""<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
 <crm_config><cluster_property_set id="cib-bootstrap-options">
 <nvpair id="fencing" name="stonith-enabled" value="true"/></cluster_property_set></crm_config>
 <nodes>{"".join(f'<node id="{name}" uname="{name}"/>' for name in MEMBERS)}</nodes>
 <resources><primitive id="{DEVICE}" class="stonith" type="fence_sim"><instance_attributes id="fence-ia">
 <nvpair id="hosts" name="pcmk_host_list" value="a b c r1"/><nvpair id="outlet" name="outlet" value="1"/>
-</instance_attributes></primitive>{"".join(map(connection, remotes))}
+</instance_attributes></primitive>{connection(home) if home == "r1" else ""}
 <group id="site">{primitive("ip")}{primitive("web")}</group>{primitive("db")}{resources}</resources>
 <constraints>{location("site", home, 100)}{location("db", "c", 100)}{constraints}</constraints>
 </configuration><status/></cib>"""
@@ -155,6 +156,16 @@ def test_a_refresh_that_finds_the_service_stopped_is_an_outage():
     site.process_dies("c", "db")
     site.clients.refresh("db")
     assert site.history() == [("a probe found db not running on c", False, ["db"])]
+
+
+def test_services_in_a_guest_share_the_incident_of_its_virtual_machine():
+    site = Site(location("vm", "b", 100), primitive("vm", meta("vm", {"remote-node": "g1"})), home="g1")
+    earlier = len(site.history())
+    assert site.where("web") == ["g1"]
+    site.results["b", "vm", "monitor"] = (7, 10)
+    site.run_until(lambda: not site.where("vm"))
+    site.results.clear()
+    assert site.history()[earlier:] == [("monitor of vm failed on b (it does not run)", False, ["site", "vm"])]
 
 
 def test_a_new_group_member_is_no_outage():
