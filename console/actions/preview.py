@@ -22,7 +22,7 @@ from manage.configuration.sections import primitives
 from manage.configuration.show import text_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.failure import Failure
-from manage.simulation.plans import BLOCKED, brings_up, interruptions_in, subject_of
+from manage.simulation.plans import PlannedStep
 from manage.simulation.status_copy import StatusCopy
 from manage.simulation.unfenceable_nodes import out_of_reach
 from pengine.collector import paused_collector
@@ -104,35 +104,33 @@ def _preview(picture: Picture, order: Order, kind: OrderKind) -> Preview:
     after = Picture(replace(reading, document=trial.document, state=None))
     # A fencing device is used wherever its resource runs, or does not.
     devices = {device.id for device in fencing_devices(reading.document)}
-    interrupting = {
-        plan: words for plan, words in interruptions_in(after.summary).items() if subject_of(plan) not in devices
-    }
-    before, later = frozenset(picture.supposed_plans), frozenset(after.supposed_plans)
-    new = [plan for plan in after.supposed_plans if plan not in before]
-    changed = {subject_of(plan) for plan in new}
-    gone = [plan for plan in picture.supposed_plans if plan not in later and subject_of(plan) not in changed]
+    before, later = frozenset(picture.supposed_steps), frozenset(after.supposed_steps)
+    new = [step for step in after.supposed_steps if step not in before]
+    interrupting = {step for step in new if step.interrupts and step.subject not in devices}
+    changed = {step.subject for step in new}
+    gone = [step for step in picture.supposed_steps if step not in later and step.subject not in changed]
     if names := [] if known.damage or reading.live is None else _let_go(picture, after):
         fate = fate_of(names, trial.document, after.summary).of_all if after.is_whole else not_configured(names)
         known = replace(known, damage=fate, confirm=names[0])
     return replace(
         known,
-        interrupts=tuple(interrupting[plan] for plan in new if plan in interrupting),
-        will=(*(plan for plan in new if plan not in interrupting), *again),
-        promised=tuple(dict.fromkeys(subject_of(plan).partition(":")[0] for plan in (*new, *again) if brings_up(plan))),
-        no_longer=tuple(plan for plan in gone if not plan.endswith(BLOCKED)),
+        interrupts=tuple(step.impact for step in new if step in interrupting),
+        will=(*(step.text for step in new if step not in interrupting), *(step.text for step in again)),
+        promised=tuple(dict.fromkeys(step.subject.partition(":")[0] for step in (*new, *again) if step.brings_up)),
+        no_longer=tuple(step.text for step in gone if not step.blocked),
         notes=tuple(notes),
         changes=tuple(_changes(picture.copy, after.copy)),
     )
 
 
-def _afterwards(picture: Picture, stopping: MemoryBackend) -> list[str]:
+def _afterwards(picture: Picture, stopping: MemoryBackend) -> list[PlannedStep]:
     """The second half of a restart: what is stopped need not start where it was."""
     if not picture.is_whole:
         return []
     stopped = StatusCopy(stopping.name, stopping.read())
     stopped.carry_out()
     document = Document.from_bytes(stopped.under(picture.copy.base))
-    return Picture(replace(picture.reading, document=document, state=None)).plans
+    return Picture(replace(picture.reading, document=document, state=None)).supposed_steps
 
 
 def _let_go(now: Picture, then: Picture) -> list[str]:

@@ -51,7 +51,6 @@ from console.web.wizard_pages import WizardPages
 from ipc import exit_codes
 from manage.ground.failure import Failure
 from manage.simulation.explanation import text_lines
-from manage.simulation.plans import BLOCKED
 
 # What the console can't do, its keys, and how programs use it.
 
@@ -188,7 +187,7 @@ def _head(picture: Picture, request: Request) -> dict[str, object]:
 def _now(picture: Picture, request: Request) -> dict[str, object]:
     return {
         "health": health(picture),
-        "plans": [plan for plan in picture.plans if not plan.endswith(BLOCKED)],  # why is told with what is wrong
+        "plans": [step.text for step in picture.supposed_steps if not step.blocked] if picture.is_whole else [],
         "nodes": nodes(picture),
         "services": chips(picture),
         "incidents": last_incidents(picture),

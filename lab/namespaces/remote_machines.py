@@ -58,11 +58,9 @@ class Machine:
 
     def start(self) -> None:
         """Start the daemon, and wait until it listens. Raises LabError."""
-        before = self.log().count("waiting for the cluster")
+        before = self.log().count(" [started]")
         self.launch()
-        self.lab.wait_for(
-            f"{DAEMON} listens on {self.node.name}", lambda: self.log().count("waiting for the cluster") > before
-        )
+        self.lab.wait_for(f"{DAEMON} listens on {self.node.name}", lambda: self.log().count(" [started]") > before)
 
     def stop(self, timeout: float = HANGS_S) -> None:
         """Stop the daemon in good order, and wait for its end. Raises LabError."""

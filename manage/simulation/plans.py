@@ -63,31 +63,6 @@ def plan(change: ResourceChange) -> str:
     return text + (BLOCKED if change.blocked else "")
 
 
-def subject_of(text: str) -> str:
-    """The resource or node that a plan is about."""
-    return next(iter(text.split()[1:2]), "")
-
-
-def brings_up(text: str) -> bool:
-    """Whether the resource of a plan is to run afterwards."""
-    return not text.startswith(("stop ", "demote ", "fence ", "shut down ")) and not text.endswith(BLOCKED)
-
-
-def interrupts(text: str) -> bool:
-    """Whether a plan interrupts something that runs."""
-    return text.startswith(tuple(f"{verb} " for verb in INTERRUPTING)) and not text.endswith(BLOCKED)
-
-
-def interruptions_in(summary: TransitionSummary) -> dict[str, str]:
-    """What each plan that interrupts something means for who uses it, by the plan's text."""
-    found = {
-        text: f"Node {node.name} is fenced: it is switched off or restarted at once"
-        for node, text in zip(summary.nodes, plans(summary), strict=False)
-    }
-    found |= {plan(change): _interruption(change) for change in summary.resources}
-    return {text: words for text, words in found.items() if interrupts(text)}
-
-
 def _interruption(change: ResourceChange) -> str:
     name, origin, destination = change.resource, change.origin, change.destination
     match change.change:
