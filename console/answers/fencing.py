@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from cib.configuration import cluster_options, fencing_devices
 from console.actions.kinds import Order
 from console.answers.buttons import Choice, choices
+from console.answers.findings import Trouble, problems_of
 from console.answers.resources import Row, failures_by_resource, row_of
 from console.picture import Picture
 from crmd.recorded.fencing_link import devices_of
@@ -90,6 +91,8 @@ class Fencing(Struct, frozen=True):
     """Nodes that are cut off reset themselves, too."""
     history: list[Attempt]
     choices: list[Choice]
+    findings: list[Trouble]
+    """The problems that the health check of fencing reports."""
 
     @property
     def earlier(self) -> list[tuple[Attempt, int]]:
@@ -135,6 +138,7 @@ def fencing(picture: Picture) -> Fencing:
         by_watchdog=bool(cluster_options(document).watchdog_timeout_ms),
         history=[_attempt(record) for record in status.fencing[:HISTORY_MAX]],
         choices=choices(picture, iter(test)),
+        findings=problems_of(picture, "fencing"),
     )
 
 
