@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 
 from cib.access.lists import Subject, access_for
@@ -13,8 +12,6 @@ from cib.requests import Request
 from cib.tree.xml import Element, parse_input
 from cib.values.reports import Report
 
-_QUOTED = re.compile(r"(?:has the value|names|the id) '(.*?)'(?=,| is taken|$)")
-"""What reports quote of a document; all else in them comes from the grammar."""
 _OF_OTHERS = "what is wrong stands where user {} may not read"
 
 
@@ -51,12 +48,14 @@ def _without_others(report: Report) -> Report:
     """Return a report without what it says of another element than its own, and without the place in the document."""
     text = report.text
     if report.code == "id.duplicate":
-        text = text.partition(":")[0]
-        return Report(report.code, report.severity, text, attribute=report.attribute)
-    return Report(report.code, report.severity, text, report.element, report.id, attribute=report.attribute)
+        text = f"the id '{report.value}' is taken"
+        return Report(report.code, report.severity, text, attribute=report.attribute, value=report.value)
+    return Report(
+        report.code, report.severity, text, report.element, report.id, attribute=report.attribute, value=report.value
+    )
 
 
 def _mentioned(report: Report) -> set[str]:
-    words = {*_QUOTED.findall(report.text), report.id, report.element, report.attribute} - {""}
+    words = {report.value, report.id, report.element, report.attribute} - {""}
     # What libxml2 itself says has no form that we know.
     return words | ({report.text} if report.code == "schema.invalid" else set())

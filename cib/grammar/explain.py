@@ -98,10 +98,12 @@ class _Explanation:
 
     # what is said
 
-    def _say(self, element: Element, code: str, text: str, attribute: str = "") -> None:
+    def _say(self, element: Element, code: str, text: str, attribute: str = "", value: str = "") -> None:
         identity = element.get("id", "") or element.get("id-ref", "")
         line = element.sourceline or 0
-        self.reports.append(Report(code, "error", text, name_of(element), identity, line, attribute=attribute))
+        self.reports.append(
+            Report(code, "error", text, name_of(element), identity, line, attribute=attribute, value=value)
+        )
 
     def _unknown_element(self, element: Element, pattern: Pattern) -> None:
         parent = element.getparent()
@@ -127,7 +129,7 @@ class _Explanation:
         text = (
             f"attribute '{name}' has the value '{value}', expected {_listed(expected, 'or')}{_meant(value, expected)}"
         )
-        self._say(element, "schema.value", text, name)
+        self._say(element, "schema.value", text, name, value)
 
     def _missing_attribute(self, element: Element, opened: Pattern) -> None:
         # One that is there has a wrong value, which is told already.

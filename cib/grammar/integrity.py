@@ -59,7 +59,7 @@ def version_problems(root: Element) -> list[Report]:
         digits = root.get(name, "0").strip().lstrip("+0")
         if len(digits) > len(str(NUMBER_MAX)) or int(digits or "0") > NUMBER_MAX:
             text = f"attribute '{name}' has the value '{digits[:40]}', expected a number of at most {NUMBER_MAX}"
-            found.append(_report("version.too_great", text, root, name))
+            found.append(_report("version.too_great", text, root, name, digits[:40]))
     return found
 
 
@@ -120,20 +120,19 @@ def _inside(version: Version, configuration: Element) -> list[Report]:
 def _duplicate(element: Element, identity: str, owner: Element) -> Report:
     place = f" in line {owner.sourceline}" if owner.sourceline else ""
     text = f"the id '{identity}' is taken: {_with_article(owner)}{place} has it already"
-    return _report("id.duplicate", text, element, "id")
+    return _report("id.duplicate", text, element, "id", identity)
 
 
 def _dangling(element: Element, attribute: str, wanted: str) -> Report:
-    return _report(
-        "reference.missing", f"attribute '{attribute}' names '{wanted}', but nothing has that id", element, attribute
-    )
+    text = f"attribute '{attribute}' names '{wanted}', but nothing has that id"
+    return _report("reference.missing", text, element, attribute, wanted)
 
 
-def _report(code: str, text: str, element: Element, attribute: str = "") -> Report:
+def _report(code: str, text: str, element: Element, attribute: str = "", value: str = "") -> Report:
     holder = element.getparent() if name_of(element) in REFERENCES_BY_ID else element
     identity = (holder if holder is not None else element).get("id", "")
     name = name_of(holder) if holder is not None else name_of(element)
-    return Report(code, "error", text, name, identity, element.sourceline or 0, attribute=attribute)
+    return Report(code, "error", text, name, identity, element.sourceline or 0, attribute=attribute, value=value)
 
 
 def _with_article(element: Element) -> str:
