@@ -50,7 +50,7 @@ def is_tried(level: str, command: Command, arguments: list[str]) -> bool:
 def refuse_in_trial(session: ShellSession, level: str, command: Command, arguments: list[str]) -> None:
     """Raise Failure where a command would act on machines, and nothing is meant to be touched."""
     if session.dry_run and (level, command.name) == ("resource", "restart"):
-        raise CommandError(trials.NEEDS_CLUSTER, rc=exit_codes.UNIMPLEMENTED)
+        raise trials.unsupported()
     if command.name not in _ON_MACHINES.get(level, "").split() or _only_looks(level, command.name, arguments):
         return
     what = f"'{f'{level} {command.name}'.strip()}'"

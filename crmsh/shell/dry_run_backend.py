@@ -18,7 +18,12 @@ from manage.configuration.plan import announced, steps_of
 
 CONTEXT = 1
 """So many equal lines are shown around what would change."""
-NEEDS_CLUSTER = "--dry-run shows changes of the configuration only; this asks the cluster to act"
+
+
+def unsupported() -> BackendError:
+    """Return the error for a request that has no dry run."""
+    text = "--dry-run shows changes of the configuration only; this asks the cluster to act"
+    return BackendError(exit_codes.UNIMPLEMENTED, text)
 
 
 class DryRunBackend(Backend):
@@ -56,7 +61,7 @@ class DryRunBackend(Backend):
     def client(self) -> Client:
         """Return a connection that sends only requests which change nothing."""
         if not self.live:
-            raise BackendError(exit_codes.UNIMPLEMENTED, NEEDS_CLUSTER)
+            raise unsupported()
         client = copy.copy(self.real.client())
         client.intercept = self._intercept
         return client
@@ -73,7 +78,7 @@ class DryRunBackend(Backend):
             case ChangeFiles(trial=True) | LookAround():
                 return None
         if not only_reads(request):
-            raise BackendError(exit_codes.UNIMPLEMENTED, NEEDS_CLUSTER)
+            raise unsupported()
         return None
 
     def lines(self) -> list[str]:
