@@ -197,11 +197,6 @@ class Picture:
         """What the cluster would do next, a clause for each resource or node: `move db from n1 to n2`."""
         return [step.text for step in self.supposed_steps] if self.is_whole else []
 
-    @property
-    def supposed_plans(self) -> list[str]:
-        """The texts of `supposed_steps`."""
-        return [step.text for step in self.supposed_steps]
-
     @cached_property
     def supposed_steps(self) -> list[PlannedStep]:
         """The same if nothing were hidden: only how they differ from those of another such picture says anything."""

@@ -33,7 +33,9 @@ def all_findings(
         live = [*live, *about_replication(status, document, is_live=False)]
     names = unmonitored(document)
     disabled = set(names) - {report.id for report in check_monitors(document)} if names else set()
-    return findings(status, reports, leftovers, why, live, names, disabled)
+    has_new_name = document.root.find("configuration/crm_config//nvpair[@name='fencing-enabled']") is not None
+    option = "fencing-enabled" if has_new_name else "stonith-enabled"
+    return findings(status, reports, leftovers, why, live, names, disabled, option)
 
 
 def about_divergences(kept: Iterable[Divergence], now: int) -> Iterator[Finding]:

@@ -347,7 +347,7 @@ def about_stalls(members: Sequence[NodeFiles]) -> Iterator[Finding]:
         advice = advise("Check the node for overload, swapping or a paused virtual machine")
         if stall.duration_ms < state.lost_after_ms:
             instruction = f"{advice.instruction}. If such stalls are expected, raise the deadtime, which slows failover"
-            advice = advise(instruction, "crm cluster timing set", str(math.ceil(3 * stall.duration_ms / 1000)))
+            advice = advise(instruction, "crm cluster timing", "set", str(math.ceil(3 * stall.duration_ms / 1000)))
         yield Finding.of(
             RISK,
             "machines.stalled",

@@ -52,12 +52,14 @@ def findings(
     live: Sequence[Finding] = (),
     unmonitored: Collection[str] = (),
     disabled_monitors: Collection[str] = (),
+    fencing_option: str = "stonith-enabled",
 ) -> list[Finding]:
     """Return all findings, the most severe first, including one for each check that passed.
 
     `reports` are the problems of the configuration, `why` explains the resources in `names_to_explain`, `live` holds
     the results of the checks that query the nodes, and `unmonitored` names the primitives without an enabled
-    monitor. Those in `disabled_monitors` have a disabled one.
+    monitor. Those in `disabled_monitors` have a disabled one. `fencing_option` is the name under which the
+    configuration enables or disables fencing.
     """
     if not status.is_known:
         return _without_dc(status, reports, live)
@@ -71,7 +73,7 @@ def findings(
         *about_resources(status, idle),
         *about_failures(status, idle),
         *about_fenced_nodes(status),
-        *about_fencing(status, attempts),
+        *about_fencing(status, attempts, fencing_option),
         *(_about_report(each) for each in others if not (has_no_device and each.code == "fencing.none")),
         *map(_about_leftover, leftovers),
     ]

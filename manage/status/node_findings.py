@@ -77,14 +77,14 @@ def about_fenced_nodes(status: ClusterStatus) -> Iterator[Finding]:
             yield Finding.of(RISK, "failures.node-fenced", summary, _reason(record), remedy=advice, node=node.name)
 
 
-def about_fencing(status: ClusterStatus, attempts: Mapping[str, Attempts]) -> Iterator[Finding]:
-    """Report disabled fencing, and failed attempts to fence nodes that no longer wait for fencing."""
+def about_fencing(status: ClusterStatus, attempts: Mapping[str, Attempts], option: str) -> Iterator[Finding]:
+    """Report fencing that `option` disables, and failed attempts to fence nodes that no longer wait for fencing."""
     if not status.summary.fencing_enabled:
         cause = "shared data may be damaged when a node is lost"
         advice = SET_UP_FENCING
         if any(each.agent.startswith("stonith:") for top in status.resources for each in top.primitives()):
             risk = "Nodes whose state is unknown will be fenced at once."
-            advice = advise("Enable fencing", "crm configure property", "stonith-enabled=true", risk=risk)
+            advice = advise("Enable fencing", "crm configure property", f"{option}=true", risk=risk)
         yield Finding.of(RISK, "fencing.disabled", "fencing is off", cause, remedy=advice)
     nodes = {node.name.lower(): node for node in status.nodes}
     for target, each in attempts.items():

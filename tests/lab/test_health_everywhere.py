@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 
 HA_CF = "logfile /var/log/ha-log\nkeepalive 500ms\ndeadtime 8\ninitdead 60\nbcast eth0\nauto_failback on\n"
 ALERT = '#!/bin/sh\necho "$CRM_alert_code $CRM_alert_result" >>"$CRM_alert_recipient"\n'
-WAIT_S = 240
+WAIT_S = 150
 
 
 class Administrator:
@@ -72,6 +72,7 @@ def test_all_interfaces_agree_and_the_advice_resolves_each_finding() -> None:
 
 def compare_interfaces(admin: Administrator) -> None:
     lab = admin.lab
+    lab.directory.chmod(0o755)  # Alerts run without privileges.
     for name, text, mode in (("alert", ALERT, 0o755), ("alerts", "", 0o666)):
         (lab.directory / name).write_text(text)
         (lab.directory / name).chmod(mode)

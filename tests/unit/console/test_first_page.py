@@ -105,7 +105,7 @@ def test_incidents_are_on_it_and_have_pages(tmp_path: Path, monkeypatch) -> None
 
     async def play(here: House, person: Person) -> None:
         here.controller.incidents = [Incident(["n2"], steps, [outage], ["job"], ["n2"], at + 4000, key="k")]
-        here.controller.change(WELL)
+        here.controller.change(HEALTHY)
         told = await says_soon(person, "Last incidents")
         assert told.startswith("All is well since ")
         assert "n2 lost (no answer on any link); fenced after 1.0 s; job on n1 after 4.0 s, away for 2 to 6 s" in told
