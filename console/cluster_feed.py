@@ -434,7 +434,8 @@ class ClusterFeed:
 
     def _reading_of(self, document: Document, at: int) -> Reading:
         records, state = self._fencing.records if self._fencing is not None else (), self._state
-        live = LiveParts(list(state.advice) if state is not None else [], fencing_views(records))
+        advice, topics = (state.advice, state.topics) if state is not None else ((), ())
+        live = LiveParts(list(advice), fencing_views(records), topics=topics)
         read_only = "" if state is None or state.quorate else "this part of the cluster has no quorum"
         return Reading(
             document,

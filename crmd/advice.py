@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cib.configuration import ClusterOptions
 from heartbeat.messages import ClusterSettings, Quorum
+from ipc.notice import Notices, Topic
 
 
 def sentences(
@@ -13,45 +14,54 @@ def sentences(
     voters: tuple[str, ...],
     members: tuple[str, ...],
     waiting: tuple[str, ...],
-    from_policy_engine: tuple[str, ...],
-) -> tuple[str, ...]:
+    from_policy_engine: Notices,
+) -> Notices:
     """What `crm_mon` and the log tell beside the state, the most urgent first."""
     votes = len(voters)
-    told = list(from_policy_engine)
+    notices = dict(from_policy_engine)
+
+    def add(code: str, text: str) -> None:
+        notices[text] = Topic(code)
+
     if waiting:
-        told.append(f"Waiting for the controller of {', '.join(waiting)}.")
+        add("controller-awaited", f"Waiting for the controller of {', '.join(waiting)}.")
     without_vote = [name for name in members if name not in voters] if voters else []
     if without_vote:
-        told.append(
+        add(
+            "no-vote",
             f"{', '.join(without_vote)} takes part without a vote and runs nothing: "
-            f"'crm node add {' '.join(without_vote)}' gives it one."
+            f"'crm node add {' '.join(without_vote)}' gives it one.",
         )
     if not quorum.quorate and votes:
-        told.append(
+        add(
+            "no-quorum",
             f"This partition has {quorum.votes} of {quorum.expected} votes and no quorum: "
-            f"no-quorum-policy={options.no_quorum_policy} applies."
+            f"no-quorum-policy={options.no_quorum_policy} applies.",
         )
     if quorum.why:
-        told.append(f"{quorum.why}.")
+        add("quorum-basis", f"{quorum.why}.")
     if not options.stonith_enabled:
-        told.append(
+        add(
+            "fencing-disabled",
             f"Fencing is off: a node counts as down {cluster.deadtime_ms} ms after it was last heard"
             + (f" and {cluster.stop_grace_ms} ms of stop-grace" if cluster.stop_grace_ms else "")
-            + ", and if it is alive after all, its resources run twice and shared data may be destroyed."
+            + ", and if it is alive after all, its resources run twice and shared data may be destroyed.",
         )
         if not cluster.stop_grace_ms:
-            told.append(
+            add(
+                "no-stop-grace",
                 "A node that stood still or was cut off for longer than deadtime goes on running its resources until "
-                "it notices: 'stop-grace' in ha.cf makes the others wait, and only fencing makes sure."
+                "it notices: 'stop-grace' in ha.cf makes the others wait, and only fencing makes sure.",
             )
         if votes == 2 and not cluster.arbiter:
-            told.append(
+            add(
+                "two-nodes-unfenced",
                 "With two nodes and no fencing, both sides of a broken network go on by themselves, "
-                "and which one should have stopped cannot be known."
+                "and which one should have stopped cannot be known.",
             )
     if quorum.quorate and not quorum.config_writes:
-        told.append("The other nodes have not been seen: configuration is written only with --force.")
-    return tuple(told)
+        add("read-only", "The other nodes have not been seen: configuration is written only with --force.")
+    return notices
 
 
 def failed_stops(nodes: tuple[str, ...], *, fencing: bool) -> tuple[str, ...]:

@@ -121,6 +121,7 @@ from heartbeat.messages import (
     ViewLost,
     Welcome,
 )
+from ipc.notice import OTHER, Notices
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
 from stonith.fencer import Fencer
@@ -216,6 +217,11 @@ class Controller:
         """The controller's state as tools see it."""
         membership, status, dc = self._member.membership, self._member.follower.status, self._dc
         version = self.document.version
+        if dc is not None or status is None:
+            notices = self._advice()
+            texts, topics = tuple(notices), tuple(notices.values())
+        else:
+            texts, topics = status.advice, status.topics
         return ClusterState(
             id=0,
             node=self._me,
@@ -227,7 +233,8 @@ class Controller:
             quorum_basis=membership.quorum.basis,
             config_writes=self._allows_writes,
             cib_version=(version.admin_epoch, version.epoch, version.num_updates),
-            advice=self._advice() if dc is not None or status is None else status.advice,
+            advice=texts,
+            topics=topics,
             idle=dc.coordinator.idle(self.state) if dc is not None else status is not None and status.idle,
             all_know=tuple(filter(self._all_know, ABILITIES)),
             node_ids=membership.settings.node_ids,
@@ -237,19 +244,19 @@ class Controller:
     def _allows_writes(self) -> bool:
         return self._member.membership.quorum.allows_writes(self._member.local_replica.point.stamp.view)
 
-    def _advice(self) -> tuple[str, ...]:
+    def _advice(self) -> Notices:
         """What people should know, as this node sees it."""
         membership, dc, options = self._member.membership, self._dc, self._member.cib.options()
         waiting_for = emptying.sentences(membership.emptying, fencing=options.stonith_enabled)
         waiting_for += advice.failed_stops(membership.stop_failed, fencing=options.stonith_enabled)
-        return waiting_for + advice.sentences(
+        return dict.fromkeys(waiting_for, OTHER) | advice.sentences(
             options,
             membership.settings,
             replace(membership.quorum, config_writes=self._allows_writes),
             self._member.cib.voters,
             membership.names,
             dc.coordinator.join.waiting() if dc is not None else self._member.election.waits_for,
-            dc.coordinator.advice if dc is not None else (),
+            dc.coordinator.advice if dc is not None else {},
         )
 
     def _all_know(self, ability: str) -> bool:
@@ -281,9 +288,9 @@ class Controller:
                 member.executor_gone(self.state, now)
             case FromLink() | LinkEnded():
                 member.over_link(event, now)
-            case Scheduled(request, graph, notes, plans):
+            case Scheduled(request, graph, notes, plans, topics):
                 if dc is not None:
-                    dc.coordinator.scheduled(request, graph, notes, plans, self.state, now)
+                    dc.coordinator.scheduled(request, graph, notes, plans, topics, self.state, now)
             case ScheduleFailed(request, reason):
                 if dc is not None:
                     dc.coordinator.schedule_failed(request, reason, now)
@@ -514,7 +521,7 @@ class Controller:
             self._act(action)
             self._carry_out()
         if self._dc is not None and entry.state is not before:
-            self._dc.coordinator.tell(self.state, self.cluster_state().advice)
+            self._dc.coordinator.tell(self.state, self._advice())
 
     def _act(self, action: FsaAction) -> None:
         now, member = self._now, self._member

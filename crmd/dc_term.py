@@ -77,6 +77,7 @@ from crmd.states import RECORDED, State
 from crmd.timers import Timer
 from heartbeat.messages import Member, Quorum, unheard
 from ipc import exit_codes
+from ipc.notice import Notices
 from ipc.patience import STRETCH_MAX
 from ipc.units import Milliseconds
 
@@ -368,7 +369,7 @@ class DcTerm:
         if dc.clients.waiting and dc.idle(state):
             dc.clients.idle(cluster_state())
 
-    def expired(self, timer: Timer, state: State, advice: Callable[[], tuple[str, ...]], now: Milliseconds) -> None:
+    def expired(self, timer: Timer, state: State, advice: Callable[[], Notices], now: Milliseconds) -> None:
         """A timer of the DC's fired; `advice` is for its sign of life."""
         dc = self.coordinator
         kind = timer.of()

@@ -20,6 +20,7 @@ from crmd.messages import ClientReply, ClientRequest, ClusterState, Errand
 from crmd.remote_messages import MachineToMember, MemberToMachine
 from heartbeat.messages import ControllerToHeartbeat, HeartbeatToController
 from ipc.note import Note
+from ipc.notice import Notices
 from ipc.timers import CancelTimer, SetTimer, TimerFired
 from ipc.units import Milliseconds
 from lrmd.messages import ControllerToExecutor, ExecutorToController
@@ -62,6 +63,8 @@ class Scheduled(msgspec.Struct, frozen=True, tag=True):
     """Sentences for people: what cannot be done and why."""
     plans: tuple[str, ...] = ()
     """Sentences for people that hold until the graph is carried out: what it does and why."""
+    topics: Notices = {}
+    """The topics of `notes` and `plans`."""
 
 
 class ScheduleFailed(msgspec.Struct, frozen=True, tag=True):

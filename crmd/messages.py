@@ -13,6 +13,7 @@ from cib.requests import Request as CibRequest
 from cib.requests import Write
 from heartbeat.file_changes import FileChange, FilesTaken
 from heartbeat.messages import Status
+from ipc.notice import Topic
 from stonith.messages import DeviceAnswer, FencingState
 from stonith.messages import FenceRecord as KeptRecord
 
@@ -396,6 +397,8 @@ class ClusterState(msgspec.Struct, frozen=True, tag=True):
     """The abilities that every member has."""
     node_ids: tuple[tuple[str, int], ...] = ()
     """Each node's name with its id in Corosync's list; empty where that is not the engine."""
+    topics: tuple[Topic, ...] = ()
+    """The topic of each entry of `advice`. Empty if the DC runs an older version."""
 
 
 class Done(msgspec.Struct, frozen=True, tag=True):
@@ -507,6 +510,8 @@ class Divergence(msgspec.Struct, frozen=True):
     digest: str
     reason: str
     kept_at: int
+    is_empty: bool = False
+    """Whether it holds only what a DC writes by itself, so that no change was lost."""
 
 
 class Divergences(msgspec.Struct, frozen=True, tag=True):

@@ -19,6 +19,7 @@ from crmd.messages import ClientReply, ClientRequest
 from heartbeat.file_changes import FilesTaken, TakeFiles
 from heartbeat.messages import Deaf, Member
 from ipc.decoding import msgpack_decoder
+from ipc.notice import Topic
 from lrmd.messages import Finished, Operation, OrderStamp, ResourceTable
 from stonith.messages import FencerMessage
 
@@ -225,6 +226,8 @@ class DcStatus(msgspec.Struct, frozen=True, tag=True):
     """The DC's wall clock in seconds, in the regular ones; else 0."""
     all_know: tuple[str, ...] = ()
     """The abilities that all members have."""
+    topics: tuple[Topic, ...] = ()
+    """The topic of each entry of `advice`. Empty if the DC runs an older version."""
 
 
 class VotersCommitted(msgspec.Struct, frozen=True, tag=True):

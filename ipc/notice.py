@@ -1,14 +1,23 @@
-"""A condition that the controller or the scheduler reports in the cluster status."""
+"""The typed part of the notes that the controller and the scheduler show in the cluster status."""
 
 from __future__ import annotations
 
 import msgspec
 
 
-class Notice(msgspec.Struct, frozen=True):
-    """One entry under "Notes" in the cluster status. `text` is for display only."""
+class Topic(msgspec.Struct, frozen=True):
+    """What a note is about. Logic uses this instead of the note's text."""
 
-    code: str
-    text: str
+    code: str = "other"
     subjects: tuple[str, ...] = ()
-    """The nodes, resources or constraints that the notice is about."""
+    """The affected nodes, resources or constraints."""
+
+
+Notices = dict[str, Topic]
+"""The texts of notes, in display order, with their topics."""
+OTHER = Topic()
+
+
+def state_topic(name: str) -> Topic:
+    """Return the topic of a note about the state of a node or resource."""
+    return Topic("state", (name,))

@@ -112,8 +112,9 @@ def finish(cluster: Cluster, *, complete: bool = False) -> Outcome:
     """Decide about a cluster that was read; see `schedule`."""
     decide(cluster, complete=complete)
     graph = build_graph(cluster)
-    notes = [*cluster.notes, *unmet_reasons(cluster)]
-    return Outcome(graph, notes, [*cluster.plans, *doubled_plans(cluster)], cluster.ledger, cluster)
+    unmet, doubled = unmet_reasons(cluster), doubled_plans(cluster)
+    cluster.topics |= unmet | doubled
+    return Outcome(graph, [*cluster.notes, *unmet], [*cluster.plans, *doubled], cluster.ledger, cluster)
 
 
 def decide(cluster: Cluster, *, complete: bool = False) -> None:

@@ -13,6 +13,7 @@ import msgspec
 
 from cib.patches.patch import Patch
 from ipc.decoding import msgpack_decoder
+from ipc.notice import Notices
 from pengine.causes.occurrence import Cause, Interruption, Result
 from pengine.explain.service_values import Service
 from pengine.graph import Busy, Graph
@@ -60,6 +61,8 @@ class Outcome(msgspec.Struct, frozen=True, tag="outcome"):
     """Sentences for people: what can't be done and why."""
     plans: tuple[str, ...] = ()
     """Sentences for people that hold until the graph is carried out."""
+    topics: Notices = {}
+    """The topics of `notes` and `plans`."""
 
 
 class Refused(msgspec.Struct, frozen=True, tag="refused"):

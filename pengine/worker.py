@@ -141,7 +141,7 @@ class Worker:
         graph = msgspec.structs.replace(outcome.graph, outside=())
         graph = with_announcements(beside(graph, outcome.cluster, self._decisions.components, request.busy))
         graph = with_migration_sources(with_early_looks(graph, outcome.cluster), outcome.cluster)
-        return wire.Outcome(request.request, graph, tuple(outcome.notes), tuple(outcome.plans))
+        return wire.Outcome(request.request, graph, tuple(outcome.notes), tuple(outcome.plans), outcome.cluster.topics)
 
     def _look(self, now: int) -> wire.Seen:
         patches = [(each.at_ms, each.patch) for each in self._unseen]

@@ -189,7 +189,7 @@ class PolicyWorker:
         self._watch_the_next()
         match reply:
             case Outcome():
-                self._post(Scheduled(reply.request, reply.graph, reply.notes, reply.plans))
+                self._post(Scheduled(reply.request, reply.graph, reply.notes, reply.plans, reply.topics))
             case Refused():
                 self._loaded = False
                 self._post(ScheduleFailed(reply.request, reply.reason))

@@ -15,8 +15,11 @@ from pathlib import Path
 from cib.disk.archive_listing import ARCHIVE
 from cib.disk.journal import JOURNAL
 from cib.disk.moved_values import Pair, without_values
+from cib.document import Document
+from cib.errors import CibError
 from cib.replica import StoreEffect, StoreEvent
 from cib.store import KeptCib, Store
+from cib.typed.initial import is_unconfigured
 from crmd import pacemaker_files
 from crmd.daemon.loop_thread import LoopThread
 from crmd.messages import Divergence
@@ -35,6 +38,9 @@ INPUTS_S = 2.0
 """So long after a value went into files an input that still has it may be written."""
 REFUSED_S = 5.0
 """When the disk refused, it is tried again after this time."""
+
+_EMPTY_BYTES_MAX = 64 * 1024
+"""A larger document is assumed to hold a configuration, so that listing divergences stays cheap."""
 
 
 class Persistence:
@@ -87,8 +93,7 @@ class Persistence:
 
     async def divergences(self) -> tuple[Divergence, ...]:
         """The documents that were set aside, newest first."""
-        kept = await self._thread.do(self._store.divergences)
-        return tuple(self._shown(item) for item in kept)
+        return await self._thread.do(lambda: tuple(map(self._shown, self._store.divergences())))
 
     async def close(self) -> None:
         """Finish what was put; cib.xml has everything then, or it is told that it has not."""
@@ -208,7 +213,17 @@ class Persistence:
         numbers = [int(part) if is_number(part) else 0 for part in kept.version.split(".")]
         admin_epoch, epoch, num_updates = (*numbers, 0, 0, 0)[:3]
         path = str(self._directory / kept.name)
-        return Divergence(path, (admin_epoch, epoch, num_updates), kept.digest, kept.reason, kept.kept_at)
+        return Divergence(
+            path, (admin_epoch, epoch, num_updates), kept.digest, kept.reason, kept.kept_at, self._is_empty(kept)
+        )
+
+    def _is_empty(self, kept: KeptCib) -> bool:
+        try:
+            if (self._directory / kept.name).stat().st_size > _EMPTY_BYTES_MAX:
+                return False
+            return is_unconfigured(Document.from_bytes(self._store.read_kept(kept.name) or b""))
+        except (OSError, CibError):
+            return False
 
 
 # Takes values that are in files of the nodes now out of what this node has kept of earlier configurations.

@@ -60,6 +60,7 @@ from crmd.recorded.left_running import sentence, withhold, without_starts
 from crmd.states import FsaInput, State
 from crmd.timers import Timer, Whose
 from heartbeat.messages import NO_QUORUM, ClusterSettings, Member, PeerState, Quorum
+from ipc.notice import OTHER, Notices, Topic
 from ipc.units import Milliseconds
 from pengine.graph import Busy, Graph
 
@@ -118,6 +119,7 @@ class Coordinator:
         """The resources that the last request omitted because their member is being fenced."""
         self._to_start = False
         """Whether a graph waits until every member knows what was written of the nodes."""
+        self._topics: Notices = {}
         self._notes: tuple[str, ...] = ()
         """What the policy engine noted last."""
         self._plans: tuple[str, ...] = ()
@@ -518,11 +520,13 @@ class Coordinator:
         return Hold(Milliseconds(since + delay if since is not None else 0), "for more to happen (transition-delay)")
 
     @property
-    def advice(self) -> tuple[str, ...]:
+    def advice(self) -> Notices:
         """What people should be told."""
-        reason = self.execution.repetition.reason
-        repeats = (f"{reason[0].upper()}{reason[1:]}.",) if reason else ()
-        return (*self._notes, *self._plans, *self.register.advice, *self.remotes.advice, *repeats)
+        notices = {text: self._topics.get(text, OTHER) for text in (*self._notes, *self._plans)}
+        notices |= self.register.advice | self.remotes.advice
+        if reason := self.execution.repetition.reason:
+            notices[f"{reason[0].upper()}{reason[1:]}."] = Topic("repeating", self.execution.repetition.resources)
+        return notices
 
     def scheduled(
         self,
@@ -530,6 +534,7 @@ class Coordinator:
         graph: Graph,
         notes: tuple[str, ...],
         plans: tuple[str, ...],
+        topics: Notices,
         state: State,
         now: Milliseconds,
     ) -> None:
@@ -563,6 +568,7 @@ class Coordinator:
             if plan not in self._plans:
                 self._outbox.note("notice", "transition.plan", plan)
         # Where nothing can be done, what should be done stays worth telling.
+        self._topics = topics
         self._notes, self._plans = (notes, plans) if busy else ((*notes, *plans), ())
         number = self.execution.number
         if actions:
@@ -669,7 +675,7 @@ class Coordinator:
     def _beat(self, now: Milliseconds) -> None:
         self._outbox.timer(BEAT_TIMER, now + self._settings.beat_ms)
 
-    def beat(self, state: State, advice: tuple[str, ...], now: Milliseconds) -> None:
+    def beat(self, state: State, advice: Notices, now: Milliseconds) -> None:
         """BEAT_TIMER fired."""
         self._outbox.say("", self._status(state, advice, self._cib.wall))
         self._beat(now)
@@ -678,16 +684,16 @@ class Coordinator:
         ):
             self._outbox.write(Upkeep("what is under way"), requests)
 
-    def tell(self, state: State, advice: tuple[str, ...]) -> None:
+    def tell(self, state: State, advice: Notices) -> None:
         """Tell the members what changed."""
         status = self._status(state, advice, 0)
         if status != self._said:
             self._said = status
             self._outbox.say("", status)
 
-    def _status(self, state: State, advice: tuple[str, ...], wall: int) -> DcStatus:
+    def _status(self, state: State, advice: Notices, wall: int) -> DcStatus:
         shared = tuple(ability for ability in ABILITIES if self.join.all_know(ability))
-        return DcStatus(self.term, state.value, self.idle(state), advice, wall, shared)
+        return DcStatus(self.term, state.value, self.idle(state), tuple(advice), wall, shared, tuple(advice.values()))
 
     def idle(self, state: State) -> bool:
         """Whether there is nothing left to do."""

@@ -26,6 +26,7 @@ from crmd.recorded.cib_view import CibView, NodeRow
 from crmd.recorded.other_manager import noted
 from crmd.recorded.result_places import may_run
 from heartbeat.messages import Member, Quorum
+from ipc.notice import Notices, state_topic
 from ipc.units import Milliseconds
 from lrmd.messages import ResourceTable
 from pengine.graph import Busy
@@ -177,9 +178,11 @@ class NodeRegister:
         return found
 
     @property
-    def advice(self) -> tuple[str, ...]:
+    def advice(self) -> Notices:
         """What people should know of nodes that are up and run nothing."""
-        return tuple(f"{name} is given nothing to run until its reset is over." for name in self._gate.held)
+        return {
+            f"{name} is given nothing to run until its reset is over.": state_topic(name) for name in self._gate.held
+        }
 
     def probed(self) -> tuple[str, ...]:
         """The members on which every resource is looked for: not those that are given nothing, nor one that is about to

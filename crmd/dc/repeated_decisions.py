@@ -37,6 +37,8 @@ class Repetition:
         self._times = 0
         """How often the last graph was decided again."""
         self._began = Milliseconds(0)
+        self.resources: tuple[str, ...] = ()
+        """The resources of the actions that repeat."""
         self._why: dict[str, str] = {}
         """By action of the last graph: how it failed."""
         self.until = Milliseconds(0)
@@ -49,9 +51,11 @@ class Repetition:
 
     def decided(self, actions: Iterable[Action]) -> None:
         """This is to be carried out."""
-        wanted = frozenset(_name(action) for action in actions if action.kind != PSEUDO_EVENT)
+        real = [action for action in actions if action.kind != PSEUDO_EVENT]
+        wanted = frozenset(map(_name, real))
         if wanted and self._quiet and wanted == self._last:
             self._times += 1
+            self.resources = tuple(dict.fromkeys(each.resource.id for each in real if each.resource is not None))
         else:
             self._times, self.until = 0, Milliseconds(0)
         self._last, self._quiet = wanted, True

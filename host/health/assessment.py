@@ -43,5 +43,5 @@ def about_divergences(kept: Iterable[Divergence], now: int) -> Iterator[Finding]
     summary = "a configuration is kept aside on this node and does not count"
     advice = advise("List the discarded configurations", "crm cib divergences")
     for each in kept:
-        if now - each.kept_at < REMEMBERED_S:
+        if now - each.kept_at < REMEMBERED_S and not each.is_empty:
             yield Finding.of(RISK, "configuration.diverged", summary, each.reason, remedy=advice, last=each.kept_at)

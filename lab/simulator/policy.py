@@ -46,8 +46,8 @@ class PolicyProcess:
         answer = self._tell(question)
         assert answer is not None
         match decode_reply(answer):
-            case Outcome(_, graph, notes, plans):
-                return Scheduled(wanted.request, graph, notes, plans)
+            case Outcome(_, graph, notes, plans, topics):
+                return Scheduled(wanted.request, graph, notes, plans, topics)
             case Refused(_, reason):
                 if not reason.startswith("nothing can be decided"):
                     self._watch.fail(3, f"{self._node}: the policy engine's document is not the controller's: {reason}")

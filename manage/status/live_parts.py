@@ -6,6 +6,7 @@ import time
 
 from crmd.client_errors import ClientError
 from crmd.messages import FenceRecord
+from ipc.notice import Topic
 from ipc.version import NAME, VERSION
 from manage.backend import Backend, BackendError
 from manage.status.current_work import sentences
@@ -15,15 +16,19 @@ from manage.status.model import UNKNOWN, ClusterStatus, FencingView
 class LiveParts:
     """The controller's sentences, and its fencing actions, newest first."""
 
-    __slots__ = ("advice", "fencing", "stack")
+    __slots__ = ("advice", "fencing", "stack", "topics")
 
-    def __init__(self, advice: list[str], fencing: list[FencingView], stack: str = NAME) -> None:
+    def __init__(
+        self, advice: list[str], fencing: list[FencingView], stack: str = NAME, topics: tuple[Topic, ...] = ()
+    ) -> None:
         self.advice, self.fencing, self.stack = advice, fencing, stack
+        self.topics = dict(zip(advice, topics, strict=False))
 
     def complete(self, status: ClusterStatus) -> None:
         """Add it to what the CIB says. What runs is known even where the CIB has no mark of it: a node that is alone
         may not have written it yet."""
         status.advice = list(dict.fromkeys([*self.advice, *status.advice]))
+        status.topics = status.topics | self.topics
         status.fencing = self.fencing
         status.is_known = bool(status.summary.coordinator.name)
         status.activity = sentences(status, int(time.time()))
@@ -41,7 +46,7 @@ def live_parts(backend: Backend) -> LiveParts | None:
     try:
         state = client.state()
         stack = "corosync" if state.node_ids else NAME
-        return LiveParts(list(state.advice), fencing_views(client.fence_history()), stack)
+        return LiveParts(list(state.advice), fencing_views(client.fence_history()), stack, state.topics)
     except ClientError as error:
         raise BackendError(error.rc, error.text, error.details) from error
 

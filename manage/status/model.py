@@ -6,6 +6,7 @@ from enum import StrEnum
 
 from msgspec import Struct, field
 
+from ipc.notice import Notices
 from manage.status.result_words import status_text
 from pengine.explain.service_values import Service
 from stonith.messages import FencingState
@@ -363,5 +364,7 @@ class ClusterStatus(Struct):
     """False: the cluster has no DC yet, and so nobody has written what runs where."""
     advice: list[str] = field(default_factory=list)
     """Sentences from the controller and the policy engine: risks, and what is waited for."""
+    topics: Notices = field(default_factory=dict)
+    """The topics of `advice`. A DC of an older version sends none."""
     services: list[Service] = field(default_factory=list)
     """Empty where nobody has asked for them (`manage.status.served`)."""

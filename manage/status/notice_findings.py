@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from ipc.notice import Notice
+from ipc.notice import Topic
 from manage.status.finding import RISK, Finding
 from manage.status.model import ClusterStatus
 from manage.status.not_running import Idle
@@ -27,21 +27,27 @@ def about_notices(status: ClusterStatus, idle: list[Idle], found: Sequence[Findi
     explained = stopped | {member for members in groups if not stopped.isdisjoint(members) for member in members}
     explained |= {node.name for node in status.nodes if node.unclean or node.absent}
     covered = {"repeating": failing, "configuration": misconfigured, "state": explained}
-    for notice in map(_parse_released, status.advice):
-        if not codes.isdisjoint(_COVERED_BY.get(notice.code, ())):
+    for text in status.advice:
+        topic = topic_of(status, text)
+        if not codes.isdisjoint(_COVERED_BY.get(topic.code, ())):
             continue
-        if not any(name in covered.get(notice.code, ()) for name in notice.subjects):
-            yield Finding.of(RISK, f"notices.{notice.code}", notice.text, facts={"id": ",".join(notice.subjects)})
+        if not any(name in covered.get(topic.code, ()) for name in topic.subjects):
+            yield Finding.of(RISK, f"notices.{topic.code}", text, facts={"id": ",".join(topic.subjects)})
 
 
-def _parse_released(text: str) -> Notice:
+def topic_of(status: ClusterStatus, text: str) -> Topic:
+    """Return the topic of an entry of `status.advice`."""
+    return status.topics.get(text) or _parse_released(text)
+
+
+def _parse_released(text: str) -> Topic:
     """Classify a notice of a released version, which sends only the text."""
     if ignored := re.match(r"(?:constraint |resource |bundle )?(\S+) is (?:ignored|not run)", text):
-        return Notice("configuration", text, (ignored[1],))
+        return Topic("configuration", (ignored[1],))
     if "no quorum" in text:
-        return Notice("no-quorum", text)
+        return Topic("no-quorum")
     if text.startswith("Fencing is off"):
-        return Notice("fencing-disabled", text)
+        return Topic("fencing-disabled")
     if text.startswith("The same is tried again and again"):
-        return Notice("repeating", text, tuple(re.findall(r" (\S+?)_(?:migrate_)?[a-z-]+_\d+\b", text)))
-    return Notice("state", text, (text.removeprefix("node ").partition(" ")[0],))
+        return Topic("repeating", tuple(re.findall(r" (\S+?)_(?:migrate_)?[a-z-]+_\d+\b", text)))
+    return Topic("state", (text.removeprefix("node ").partition(" ")[0],))

@@ -114,6 +114,7 @@ class StatusReader:
             tickets=self._tickets(),
             tags=dict(self._state.tags),
             advice=list(cluster.notes),
+            topics=dict(cluster.topics),
         )
 
     # --- summary and nodes

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from ipc.notice import Topic
 from manage.ground.remedy import Remedy, remedy
 from manage.status.model import ClusterStatus, NodeView, ResourceView
+from manage.status.notice_findings import topic_of
 
 
 class Hindrance(Struct, frozen=True):
@@ -42,7 +44,7 @@ def reasons(status: ClusterStatus, view: ResourceView, node: str = "") -> list[H
     if node and any(each.health_colour == "red" for each in nodes):
         found.append(Hindrance("unhealthy", "true", f"'{name}' cannot run on {node}, which is unhealthy"))
     found += [reason for each in nodes for reason in _on_node(status, view, each)]
-    found += [_other(note) for note in status.advice if note.startswith(f"{name} ")]
+    found += [_other(note) for note in status.advice if _is_about(topic_of(status, note), name)]
     return found
 
 
@@ -79,3 +81,7 @@ def _other(cause: str, remedy: Remedy | None = None) -> Hindrance:
 
 def _times(count: int) -> str:
     return "for good" if count >= 1_000_000 else f"{count} time{'s' if count != 1 else ''}"
+
+
+def _is_about(topic: Topic, name: str) -> bool:
+    return topic.code in ("state", "configuration") and name in topic.subjects

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from ipc.notice import Notices, state_topic
 from pengine.run.working import Cluster, Node, Resource
 from pengine.status.operation_result import DONE, RC_OK, RC_PROMOTED, TIMED_OUT
 from pengine.status.resource_state import is_multiply_active
@@ -16,13 +17,14 @@ _FOLLOWS = {
 }
 
 
-def doubled_plans(cluster: Cluster) -> list[str]:
+def doubled_plans(cluster: Cluster) -> Notices:
     """Return a sentence for each such resource. What is left alone is told by `unmet`."""
-    return [
-        f"{resource.id} counts as active on {', '.join(_place(cluster, resource, node) for node in nodes)}: {follows}"
+    return {
+        f"{resource.id} counts as active on {', '.join(_place(cluster, resource, node) for node in nodes)}: "
+        f"{follows}": state_topic(resource.id)
         for resource in _doubled(cluster.resources)
         if (follows := _FOLLOWS.get(resource.settings.multiple_active)) and (nodes := resource.found.running_on)
-    ]
+    }
 
 
 def _doubled(resources: Iterable[Resource]) -> Iterator[Resource]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from cib.values.scalars import INFINITY
+from ipc.notice import Notices, state_topic
 from pengine.explain.obstacles import is_blocked_by_copies, lost_and_frozen
 from pengine.placement.colocations import this_with_colocations
 from pengine.run.actions import first_action
@@ -18,21 +19,21 @@ from pengine.vocabulary import (
 )
 
 
-def unmet_reasons(cluster: Cluster) -> list[str]:
+def unmet_reasons(cluster: Cluster) -> Notices:
     """Return a sentence for each resource that should be active and will not be."""
-    sentences: list[str] = []
+    sentences: Notices = {}
     for resource in cluster.resources:
         _collect(cluster, resource, sentences)
     return sentences
 
 
-def _collect(cluster: Cluster, resource: Resource, sentences: list[str]) -> None:
+def _collect(cluster: Cluster, resource: Resource, sentences: Notices) -> None:
     for child in resource.children:
         _collect(cluster, child, sentences)
     if resource.kind != PRIMITIVE or resource.removed or resource.not_run:
         return  # of what is not run that is told already
     if resource.found.blocked:
-        sentences.append(f"{resource.id} {_why_blocked(cluster, resource)}")
+        sentences[f"{resource.id} {_why_blocked(cluster, resource)}"] = state_topic(resource.id)
         return
     if not resource.managed or resource.settings.target_role == STOPPED or _is_surplus(resource):
         return
@@ -40,14 +41,14 @@ def _collect(cluster: Cluster, resource: Resource, sentences: list[str]) -> None
         if not cluster.options.stop_all_resources:
             partner = _partner_not_run(resource, set())
             why = f"it must be with {partner}, which is not run" if partner else "no node is allowed and able to run it"
-            sentences.append(f"{resource.id} can't run: {why}")
+            sentences[f"{resource.id} can't run: {why}"] = state_topic(resource.id)
         return
     if resource.placement.next_role < STARTED or resource.placement.assigned in resource.found.running_on:
         return
     start = first_action(resource, "start", resource.placement.assigned)
     if start is not None and not start.flags & RUNNABLE:
         why = start.reason or "its node can't run it now"
-        sentences.append(f"{resource.id} can't start on {resource.placement.assigned.name}: {why}")
+        sentences[f"{resource.id} can't start on {resource.placement.assigned.name}: {why}"] = state_topic(resource.id)
 
 
 def _why_blocked(cluster: Cluster, resource: Resource) -> str:

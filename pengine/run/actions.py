@@ -9,6 +9,7 @@ from __future__ import annotations
 from bisect import insort
 
 from ipc.digits import is_number
+from ipc.notice import state_topic
 from pengine.run.device_digests import add_device_digests
 from pengine.run.operations import find_action_operation, operation_meta
 from pengine.run.relations import (
@@ -340,7 +341,7 @@ def fence_node(cluster: Cluster, node: Node, reason: str, priority_delay: bool =
         return
     if not node.unclean:
         node.unclean = True
-        cluster.announce(f"node {node.name} must be fenced: {reason}")
+        cluster.announce(f"node {node.name} must be fenced: {reason}", state_topic(node.name))
         fence_action(cluster, node, None, True, reason, priority_delay)
 
 

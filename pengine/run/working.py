@@ -14,6 +14,7 @@ from collections.abc import Collection
 from cib.values.attribute_names import FAIL_COUNT
 from cib.values.rules import RuleContext
 from cib.values.scalars import MINUS_INFINITY
+from ipc.notice import OTHER, Notices, Topic
 from pengine.document.state import (
     ClusterState,
     HistoryEntry,
@@ -435,6 +436,7 @@ class Cluster:
         "state",
         "taken",
         "tickets",
+        "topics",
         "unfencing",
         "usable",
     )
@@ -527,6 +529,8 @@ class Cluster:
         self.ledger = Ledger()
         self.notes: list[str] = []
         """What people should be told: why nothing starts, what was ignored in the document."""
+        self.topics: Notices = {}
+        """The topics of `notes` and `plans`."""
         self.noted: set[str] = set()
         """The ids of the constraints and resources that notes are about."""
         self.plans: list[str] = []
@@ -536,15 +540,17 @@ class Cluster:
         self.printed_texts: list[tuple[int, PrintedText]] = []
         """What is said between the scores: how many of `score_rows` stand before it, and what it is."""
 
-    def note(self, text: str, about: str = "") -> None:
+    def note(self, text: str, about: str = "", topic: Topic = OTHER) -> None:
         """Tell people something, once; `about` is the id of the constraint or resource that it is said of."""
         if about:
             self.noted.add(about)
+        self.topics[text] = Topic("configuration", (about,)) if about else topic
         if text not in self.notes:
             self.notes.append(text)
 
-    def announce(self, text: str) -> None:
+    def announce(self, text: str, topic: Topic = OTHER) -> None:
         """Tell people what the graph does, once."""
+        self.topics[text] = topic
         if text not in self.plans:
             self.plans.append(text)
 

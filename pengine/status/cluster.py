@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from cib.values.scalars import is_true
+from ipc.notice import Topic
 from pengine.document.name_values import evaluate
 from pengine.document.state import ClusterState
 from pengine.options import options_of
@@ -57,4 +58,4 @@ def _read_options(cluster: Cluster) -> None:
             policy = "stop"
     cluster.quorum_policy = policy
     if not cluster.quorate:
-        cluster.note(f"the cluster has no quorum: no-quorum-policy {policy} applies")
+        cluster.note(f"the cluster has no quorum: no-quorum-policy {policy} applies", topic=Topic("no-quorum"))

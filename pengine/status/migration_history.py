@@ -18,6 +18,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ipc.notice import state_topic
 from pengine.document.state import HistoryEntry
 from pengine.run.actions import can_fence, fence_node
 from pengine.run.working import (
@@ -296,7 +297,10 @@ def _wait_for_held_target(cluster: Cluster, resource: Resource, journey: _Journe
     target = journey.target
     if cluster.state.as_run and target is not None and target.pending and not journey.answered and resource.managed:
         resource.managed = False
-        cluster.note(f"{resource.id} is left alone until {target.name} takes part: it may have migrated there")
+        cluster.note(
+            f"{resource.id} is left alone until {target.name} takes part: it may have migrated there",
+            topic=state_topic(resource.id),
+        )
 
 
 def _note_lost_target(cluster: Cluster, resource: Resource, journey: _Journey) -> None:
@@ -321,7 +325,7 @@ def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: No
         and cluster.options.fencing_enabled
         and not target.maintenance
     ):
-        fence_node(cluster, target, f"{resource.id} may have migrated there")
+        fence_node(cluster, target, f"{resource.id} may have migrated there", topic=state_topic(resource.id))
         resource.found.dangling_sources.append(target)
 
 

@@ -8,6 +8,7 @@ Source: Pacemaker Explained, "Fencing". See docs/design/deciding.md, "Safety".
 
 from __future__ import annotations
 
+from ipc.notice import state_topic
 from pengine.run.actions import (
     can_fence,
     fence_action,
@@ -68,7 +69,10 @@ def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
             else:
                 shutdowns.append(shutdown)
         if node.unclean and not can_fence(cluster, node):
-            cluster.note(f"node {node.name} is unclean and can't be fenced: what it ran is not recovered")
+            cluster.note(
+                f"node {node.name} is unclean and can't be fenced: what it ran is not recovered",
+                topic=state_topic(node.name),
+            )
     if dc_down is None:
         return
     if dc_down.task == "do_shutdown":

@@ -38,6 +38,7 @@ from crmd.recorded.result_places import may_run
 from crmd.remote_messages import emptied_ms, silence_ms, takeover_ms
 from crmd.timers import Timer, Whose
 from heartbeat.messages import ClusterSettings, Quorum
+from ipc.notice import OTHER, Notices, Topic, state_topic
 from ipc.units import Milliseconds
 from lrmd.messages import OcfExit
 from pengine.graph import Graph
@@ -88,7 +89,7 @@ class RemoteNodes:
         self.joins = RemoteJoins(outbox, cib, join, execution)
         self.states: dict[str, State] = {}
         """The state of each node at the last decision."""
-        self.advice: tuple[str, ...] = ()
+        self.advice: Notices = {}
 
     # decisions
 
@@ -125,7 +126,7 @@ class RemoteNodes:
             self._enter(node, state, facts[node], now)
         self.states = states
         self._watched = self._observe(restrictions) if allowed is not graph else {}
-        self.advice = (*self._first_use.advice, *self.joins.advice, *self._advice(facts))
+        self.advice = dict.fromkeys((*self._first_use.advice, *self.joins.advice), OTHER) | dict(self._advice(facts))
         if facts:
             allowed = self._await_takeover(allowed, now, quorate=quorate)
             self._set_timer(now)
@@ -237,24 +238,30 @@ class RemoteNodes:
             if may_run(history) and max(history, key=lambda entry: entry.call_id).rc == OcfExit.GENERIC
         ]
 
-    def _advice(self, facts: dict[str, Facts]) -> Iterator[str]:
+    def _advice(self, facts: dict[str, Facts]) -> Iterator[tuple[str, Topic]]:
         for each in self._reachability.absent():
-            yield f"{each.name} is not connected to: {each.absent}."
+            yield f"{each.name} is not connected to: {each.absent}.", state_topic(each.name)
         awaited = []
         for node, state in self.states.items():
             if state is State.FOREIGN_OWNER:
-                yield f"{node} answers, but {facts[node].session.refusal}."
+                yield f"{node} answers, but {facts[node].session.refusal}.", state_topic(node)
             elif state is State.NO_LEASE and not facts[node].in_maintenance:
                 yield (
-                    f"{node} was lost in maintenance and will not stop its resources by itself. "
-                    f"If you are sure that it is powered off, run: stonith_admin --confirm={node}"
+                    (
+                        f"{node} was lost in maintenance and will not stop its resources by itself. "
+                        f"If you are sure that it is powered off, run: stonith_admin --confirm={node}"
+                    ),
+                    state_topic(node),
                 )
             elif node in self._watched and Block.STARTS in BLOCKED[state]:
                 awaited.append(node)
         if awaited:
             yield (
-                f"Resources that may be active on {', '.join(awaited)} are not started elsewhere "
-                "until the node is connected or known to be down."
+                (
+                    f"Resources that may be active on {', '.join(awaited)} are not started elsewhere "
+                    "until the node is connected or known to be down."
+                ),
+                Topic("remote-awaited", tuple(awaited)),
             )
 
     # pings and deadlines

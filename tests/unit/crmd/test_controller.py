@@ -19,6 +19,7 @@ from crmd.messages import (
     WaitIdle,
 )
 from heartbeat.messages import NodesEmptying, Quorum, QuorumChanged, Transmit
+from ipc.notice import state_topic
 from lab.simulator.stage import SETTINGS, Stage
 from tests.unit.crmd.stack import STACK, attributes_of, cib, dummy, everything_runs_once, running_cluster, three, two
 
@@ -134,6 +135,7 @@ def test_a_fencing_that_was_given_up_is_told_and_tried_again_after_the_recheck_i
     asked = len(cluster.fence_log)
     assert cluster.state(survivor).idle
     assert any(f"node {victim} must be fenced" in text for text in cluster.state(survivor).advice)
+    assert state_topic(victim) in cluster.state(survivor).topics
 
     cluster.fence_ok = True
     cluster.run(300_000)

@@ -21,6 +21,7 @@ def test_orders_that_are_always_refused_are_repeated_with_growing_pauses_and_tol
 
     assert FREE_IN_VAIN < begun(cluster, begin) < FREE_IN_VAIN + 10
     told = [text for text in cluster.state(cluster.acting_dc()).advice if "again and again" in text]
+    assert any(each.code == "repeating" and each.subjects for each in cluster.state(cluster.acting_dc()).topics)
     assert len(told) == 1
     assert f"a_stop_0 on {node} (" in told[0]
 

@@ -7,16 +7,19 @@ import pytest
 from msgspec.structs import replace
 
 from cib.document import Document
+from crmd.messages import Divergence
 from heartbeat.file_changes import Stall, WatchdogNow
-from host.health.assessment import A_FILE
+from host.health.assessment import A_FILE, about_divergences
 from host.health.fencing_state import about_last_test
 from host.health.members_alike import about_stalls, compare
 from host.health.publishing import published
+from ipc.notice import OTHER, Topic
 from manage.actions.asking_devices import FencingTest
 from manage.actions.watchdog_fencing import about_watchdogs
 from manage.status.checks import check_results
 from manage.status.finding import REMEMBERED_S, UNSEEN, WRONG, Finding
 from manage.status.health import findings
+from manage.status.live_parts import LiveParts
 from manage.status.served import read_served
 from stonith.messages import DeviceAnswer
 from tests.unit.console.clusters import WELL
@@ -100,3 +103,23 @@ def test_a_remote_node_waits_for_the_end_of_maintenance_after_a_restore(maintena
     (finding,) = (each for each in findings(read_served(document), [], []) if each.node == "r1")
     assert finding.level == level
     assert level == WRONG or (finding.remedy.command, finding.is_mending) == ("crm maintenance off", False)
+
+
+@pytest.mark.parametrize(
+    ("text", "topics", "is_shown"),
+    [
+        ("Any wording.", (Topic("fencing-disabled"),), False),
+        ("Fencing is off for another reason.", (OTHER,), True),
+        ("Fencing is off: a node counts as down 1000 ms after it was last heard", (), False),
+    ],
+    ids=["same condition", "similar text", "released DC"],
+)
+def test_a_note_is_merged_with_a_finding_by_its_topic(text: str, topics: tuple[Topic, ...], is_shown: bool) -> None:
+    status = read_served(TWO_NODES.encode())
+    LiveParts([text], [], topics=topics).complete(status)
+    assert (text in [each.text for each in findings(status, [], [])]) == is_shown
+
+
+def test_an_empty_configuration_that_was_set_aside_is_no_risk() -> None:
+    kept = Divergence("kept-1.xml", (0, 1, 0), "", "it was replaced", 100)
+    assert codes(list(about_divergences([kept, replace(kept, is_empty=True)], 100))) == ["configuration.diverged"]
