@@ -57,6 +57,7 @@ from remoted.trust import change_trust
 PROCESS = "remoted"
 LOG = "remoted.log"
 LOCK = "remoted.lock"
+CLOSE_S = 1.0
 FIRST_WORD_S = 10.0
 """A link that is not the owner's by then is ended."""
 
@@ -111,6 +112,8 @@ class RemoteDaemon:
             executor.cancel()
             for task in others:
                 task.cancel()
+            # Otherwise `asyncio.run` cancels the tasks again while they reap their child processes.
+            await asyncio.wait(others, timeout=CLOSE_S)
 
     def _post(self, event: Event) -> None:
         """Handled at once, so that nothing that comes over a link overtakes it."""

@@ -1,0 +1,34 @@
+"""The remote node's daemon shuts down cleanly."""
+
+import asyncio
+import signal
+import socket
+import ssl
+from unittest.mock import Mock
+
+from crmd.daemon import tools_process
+from ipc.directories import NodeDirectories
+from remoted import daemon
+
+
+def test_the_daemon_reaps_its_helper_before_the_event_loop_closes(tmp_path, monkeypatch):
+    helpers, started, spawn = [], asyncio.Event(), asyncio.create_subprocess_exec
+
+    async def spawn_and_record(*command, **options):
+        helpers.append(await spawn(*command, **options))
+        started.set()
+        return helpers[0]
+
+    async def serve(bound):
+        directories = NodeDirectories(tmp_path, tmp_path, tmp_path, tmp_path)
+        await daemon.RemoteDaemon(directories, Mock(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), "").serve(bound)
+        return helpers[0].returncode
+
+    monkeypatch.setattr(asyncio, "create_subprocess_exec", spawn_and_record)
+    monkeypatch.setattr(tools_process, "BEGIN_S", 0)
+    monkeypatch.setattr(daemon, "ToolsProcess", lambda note: tools_process.ToolsProcess(note, ["cat"]))
+    monkeypatch.setattr(daemon.ExecutorProcess, "run", lambda _: started.wait())
+
+    with socket.create_server(("127.0.0.1", 0)) as bound:
+        bound.setblocking(False)
+        assert asyncio.run(serve(bound)) == -signal.SIGKILL
