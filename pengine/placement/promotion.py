@@ -17,6 +17,7 @@ from pengine.placement.colocations import this_with_colocations, with_this_coloc
 from pengine.placement.instances import compare_instances
 from pengine.placement.locations import replica_score
 from pengine.placement.node_choice import (
+    current_nodes,
     role_of,
     single_node,
 )
@@ -268,10 +269,16 @@ def _replica_rank(cluster: Cluster, instance: Resource) -> tuple[bool, bool]:
 def _compare_promotable(cluster: Cluster, left: Resource, right: Resource, wanted: dict[str, int]) -> int:
     if left.placement.promotion_priority != right.placement.promotion_priority:
         return -1 if left.placement.promotion_priority > right.placement.promotion_priority else 1
-    left_role, right_role = role_of(left, True), role_of(right, True)
+    left_role, right_role = _role_on_assigned_node(cluster, left), _role_on_assigned_node(cluster, right)
     if left_role != right_role:
         return -1 if left_role > right_role else 1
     return compare_instances(cluster, left, right, wanted)
+
+
+def _role_on_assigned_node(cluster: Cluster, instance: Resource) -> int:
+    """Return the current role. An instance that moves leaves its data behind, so `as_run` it counts as stopped."""
+    moves = single_node(instance) not in current_nodes(instance)
+    return STOPPED if moves and cluster.state.as_run else role_of(instance, True)
 
 
 def _print_promotion(cluster: Cluster, instance: Resource) -> None:

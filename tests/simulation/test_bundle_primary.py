@@ -292,6 +292,26 @@ def test_lowering_clone_max_keeps_the_instance_that_is_in_use(promotable, host):
     ]
 
 
+@pytest.mark.parametrize("departure", DEPARTURES)
+def test_with_equal_scores_a_running_clone_instance_is_promoted_instead_of_a_new_one(departure):
+    site = Site(
+        '<clone id="base"><meta_attributes id="meta"><nvpair id="max" name="clone-max" value="2"/>'
+        f'<nvpair id="promotable" name="promotable" value="true"/></meta_attributes>{primitive("store")}</clone>',
+        fencing=False,
+    )
+    for host in (*site.where("store"), *HOSTS):
+        site.ask("a", UpdateAttribute(1, host, "master-store", "10", "forever"))
+    site.run(1000)
+    (primary,) = site.primaries()
+    (replica,) = set(site.where("store")) - {primary}
+    site.operations.clear()
+
+    DEPARTURES[departure](site, primary)
+    site.run(5000)
+
+    assert site.promotions() == [replica]
+
+
 def test_the_promotion_score_of_a_returning_node_takes_effect_after_its_probe():
     site = Site(
         '<clone id="base"><meta_attributes id="meta"><nvpair id="max" name="clone-max" value="1"/>'
