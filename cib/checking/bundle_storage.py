@@ -15,7 +15,7 @@ _MOUNT_OPTIONS = ("-v", "--volume", "--mount")
 
 
 def check_bundle_storage(document: Document, options: ClusterOptions) -> Iterator[Report]:
-    """Yield a warning for each promotable bundle that has no persistent storage, or a spare host."""
+    """Yield a warning for each promotable bundle that can promote an empty replica."""
     for bundle in document.root.iterfind("configuration/resources/bundle[primitive]"):
         for runtime in bundle.iterchildren("podman", "docker"):
             if text := _risk(bundle, runtime, _hosts(document, options, bundle.get("id", ""))):
@@ -26,21 +26,28 @@ def _risk(bundle: Element, runtime: Element, hosts: int) -> str:
     promoted = leading_integer(runtime.get("promoted-max", runtime.get("masters"))) or 0
     if promoted < 1:
         return ""
-    is_mapped = any("ro" not in each.get("options", "").split(",") for each in bundle.iter("storage-mapping"))
-    if not (is_mapped or any(word.startswith(_MOUNT_OPTIONS) for word in runtime.get("options", "").split())):
+    writable = [each for each in bundle.iter("storage-mapping") if "ro" not in each.get("options", "").split(",")]
+    if not (writable or any(word.startswith(_MOUNT_OPTIONS) for word in runtime.get("options", "").split())):
         return (
             "the bundle has no writable storage-mapping, so a restarted container is empty and can be promoted. "
             "Map the data directory to the host"
         )
     replicas = leading_integer(runtime.get("replicas")) or promoted
     per_host = leading_integer(runtime.get("replicas-per-host")) or 1
-    if hosts < 2 or hosts * per_host <= replicas:
+    if hosts < 2:
         return ""
-    return (
-        f"{hosts} hosts have room for more than replicas={replicas}. A replica that changes hosts starts without its "
-        "data, and is promoted if no other replica can be. Unless the storage is shared, raise replicas or ban the "
-        "bundle from the spare hosts"
-    )
+    if hosts * per_host > replicas:
+        return (
+            f"{hosts} hosts have room for more than replicas={replicas}. A replica that changes hosts starts without "
+            "its data, and is promoted if no other replica can be. Unless the storage is shared, raise replicas or ban "
+            "the bundle from the spare hosts"
+        )
+    if writable and all(each.get("source-dir-root") for each in writable):
+        return (
+            "replicas can swap hosts when the whole cluster restarts. With source-dir-root they then start without "
+            "their data. Unless the storage is shared, run one replica on each host and use source-dir"
+        )
+    return ""
 
 
 def _hosts(document: Document, options: ClusterOptions, bundle: str) -> int:

@@ -5,7 +5,8 @@ import pytest
 from cib.checks import check
 from cib.document import Document
 
-STORAGE = '<storage><storage-mapping id="data" source-dir-root="/srv" target-dir="/data"/></storage>'
+STORAGE = '<storage><storage-mapping id="data" source-dir="/srv" target-dir="/data"/></storage>'
+PER_REPLICA = STORAGE.replace("source-dir", "source-dir-root")
 BAN = '<rsc_location id="ban" rsc="b" node="n3" score="-INFINITY"/>'
 TWO, THREE = (f'replicas="{count}" promoted-max="1"' for count in (2, 3))
 
@@ -15,7 +16,8 @@ TWO, THREE = (f'replicas="{count}" promoted-max="1"' for count in (2, 3))
     [
         (THREE, STORAGE, "", ""),
         (TWO, STORAGE, "", "3 hosts have room for more than replicas=2"),
-        (TWO, STORAGE.replace("-root", ""), "", "3 hosts"),
+        (TWO, PER_REPLICA, "", "3 hosts"),
+        (THREE, PER_REPLICA, "", "can swap hosts"),
         (TWO, STORAGE, BAN, ""),
         (TWO, STORAGE, BAN.replace("/>", ' role="Promoted"/>'), "3 hosts"),
         (f'{THREE} replicas-per-host="2"', STORAGE, "", "3 hosts"),
