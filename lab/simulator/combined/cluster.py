@@ -170,9 +170,13 @@ class CombinedCluster(StormCluster):
         self.invariants.membership.size = len(self.machines)
 
     def _is_idle(self) -> bool:
+        """Return whether all nodes that should run are idle under one DC."""
+        dc = self.dc()
         for machine in self.machines.values():
             state = machine.controller_state()
-            if not (state and state.idle if machine.wanted else machine.messaging is None):
+            if not (
+                state and state.idle and dc and state.dc == dc.name if machine.wanted else machine.messaging is None
+            ):
                 return False
         return all(each.owner if each.wanted else not each.daemon for each in self.remotes.values() if each.powered)
 
