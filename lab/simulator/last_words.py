@@ -9,6 +9,7 @@ from heartbeat.last_words_plan import EMPTYING_MS_MAX, FINAL_WORDS, HOLDS_MS, QU
 from heartbeat.packets import LastWord, Remains
 from heartbeat.supervision.emergency_stop import EmergencyStop
 from ipc.supervision import StopEverything
+from ipc.units import Milliseconds
 from lab.simulator.executor import ExecutorProcess
 
 if TYPE_CHECKING:
@@ -23,7 +24,8 @@ class StopAllExecutor(ExecutorProcess):
 
     def __init__(self, machine: SimulatedMachine) -> None:
         super().__init__(machine)
-        self.born_at += EMPTYING_MS_MAX  # exempts it from the time limit for reaching a supervisor
+        # This executor is exempt from the time limit for reaching a supervisor.
+        self.born_at = Milliseconds(self.born_at + EMPTYING_MS_MAX)
 
     def _begin(self) -> None:
         super()._begin()
