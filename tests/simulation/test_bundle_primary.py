@@ -292,8 +292,9 @@ def test_lowering_clone_max_keeps_the_instance_that_is_in_use(promotable, host):
     ]
 
 
-@pytest.mark.parametrize("departure", DEPARTURES)
+@pytest.mark.parametrize("departure", ["standby", "ban", "power-cut"])
 def test_with_equal_scores_a_running_clone_instance_is_promoted_instead_of_a_new_one(departure):
+    """A shutdown interrupts the transition after the new instance has started. Only the scores can then rank them."""
     site = Site(
         '<clone id="base"><meta_attributes id="meta"><nvpair id="max" name="clone-max" value="2"/>'
         f'<nvpair id="promotable" name="promotable" value="true"/></meta_attributes>{primitive("store")}</clone>',
