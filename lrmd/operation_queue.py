@@ -1,5 +1,7 @@
 """Whose turn it is: a resource does one thing at a time, in the order in which it was asked."""
 
+from msgspec.structs import replace
+
 from ipc.note import Note
 from ipc.timers import SetTimer
 from ipc.units import Milliseconds
@@ -35,6 +37,9 @@ class Turns:
 
     def add(self, resource: ResourceQueue, job: QueuedOperation | Forgetting) -> None:
         """Have it done when all that was asked of this resource before is done."""
+        if isinstance(job, QueuedOperation) and resource.container and not job.operation.container:
+            # A controller that stops a resource without a history does not know its container.
+            job.operation = replace(job.operation, container=resource.container)
         resource.queue.append(job)
         if resource.running is None and len(resource.queue) == 1:
             self._startable[resource.name] = resource

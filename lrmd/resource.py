@@ -134,7 +134,7 @@ class ResourceQueue:
         self.agent = operation.agent
         self.parameters = operation.parameters
         self.meta = operation.meta
-        self.container = operation.container
+        self.container = operation.container or self.container
         if operation.action == "stop":
             self.stop_timeout_ms = operation.timeout_ms
 

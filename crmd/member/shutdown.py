@@ -52,6 +52,8 @@ class ActiveResources:
         self._promoted: set[str] = set()
         self._stop_failed: dict[str, None] = {}
         self._awaited: dict[str, None] = {}
+        self._inside: dict[str, set[str]] = {}
+        """The resources that have run in each container."""
 
     def table(self, table: ResourceTable) -> None:
         """lrmd says what it has."""
@@ -66,6 +68,7 @@ class ActiveResources:
             runs += [*(recurring.operation for recurring in state.recurring), *state.in_flight]
             # Of one without a history lrmd knows the rest by itself: it stops with what it started with.
             newest[state.resource] = runs[-1] if runs else Operation(state.resource, state.agent, "monitor", 0, 0, {})
+            self._note_container(newest[state.resource])
         order = [name for name in table.active_order if name in newest]
         order += [state.resource for state in table.resources if state.unknown and state.resource not in order]
         self._operations = {name: newest[name] for name in order if name in newest}
@@ -81,18 +84,25 @@ class ActiveResources:
         self._note_arrival(result)
         operation = result.operation
         name = operation.resource
+        self._note_container(operation)
         if operation.action in ("start", "stop"):
             self._stop_failed.pop(name, None)
         if result.says_stopped and announces_migration(operation):
             self._operations[name] = operation
         elif result.says_stopped:
-            self._operations.pop(name, None)
+            # A container takes the resources inside it down, even those whose own stop has failed.
+            for ended in (name, *self._inside.pop(name, ())):
+                self._operations.pop(ended, None)
         elif operation.action == "stop":
             self._stop_failed[name] = None
         elif operation.action in ("start", "promote", "demote", "migrate_from") or (
             operation.action == "monitor" and result.answered(OcfExit.OK, OcfExit.RUNNING_PROMOTED)
         ):
             self._operations.setdefault(name, operation)
+
+    def _note_container(self, operation: Operation) -> None:
+        if operation.container:
+            self._inside.setdefault(operation.container, set()).add(operation.resource)
 
     def _note_arrival(self, result: Finished) -> None:
         operation = result.operation
@@ -155,6 +165,7 @@ class ActiveResources:
             parameters=last.parameters,
             meta={key: value for key, value in last.meta.items() if key not in ("CRM_meta_interval",)},
             transition_key=LOCAL_STOP_KEY,
+            container=last.container,
         )
 
 
@@ -202,7 +213,8 @@ class LocalStop:
             self._open_orders.local(self._stamp, self._resources.stop_of(self._current))
             return
         self._active = False
-        failed, may_go_on = tuple(self._failed), self._leave is not None
+        failed = tuple(name for name in self._failed if name in self._resources.names())
+        may_go_on = self._leave is not None
         if failed and not may_go_on:
             reason = f"{', '.join(failed)} could not be stopped on a node that must not run it"
             if self._refused.issuperset(failed):

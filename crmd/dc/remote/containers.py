@@ -60,7 +60,10 @@ def by_node(
         container = next((each.operation.container for each in state.history), "")
         part_of(state.resource, container).states.append(_state(state))
     for result in results:
-        part_of(result.operation.resource, result.operation.container).results.append(_result(result))
+        # An unrecorded result can outlive its container, so it is no evidence that the bundle node is on this host.
+        is_current = table is not None and result.operation.container in table.active_order
+        container = result.operation.container if is_current else ""
+        part_of(result.operation.resource, container).results.append(_result(result))
     for operation in in_flight:
         part_of(operation.resource, operation.container).in_flight.append(_operation(operation))
     return parts
