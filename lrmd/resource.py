@@ -248,6 +248,8 @@ class ResourceQueue:
             recurring = Recurring(
                 each.call_id, each.operation, each.stamp, 0, each.anchor, each.last_exit_code, each.last_status
             )
+            changes = (result.changed_at for result in record.history if result.call_id == each.call_id)
+            recurring.last_change = max(changes, default=0)
             resource.recurring[recurring.key] = recurring
         return resource
 

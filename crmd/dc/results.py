@@ -18,7 +18,14 @@ from crmd.dc.result_verdict import Judgement
 from crmd.peer_messages import Recorded, ResultKey, result_key
 from crmd.recorded import live_migrations, shutdown_locks
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.result_places import call_place, newest_calls, single_results, unknown_resources, with_a_place
+from crmd.recorded.result_places import (
+    call_place,
+    is_superseded,
+    newest_calls,
+    single_results,
+    unknown_resources,
+    with_a_place,
+)
 from crmd.timers import Timer, Whose
 from ipc.units import Milliseconds
 from lrmd.messages import Finished, ResourceTable
@@ -97,7 +104,9 @@ class ResultIntake:
         return tuple(
             result
             for result in results
-            if (node, result_key(result)) not in self._past and not self._cib.is_recorded(node, result)
+            if (node, result_key(result)) not in self._past
+            and not self._cib.is_recorded(node, result)
+            and not is_superseded(result, self._cib.history(node, result.operation.resource))
         )
 
     def missed(self, node: str, results: tuple[Finished, ...], table: ResourceTable | None) -> None:

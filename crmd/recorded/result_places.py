@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from cib.typed.status_view import HistoryEntryView
 from crmd.recorded.live_migrations import without_past_journeys
+from lrmd.actions import is_expected
 from lrmd.messages import Finished, OcfExit, ResourceState, ResourceTable
 
 Place = tuple[str, str, int]
@@ -36,6 +37,16 @@ def newest_calls(table: ResourceTable | None) -> dict[Place, int]:
             place = call_place(result)
             newest[place] = max(newest.get(place, 0), result.call_id)
     return newest
+
+
+def is_superseded(result: Finished, entries: tuple[HistoryEntryView, ...]) -> bool:
+    """Return whether writing a monitor's result would overwrite a later result of the same call.
+
+    All results of a recurring operation share a call id, and the executor gives them strictly increasing times.
+    Failures share one history entry, and expected results share another.
+    """
+    later = (each for each in entries if each.call_id == result.call_id and each.last_rc_change > result.changed_at)
+    return any(each.interval_ms and each.entry.endswith("_last_failure_0") != is_expected(result) for each in later)
 
 
 def unknown_resources(table: ResourceTable | None) -> set[str]:
