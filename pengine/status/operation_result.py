@@ -180,11 +180,23 @@ class OperationReader:
         if self.rc == self.expected:
             return False
         if entry.interval_ms == 0:
+            if self._is_unresolved_stop(entry):
+                # Time does not stop a resource. Only the block or the fencing expires, and the stop is repeated.
+                self.reaction = max(self.reaction, RESTART)
+                if self.resource.found.orig_role < STARTED:
+                    self._set_active()
             return True
         if self.node.online and not self.node.unclean:
             self.node.expired_entries[(self.resource.id, entry.id)] = True
             return True
         return False
+
+    def _is_unresolved_stop(self, entry: HistoryEntry) -> bool:
+        """Return whether a failure is a stop that is not ignored, and no later result shows the resource's state."""
+        if not self.cluster.state.as_run or entry.task != "stop" or self.resource.is_connection:
+            return False
+        is_last = all(each.call_id <= entry.call_id for each in self.history.entries)
+        return is_last and self.status != PENDING and self._on_fail(entry) not in (IGNORE, RESTART_CONTAINER)
 
     # Meaning
 
@@ -305,6 +317,12 @@ class OperationReader:
 
     # Failures
 
+    def _on_fail(self, entry: HistoryEntry) -> int:
+        cluster, resource = self.cluster, self.resource
+        operation = find_operation(resource, entry.task, entry.interval_ms, True)
+        meta = operation_meta(cluster, resource, entry.task, entry.interval_ms, operation, self.node)
+        return on_fail(cluster, resource, entry.task, entry.interval_ms, meta.get("on-fail"))
+
     def _fail(self, entry: HistoryEntry) -> None:
         cluster, resource = self.cluster, self.resource
         if self.status == NOT_CONNECTED:
@@ -312,9 +330,7 @@ class OperationReader:
             if self.node.is_remote_kind and connection is not None and connection.managed:
                 connection.found.failed = True
                 connection.found.stop_if_failed = True
-        operation = find_operation(resource, entry.task, entry.interval_ms, True)
-        meta = operation_meta(cluster, resource, entry.task, entry.interval_ms, operation, self.node)
-        reaction = on_fail(cluster, resource, entry.task, entry.interval_ms, meta.get("on-fail"))
+        reaction = self._on_fail(entry)
         fail_role = role_after_failure(resource, entry.task, reaction)
         if self.status == NOT_INSTALLED:
             reaction = BAN if reaction == IGNORE else reaction
