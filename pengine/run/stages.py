@@ -166,6 +166,7 @@ class Work:
         "actions_by_key",
         "actions_by_task",
         "changes",
+        "must_stop",
         "notifications",
         "parts",
         "reload",
@@ -180,6 +181,8 @@ class Work:
         self.actions_by_task: dict[str, list[Action]] = {}
         self.changes = ChangeCount()
         """How often actions of this resource, or of anything below it, have changed."""
+        self.must_stop = False
+        """For the launcher of a guest node: starts elsewhere rely on its stop, so it may not migrate live."""
         self.notifications: dict[str, Notification] = {}
         """For a clone by task: what tells its instances before and after."""
         self.parts: dict[tuple[str, bool], InstanceActions] = {}

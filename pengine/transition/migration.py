@@ -30,6 +30,7 @@ def may_migrate(resource: Resource, current: Node) -> bool:
     return (
         resource.settings.allow_migrate
         and resource.managed
+        and not resource.work.must_stop
         and not resource.found.failed
         and not resource.found.start_pending
         and not current.unclean

@@ -17,7 +17,7 @@ from pengine.run.working import (
     Resource,
 )
 from pengine.transition.bundle_orderings import order_replica_probes
-from pengine.transition.remote_orderings import is_failed_remote
+from pengine.transition.remote_orderings import is_failed_remote, is_probed_before_migration
 from pengine.transition.unfencing import order_after_unfencing
 from pengine.vocabulary import (
     ABSENT,
@@ -43,17 +43,28 @@ def schedule_probes(cluster: Cluster) -> None:
     clones: dict[str, _Chosen] = {}
     unknown: list[Resource] | None = None
     for node in cluster.nodes:
-        if not node.online:
+        if not (node.online or _is_unseen_guest(cluster, node)):
             if is_failed_remote(node) and not (cluster.state.as_run and node.is_known_down):
                 fence_node(cluster, node, "the connection is unrecoverable")
             continue
         if node.unclean or not node.discovery:
             continue
         if unknown is None:  # in a running cluster there are few
-            online = {node.index for node in cluster.nodes if node.online}
+            online = {node.index for node in cluster.nodes if node.online or _is_unseen_guest(cluster, node)}
             unknown = [resource for resource in cluster.resources if not _is_known(resource, online)]
         for resource in unknown:
             _probe(cluster, resource, node, clones)
+
+
+def _is_unseen_guest(cluster: Cluster, node: Node) -> bool:
+    """Return whether a guest node may be running although the status has no record of it."""
+    launcher = node.connection.launcher if node.connection is not None else None
+    if not cluster.state.as_run or launcher is None or launcher.top().kind == BUNDLE:
+        return False
+    if node.may_run_something or node.is_known_down:
+        return False
+    members = {each.index for each in cluster.nodes if each.online and not each.is_remote_kind}
+    return bool(launcher.found.running_on) or not _is_known(launcher, members)
 
 
 def _is_known(resource: Resource, nodes: set[int]) -> bool:
@@ -177,16 +188,20 @@ def _guest_stays(cluster: Cluster, resource: Resource, node: Node) -> bool:
     top = resource.top()
     start = operation_key(top.id, "start")
     if guest.found.orig_role == STOPPED:
-        if guest.placement.assigned is not None and guest.placement.assigned.index not in guest.found.known_on:
+        host = guest.placement.assigned
+        if (host is not None and host.index not in guest.found.known_on) or _is_unseen_guest(cluster, node):
             probe = operation_key(guest.id, "monitor")
             request_ordering(cluster, guest, probe, None, top, start, None, ORDERED)
         return False
     moving = guest.placement.assigned is not None and guest.placement.assigned not in guest.found.running_on
-    if node.reset or node.unclean or guest.found.failed or guest.placement.next_role == STOPPED or moving:
+    ends = node.reset or node.unclean or guest.found.failed or guest.placement.next_role == STOPPED
+    if ends or (moving and not is_probed_before_migration(cluster, connection)):
+        # The guest's stop replaces the probe. A live migration would keep the resource running inside.
+        guest.work.must_stop = cluster.state.as_run and not node.is_known_down
         stop = operation_key(guest.id, "stop")
         request_ordering(cluster, guest, stop, None, top, start, None, ORDERED)
         return False
-    return True
+    return node.online
 
 
 def _ask(cluster: Cluster, resource: Resource, node: Node) -> None:

@@ -14,6 +14,7 @@ from pengine.run.working import (
 )
 from pengine.status.node_states import shutdown_requested
 from pengine.status.resource_state import current_node
+from pengine.transition.migration import may_migrate
 from pengine.vocabulary import (
     FIRST_IMPLIES_THEN,
     GUEST_ALLOWED,
@@ -128,6 +129,17 @@ def is_failed_remote(node: Node) -> bool:
     )
 
 
+def is_probed_before_migration(cluster: Cluster, connection: Resource) -> bool:
+    """Return whether a guest node is connected and about to migrate live. Its probes use the present connection."""
+    launcher, owner = connection.launcher, current_node(connection)
+    if not cluster.state.as_run or launcher is None or owner is None or connection.found.failed:
+        return False
+    host = current_node(launcher)
+    if host is None or launcher.placement.assigned in launcher.found.running_on:
+        return False
+    return owner.online and not owner.unclean and may_migrate(launcher, host)
+
+
 def _after_start(cluster: Cluster, first: Resource, action: Action, marks: int = 0) -> None:
     key = operation_key(first.id, "start")
     marks |= GUEST_ALLOWED | UNRUNNABLE_FIRST_BLOCKS
@@ -181,6 +193,8 @@ def _order_on_guest(cluster: Cluster, action: Action, node: Node, connection: Re
     elif task in ("stop", "demote", "migrate_to", "migrate_from"):
         if not launcher.found.failed:
             _before_stop(cluster, action, connection)
+    elif task == "monitor" and not action.interval_ms and is_probed_before_migration(cluster, connection):
+        _before_stop(cluster, action, connection)
     elif not action.interval_ms:
         _after_start(cluster, connection, action)
     elif task != "cancel":
