@@ -8,6 +8,8 @@ Source: Pacemaker Explained, "Fencing". See docs/design/deciding.md, "Safety".
 
 from __future__ import annotations
 
+from itertools import product
+
 from pengine.run.actions import (
     can_fence,
     fence_action,
@@ -47,6 +49,8 @@ def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
     dc_down: Action | None = None
     fencings: list[Action] = []
     shutdowns: list[Action] = []
+    live = [node for node in cluster.nodes if node.kind == "cluster" and node.online and node.unclean]
+    postponed: list[Action] = []
     for node in cluster.nodes:
         if node.is_guest:
             if node.reset and have_managed and can_fence(cluster, node):
@@ -57,6 +61,8 @@ def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
             order_after_fencing(cluster, fencing)
             if node is cluster.dc:
                 dc_down = fencing
+            elif live and _lacks_only_a_member(cluster, node):
+                postponed.append(fencing)
             else:
                 if fencings and not cluster.options.concurrent_fencing:
                     order_actions(fencings[-1], fencing, ORDERED)
@@ -69,16 +75,29 @@ def schedule_fencing_and_shutdowns(cluster: Cluster) -> None:
                 shutdowns.append(shutdown)
         if node.unclean and not can_fence(cluster, node):
             cluster.note(f"node {node.name} is unclean and can't be fenced: what it ran is not recovered")
+    for member, fencing in product(live, postponed):
+        order_actions(fence_action(cluster, member, None, True, None), fencing, ORDERED)
     if dc_down is None:
         return
     if dc_down.task == "do_shutdown":
-        for shutdown in reversed(shutdowns):
-            order_actions(shutdown, dc_down, ORDERED)
+        for earlier in (*reversed(shutdowns), *postponed):
+            order_actions(earlier, dc_down, ORDERED)
     if cluster.options.concurrent_fencing:
         for fencing in reversed(fencings):
             order_actions(fencing, dc_down, ORDERED)
     elif fencings:
         order_actions(fencings[-1], dc_down, ORDERED)
+
+
+def _lacks_only_a_member(cluster: Cluster, node: Node) -> bool:
+    """Return whether a remote node's connection has not failed, but no member is available for it.
+
+    Such a node is fenced after the members that are still online. If their fencing fails, they can still reach it.
+    """
+    connection = node.connection
+    if not cluster.state.as_run or connection is None:
+        return False
+    return connection.placement.assigned is None and not connection.found.failed
 
 
 def _has_managed(resource: Resource) -> bool:
