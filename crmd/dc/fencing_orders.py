@@ -60,6 +60,9 @@ class Transitions(Protocol):
     def node_away(self, node: str, now: Milliseconds) -> None:
         """What a node was doing will have no result."""
 
+    def remote_lost(self, node: str, now: Milliseconds) -> None:
+        """Handle the loss of a joined remote node's link."""
+
 
 @dataclass(slots=True)
 class _Fencing:
@@ -193,6 +196,10 @@ class FencingOrders:
             return
         is_remote = self._cib.is_remote(entry.target)
         self._transitions.node_away(entry.target, now)
+        for node in [node for node, session in self._routes.sessions.items() if session.owner == entry.target]:
+            # The graph may fence the node next, although a member that failed to connect earlier could take over.
+            self._transitions.remote_lost(node, now)
+            self._transitions.abort(f"the owner of {node} was fenced", now)
         if not is_remote:
             self.fenced[entry.target] = life
             self._outbox.put(ToHeartbeat(KnownDown(entry.target, life)))
