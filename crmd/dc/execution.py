@@ -304,7 +304,7 @@ class Execution:
             parts.setdefault(node, NodesPart())
         for node, part in list(parts.items())[1:]:
             known = self.routes.container(node)
-            if known is not None and known.host != host and self.routes.takes_orders(node):
+            if known is not None and known.host != host and (self.routes.takes_orders(node) or not part.container):
                 del parts[node]
                 continue
             if part.container:
@@ -315,16 +315,23 @@ class Execution:
 
     def take_over(self, parts: dict[str, NodesPart], table: ResourceTable | None, now: Milliseconds) -> None:
         """Of a node that joins: nothing is decided about what is in flight, and what is not recorded is written."""
+        host = next(iter(parts))
         for node, part in parts.items():
             found = (UnderWay(node, each, under_way_since(self._cib, node, each, now)) for each in part.in_flight)
             self._adopted.take(node, found, now)
-            self.results.missed(node, tuple(part.results), part.table(table))
+            if self._runs_on(node, host):
+                self.results.missed(node, tuple(part.results), part.table(table))
+            elif part.results:
+                self.routes.say(host, Recorded(tuple(map(result_key, part.results))))
+
+    def _runs_on(self, node: str, host: str) -> bool:
+        """Return whether a node is this host, or a bundle node whose container is up on it."""
+        return node == host or ((container := self.routes.container(node)) is not None and container.host == host)
 
     def came(self, host: str, results: tuple[Finished, ...], now: Milliseconds) -> None:
         """Results of an executor that has joined. Those from a container that is gone say nothing any more."""
         for node, part in containers.by_node(host, None, results).items():
-            container = self.routes.container(node) if node != host else None
-            if node != host and (container is None or container.host != host):
+            if not self._runs_on(node, host):
                 self.routes.say(host, Recorded(tuple(map(result_key, part.results))))
             elif part.results:
                 self.results.came(node, tuple(part.results), now)
