@@ -10,6 +10,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from cib.configuration import cluster_options
 from lab.simulator.hypervisor import ON_BOTH, Transfer
 from lab.simulator.promises.resources import is_ordered, promotion_of
 from lrmd.events import AgentExited, AgentNotRun, ContainerDied
@@ -177,7 +178,7 @@ class SimulatedResources:
                 self._activate(operation)
         elif operation.action == "promote" and operation.resource in self.active:
             self.promoted[operation.resource] = None
-            self._watch.activated(self._machine.name, promotion_of(operation.resource))
+            self._watch.activated(self._machine.name, promotion_of(operation.resource), self._in_maintenance)
         tempo = self._machine.cluster.tempo
         if operation.action == "migrate_to":
             execution.transfer = Transfer(self._machine, operation)
@@ -340,8 +341,13 @@ class SimulatedResources:
         # Starting a fence device only makes it known on a node: it has to be possible before the node that had it
         # is fenced, and touches no data.
         if operation.agent.standard != "stonith":
-            self._watch.activated(self._machine.name, operation.resource)
+            self._watch.activated(self._machine.name, operation.resource, self._in_maintenance)
             self._machine.cluster.invariants.fencing.started(self._machine)
+
+    def _in_maintenance(self, member: str) -> bool:
+        """Return whether a member's own replica of the CIB has maintenance mode on."""
+        controller = self._machine.cluster.machines[member].controller
+        return controller is not None and cluster_options(controller.core.document).maintenance_mode
 
     def _spoil(self, resource: str) -> None:
         if resource in self.active:

@@ -1,5 +1,6 @@
 """What breaks a promise, one small history each."""
 
+from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
@@ -35,6 +36,18 @@ def test_a_start_while_another_node_has_the_resource_breaks_promise_1() -> None:
     resources.activated("n1", "vip")
     with pytest.raises(InvariantBroken, match=r"promise 1 .* n1 still has it"):
         resources.activated("n2", "vip")
+
+
+@pytest.mark.parametrize(
+    ("fencing", "holder", "in_maintenance", "allowed"),
+    [(False, "n3", True, True), (True, "n3", True, False), (False, "n1", True, False), (False, "n3", False, False)],
+)
+def test_only_an_unfenced_lost_node_in_maintenance_is_exempt_from_promise_1(fencing, holder, in_maintenance, allowed):
+    invariants = Invariants(World(1), Scenario(1, NODES, fencing, (), third_party="arbiter"))
+    invariants.membership.installed("n2", BOTH)
+    invariants.resources.activated(holder, "vip")
+    with nullcontext() if allowed else pytest.raises(InvariantBroken, match="promise 1"):
+        invariants.resources.activated("n2", "vip", lambda _: in_maintenance)
 
 
 def test_without_fencing_that_is_no_promise() -> None:

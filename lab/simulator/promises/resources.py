@@ -17,7 +17,7 @@ from lab.simulator.promises.broken import Watch
 from lrmd.messages import inner_name
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Callable, Collection
 
     from heartbeat.messages import Member
     from lab.simulator.promises.membership import MembershipWatch
@@ -112,7 +112,7 @@ class ResourceWatch(Watch):
         if operation.interval_ms:
             self._monitored_at[(node, operation.resource, operation.transition_key)] = self.world.now
 
-    def activated(self, node: str, resource: str) -> None:
+    def activated(self, node: str, resource: str, in_maintenance: Callable[[str], bool] = lambda _: False) -> None:
         """A start begins: nobody else may have the resource, nor be taken for having it."""
         if resource == CLONED and self.scenario.features:
             return
@@ -131,7 +131,8 @@ class ResourceWatch(Watch):
             self.fail(8, f"{resource} is started on {node}, but {left} left it running when its software was stopped")
         if remotes := _others([each for each in holders if each in self.scenario.remotes], node):
             self.fail(16, f"{resource} is started on {node} while {remotes} still has it")
-        if not self.scenario.is_exclusive:
+        unreachable = (self._is_out_of_reach(each, node, resource, in_maintenance) for each in holders if each != node)
+        if not self.scenario.is_exclusive or (not self.scenario.fencing and all(unreachable)):
             if len(holders) > 1:
                 self.were_twice.add(resource)
             return
@@ -140,6 +141,15 @@ class ResourceWatch(Watch):
         if self.scenario.fencing and len(claims) > 1:
             text = f"{resource} is started on {node}, but that {_others(claims, node)} is down was not confirmed"
             self.fail(5, text)
+
+    def _is_out_of_reach(self, holder: str, node: str, resource: str, in_maintenance: Callable[[str], bool]) -> bool:
+        """Return whether maintenance keeps a resource running on a holder that looks powered off to the other node."""
+        view = self._membership.view_of(node)
+        if view is None or holder in view.names:
+            return False
+        if any(each == holder and resource in (name, promotion_of(name)) for name, each in self._left.items()):
+            return not self._may_know(node, holder)
+        return in_maintenance(holder)
 
     def departs(self, node: str, guest: str) -> None:
         """A live migration begins: no other host may have the guest, nor a part of it."""
