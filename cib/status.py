@@ -40,6 +40,7 @@ __all__ = [
     "history_ids",
     "is_recorded_failure",
     "move_node_state",
+    "record_last_role",
     "record_operation",
     "record_shutdown_lock",
     "replace_history",
@@ -220,7 +221,16 @@ def record_shutdown_lock(node_id: str, resource: HistoryResource, since: int | N
 
     That is an empty value, which every version reads as no lock: a request can't take an attribute away.
     """
-    values = [*_names_of(resource), ("shutdown-lock", "" if since is None else str(since))]
+    return _set_on_history(node_id, resource, "shutdown-lock", "" if since is None else str(since))
+
+
+def record_last_role(node_id: str, resource: HistoryResource, role: str) -> Request:
+    """Write the role in which a resource may still be active after its history was erased."""
+    return _set_on_history(node_id, resource, "last-role", role)
+
+
+def _set_on_history(node_id: str, resource: HistoryResource, name: str, value: str) -> Request:
+    values = [*_names_of(resource), (name, value)]
     return _into_status(
         f"{tag('node_state', [('id', node_id)])}>{tag('lrm', [('id', node_id)])}><lrm_resources>"
         f"{tag('lrm_resource', values)}/></lrm_resources></lrm></node_state>"

@@ -330,8 +330,7 @@ class Executor:
         if not self._registry.is_active(resource.name):
             self._forget_inside(resource.name)
         if job.kind == "self_probe" and not self._registry.is_active(resource.name):
-            self._registry.settle_inactive(resource)
-            return
+            resource.history.clear()  # the CIB has only the last role, which this result supersedes
         if job.kind == "self_stop":
             self._self_stop_ended(resource, outcome)
         self._conclude(resource, job, outcome)

@@ -162,13 +162,6 @@ class Registry:
     def ended_with_container(self, resource: ResourceQueue) -> None:
         """Nothing of it is left, and its history says nothing of the next container."""
         self._mark_inactive(resource)
-        self.settle_inactive(resource)
-
-    def settle_inactive(self, resource: ResourceQueue) -> None:
-        """Nobody needs to hear of what was looked for and does not run.
-
-        Its history went from the CIB when it became doubtful, and would tell a later controller of a start.
-        """
         resource.history.clear()
         self._save_or_drop(resource)
 

@@ -47,6 +47,7 @@ from pengine.transition.internal_orderings import (
 from pengine.transition.order_constraints import unpack_order
 from pengine.transition.ordering import apply_orderings
 from pengine.transition.probes import schedule_probes
+from pengine.transition.promotions_after_probes import order_promotions_after_probes
 from pengine.transition.remote_orderings import order_remote_actions
 from pengine.transition.removed_orderings import block_replacements, order_after_removed
 from pengine.transition.resource_actions import create_actions
@@ -154,6 +155,7 @@ def decide(cluster: Cluster, *, complete: bool = False) -> None:
     block_replacements(cluster)
     apply_orderings(cluster)
     order_after_removed(cluster)
+    order_promotions_after_probes(cluster)
     cluster.ledger.name_nodes([node.name for node in cluster.nodes_by_index])
 
 

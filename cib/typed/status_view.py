@@ -145,6 +145,18 @@ def recorded_agent(document: Document, node_id: str, resource: str) -> tuple[str
     return None if element is None else _agent(element)
 
 
+def history_attributes(document: Document, node_id: str, resource: str) -> dict[str, str]:
+    """Return the attributes of a resource's `lrm_resource` on a node, or none if it has no such element."""
+    element = _history(document, node_id, resource)
+    return {} if element is None else dict(element.items())
+
+
+def erased_resources(document: Document, node_id: str) -> frozenset[str]:
+    """Return the resources that may be active on a node, but whose history was erased."""
+    marked = (each for each in _histories(document, node_id) if each.get("last-role"))
+    return frozenset(each.get("id", "") for each in marked if not _entries(each))
+
+
 def _agent(history: Element) -> tuple[str, str, str]:
     return history.get("class", ""), history.get("provider", ""), history.get("type", "")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from cib.status import is_recorded_failure
-from cib.typed.status_view import HistoryEntryView
+from cib.typed.status_view import HistoryEntryView, erased_resources
 from cib.typed.status_view import remote_states as recorded_states
 from cib.values.attribute_names import FailureName, base_name, failures_of, scores_of
 from crmd.dc.dampening import Dampening
@@ -27,7 +27,7 @@ from crmd.messages import (
 from crmd.peer_messages import ForgetOrder, Forward, ForwardAnswer, OrderDone, Term
 from crmd.recorded import remote_states, shutdown_locks
 from crmd.recorded.cib_view import CibView
-from crmd.recorded.clearing import configured_names, forget_resource, is_configured, names_within
+from crmd.recorded.clearing import configured_names, forget_resource, names_within
 from crmd.recorded.live_migrations import may_arrive
 from crmd.recorded.result_places import may_run, runs
 from ipc.units import Milliseconds
@@ -50,6 +50,8 @@ class _Cleanup:
     node: str
     resource: str
     request: CleanupResource
+    for_good: bool
+    """The resource was not configured when the request was served, so it is given up even if it is active."""
 
 
 @dataclass(slots=True)
@@ -168,7 +170,8 @@ class DcClients:
             for resource in self._resources_on(node, request, configured):
                 if base_name(resource) not in configured:
                     gone = self._gone.setdefault((origin, number), _Gone())
-                    if (not request.resource or self._stops_removed(node)) and runs(self._cib.history(node, resource)):
+                    is_active = runs(self._cib.history(node, resource)) or resource in self._erased(node)
+                    if is_active and (not request.resource or self._stops_removed(node)):
                         gone.kept.append(f"{resource} on {node}")
                         continue
                     self._note_gone(gone, node, resource)
@@ -176,11 +179,14 @@ class DcClients:
                     self._gone.setdefault((origin, number), _Gone()).awaited.append(f"{resource} on {node}")
                     continue
                 found += 1
-                self._forget(_Cleanup(origin, number, node, resource, request))
+                self._forget(_Cleanup(origin, number, node, resource, request, base_name(resource) not in configured))
         if not found:
             text = f"there is nothing to clean up of {request.resource or 'any resource'}"
             gone = self._gone.pop((origin, number), _Gone())
             self._answer(origin, number, Done(request.id, text + _told_of_kept(gone)))
+
+    def _erased(self, node: str) -> frozenset[str]:
+        return erased_resources(self._cib.document, self._cib.id_of(node))
 
     def _stops_removed(self, node: str) -> bool:
         """Then not even its name gives one up: the request may be older than the deletion."""
@@ -198,7 +204,7 @@ class DcClients:
 
     def _note_gone(self, gone: _Gone, node: str, resource: str) -> None:
         gone.names[resource] = None
-        if may_run(self._cib.history(node, resource)):
+        if may_run(self._cib.history(node, resource)) or resource in self._erased(node):
             gone.may_run.append(f"{resource} on {node}")
 
     def _resources_on(self, node: str, request: CleanupResource, configured: set[str]) -> list[str]:
@@ -209,7 +215,7 @@ class DcClients:
         failed = {parsed.resource for parsed in map(FailureName.parse, counted) if parsed is not None}
         if wanted is not None and not wanted & configured:
             # Of what is gone all goes that is kept under its name: nothing will ever take its place.
-            failed |= {name for name in wanted if scores_of(attributes, name)}
+            failed |= {name for name in wanted if scores_of(attributes, name)} | self._erased(node)
         elif not request.refresh:
             failed |= {base_name(entry.resource) for entry in entries if _is_selected_failure(entry, request)}
             names = dict.fromkeys(name for name in names if base_name(name) in failed)
@@ -226,8 +232,9 @@ class DcClients:
         self._cleanups[key] = cleanup
         if self._execution.routes.takes_orders(cleanup.node):
             stamp = OrderStamp(self._term.view, self._term.round, self._term.dc, self._execution.number)
-            gone = not is_configured(self._cib, cleanup.resource)
-            self._execution.routes.say(cleanup.node, ForgetOrder(stamp, key, cleanup.resource, for_good=gone))
+            self._execution.routes.say(
+                cleanup.node, ForgetOrder(stamp, key, cleanup.resource, for_good=cleanup.for_good)
+            )
         else:
             self._write(key, cleanup)
 
@@ -242,7 +249,10 @@ class DcClients:
     def _write(self, key: str, cleanup: _Cleanup) -> None:
         request = cleanup.request
         requests = self._cib.clear_failures(cleanup.node, cleanup.resource, request.operation, request.interval_ms)
-        requests += forget_resource(self._cib, cleanup.node, cleanup.resource)
+        if cleanup.for_good:
+            requests += forget_resource(self._cib, cleanup.node, cleanup.resource)
+        else:
+            requests += self._cib.erase_for_probe(cleanup.node, cleanup.resource)
         if not (request.refresh and request.node):
             requests += shutdown_locks.kept(self._cib, cleanup.node, cleanup.resource)
         self._outbox.write(CleanedUp(cleanup.origin, cleanup.number, key), requests)

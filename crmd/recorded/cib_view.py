@@ -45,7 +45,7 @@ from cib.values.other_manager_mark import OTHER_MANAGER
 from cib.values.parameter_digests import operation_digest, restart_digest, secure_digest
 from cib.values.scalars import is_true
 from cib.values.version import ConfigurationVersion
-from crmd.recorded import live_migrations, other_manager
+from crmd.recorded import last_roles, live_migrations, other_manager
 from crmd.recorded.left_running import LeftResource, LeftRunningMark, marks, to_text
 from crmd.recorded.node_numbers import NodeNumbers
 from crmd.recorded.result_places import kept
@@ -219,8 +219,10 @@ class CibView:
         resource = result.operation.resource
         if result.exit_code == OcfExit.UNKNOWN:
             newest = self.newest_call_id(name, resource)
-            known = newest <= result.call_id and self.history(name, resource)
-            return self.delete_resource_history(name, resource) if known else []
+            if newest > result.call_id:
+                return []
+            erased = self.delete_resource_history(name, resource) if self.history(name, resource) else []
+            return [*erased, *last_roles.after_lost(self.document, self.id_of(name), result.operation)]
         record = _record(name, result)
         requests = [*live_migrations.ended_by(self, name, result), *self._enter(name, result, record)]
         if result.operation.interval_ms and status.failed(record):
@@ -260,7 +262,7 @@ class CibView:
         if entry is None:
             return []
         if not entry.interval_ms:
-            return self.delete_resource_history(name, resource)
+            return self.erase_for_probe(name, resource)
         return [status.delete_history_entry(self.id_of(name), resource, entry.entry)]
 
     def record_under_way(self, name: str, operation: Operation, since: int) -> list[Request]:
@@ -293,7 +295,13 @@ class CibView:
             results = kept(state)
             if results and not state.unknown:
                 resources.append((_resource(results[-1]), tuple(_record(name, result) for result in results)))
-        return list(status.replace_history(self.id_of(name), resources))
+        node_id = self.id_of(name)
+        return [*status.replace_history(node_id, resources), *last_roles.from_table(self.document, node_id, table)]
+
+    def erase_for_probe(self, name: str, resource: str) -> list[Request]:
+        """Erase a resource's history on a node, but keep the fact that the resource may be active there."""
+        role = last_roles.from_history(self.document, self.id_of(name), resource)
+        return [*self.delete_resource_history(name, resource), *role]
 
     def delete_resource_history(self, name: str, resource: str) -> list[Request]:
         """Forget a resource on a node."""

@@ -28,7 +28,7 @@ def forget_last_failure(cib: CibView, node: str, resource: str) -> list[Request]
             continue
         later = any(not entry.interval_ms and entry.call_id > failure.call_id for entry in history)
         if failure.interval_ms and not later:
-            requests += cib.delete_resource_history(node, name)
+            requests += cib.erase_for_probe(node, name)
         else:
             requests.append(delete_history_entry(cib.id_of(node), name, failure.entry))
     return requests

@@ -22,6 +22,7 @@ from cib.configuration import ConfiguredNode
 from cib.values.attribute_names import LEFT_RUNNING
 from crmd.recorded.orders import meta
 from ipc.digits import is_number
+from lrmd.messages import inner_name
 from pengine.graph import PSEUDO_EVENT, Action, Graph, Synapse
 
 _PROMOTED = "promoted"
@@ -136,9 +137,11 @@ def _forbidden(action: Action, present: tuple[LeftRunningMark, ...], cluster_siz
         return None
     for mark in present:
         for left in mark.resources:
-            if left.id == resource.id and (
-                left.promoted if action.task == "promote" else not _may_run_beside(action, cluster_size)
-            ):
+            if action.task == "promote":
+                conflicts = left.promoted and inner_name(left.id)[0] == resource.id
+            else:
+                conflicts = left.id == resource.id and not _may_run_beside(action, cluster_size)
+            if conflicts:
                 return Withheld(resource.id, mark.node)
     return None
 

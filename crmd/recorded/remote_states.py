@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from cib import status
 from cib.requests import Request
-from cib.typed.status_view import RemoteStateView, remote_state
+from cib.typed.status_view import RemoteStateView, erased_resources, remote_state
 from cib.values.attribute_names import SHUTDOWN
-from crmd.recorded import live_migrations, shutdown_locks
+from crmd.recorded import last_roles, live_migrations, shutdown_locks
 from crmd.recorded.cib_view import CibView
 from crmd.recorded.result_places import kept
 from lrmd.messages import OperationStatus, ResourceTable
@@ -64,7 +64,8 @@ def _up(cib: CibView, name: str, **values: str) -> Request:
 
 def history(cib: CibView, name: str, table: ResourceTable) -> list[Request]:
     """Let its history be what its executor knows; nothing where it is, as after most changes of the owner."""
-    if _is_recorded(cib, name, table):
+    unprobed = {each.resource for each in last_roles.unprobed(name, table)}
+    if _is_recorded(cib, name, table) and unprobed == erased_resources(cib.document, name):
         return []
     return [*cib.replace_history(name, table), *shutdown_locks.kept(cib, name)]
 

@@ -19,6 +19,7 @@ def read_history(element: Element) -> ResourceHistory:
         container=element.get("container"),
         shutdown_lock=leading_integer(element.get("shutdown-lock")) or None,  # 0: a lock that is over
         entries=tuple([_history_entry(op) for op in element if op.tag == "lrm_rsc_op"]),
+        last_role=element.get("last-role"),
     )
 
 

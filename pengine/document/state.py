@@ -159,6 +159,8 @@ class ResourceHistory(msgspec.Struct):
     container: str | None
     shutdown_lock: int | None
     entries: tuple[HistoryEntry, ...]
+    last_role: str | None = None
+    """The role in which the resource may still be active. It counts only while there are no entries."""
 
     @property
     def not_running(self) -> bool:

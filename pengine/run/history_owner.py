@@ -29,29 +29,43 @@ def find_history_owner(cluster: Cluster, node: Node, history: ResourceHistory) -
         if departing is not None:
             departing.history_id = history.id
             return departing
-    resource = cluster.by_id.get(history.id)
+    resource = _named_primitive(cluster, node, history.id)
+    if resource is None:
+        return None
+    top = resource.top()
+    if top.kind == CLONE and top.parent is None and not top.settings.unique:
+        resource = _choose_instance(cluster, node, top, base_name(history.id))
+    if resource is not None and history.id not in (resource.id, resource.history_id):
+        resource.history_id = history.id
+    return resource
+
+
+def configured_resource(cluster: Cluster, node: Node, name: str) -> Resource | None:
+    """Return the primitive that a history names, unless it was removed or belongs to a bundle's surplus replica."""
+    resource = _named_primitive(cluster, node, name)
+    if resource is None:
+        return None
+    top = resource.outermost()
+    surplus = (each for each in top.replicas if each.offset >= top.settings.clone_max)
+    is_surplus = any(resource in (each.ip, each.container, each.connection, each.child) for each in surplus)
+    return None if top.removed or is_surplus else resource
+
+
+def _named_primitive(cluster: Cluster, node: Node, name: str) -> Resource | None:
+    """Return the primitive that a history names. For an anonymous clone outside a bundle, this is any instance."""
+    resource = cluster.by_id.get(name)
     if resource is not None and resource.removed and cluster.state.as_run:
         # A leftover outside the bundle must not take the histories of the replicas that are read after it.
-        resource = _bundled_instance(node, history.id) or resource
+        resource = _bundled_instance(node, name) or resource
     if resource is None:
-        resource = cluster.by_id.get(f"{base_name(history.id)}:0")
+        resource = cluster.by_id.get(f"{base_name(name)}:0")
         if resource is None or resource.settings.unique:
             return None
     elif resource.kind != PRIMITIVE:
         return None
     top = resource.top()
     if top.kind == CLONE and top.parent is not None:
-        found = next((item.child for item in top.parent.replicas if item.node is node), None)
-        if found is None:
-            return None
-        resource = found
-    elif top.kind == CLONE and not top.settings.unique:
-        found = _choose_instance(cluster, node, top, base_name(history.id))
-        if found is None:
-            return None
-        resource = found
-    if history.id not in (resource.id, resource.history_id):
-        resource.history_id = history.id
+        return next((item.child for item in top.parent.replicas if item.node is node), None)
     return resource
 
 

@@ -15,6 +15,7 @@ from pengine.run.working import (
     Resource,
 )
 from pengine.status.digest_check import runs_as_configured
+from pengine.status.erased_histories import is_erased, with_assumed_result
 from pengine.status.failcounts import expected_rc
 from pengine.status.history_order import active_range, sort_entries
 from pengine.status.migration_history import read_announcement
@@ -36,6 +37,8 @@ def read_resource_history(cluster: Cluster, node: Node, history: ResourceHistory
         return
     if cluster.state.as_run and why_not_run(history.standard):
         return  # an earlier version tried to run it
+    if is_erased(cluster, history):
+        history = with_assumed_result(cluster, node, history)
     if not history.entries and not (cluster.options.shutdown_lock and history.shutdown_lock is not None):
         return
     resource = find_history_owner(cluster, node, history)

@@ -37,9 +37,9 @@ def order_after_removed(cluster: Cluster) -> None:
     Call this after orderings are applied: an action that the stops need must not wait, or the graph has a loop.
     """
     for key, stops, successors in _similar_resources(cluster):
-        due = [stop for _, stop in stops if _is_due(stop)]
-        needed = _prerequisites(due)
-        waiting = [action for _, action in successors if _is_due(action) and action.id not in needed]
+        due = [stop for _, stop in stops if is_due(stop)]
+        needed = prerequisites(due)
+        waiting = [action for _, action in successors if is_due(action) and action.id not in needed]
         if not (due and waiting):
             continue
         barrier = global_pseudo_action(cluster, f"removed_{key}_stopped")
@@ -50,7 +50,8 @@ def order_after_removed(cluster: Cluster) -> None:
             order_actions(barrier, action, ORDERED)
 
 
-def _is_due(action: Action) -> bool:
+def is_due(action: Action) -> bool:
+    """Return whether an action is both required and runnable."""
     return action.flags & (RUNNABLE | OPTIONAL) == RUNNABLE
 
 
@@ -88,7 +89,7 @@ def _is_same_service(cluster: Cluster, removed: Resource, resource: Resource, no
     return any(compare_digests(cluster, resource, entry, node) == MATCH for entry in history.entries)
 
 
-def _prerequisites(actions: list[Action]) -> set[int]:
+def prerequisites(actions: list[Action]) -> set[int]:
     """Return the ids of all actions that these may wait for, directly or indirectly."""
     found: set[int] = set()
     pending = list(actions)

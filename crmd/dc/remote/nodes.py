@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from cib.configuration import ConfiguredRemote
 from cib.requests import Request
-from cib.typed.status_view import RemoteStateView
+from cib.typed.status_view import RemoteStateView, erased_resources
 from cib.typed.status_view import remote_states as recorded_states
 from crmd.dc.execution import Execution
 from crmd.dc.join import Join
@@ -225,7 +225,8 @@ class RemoteNodes:
 
     def _history(self, node: str) -> History:
         recorded = frozenset(entry.resource for entry in self._cib.history(node))
-        return History(recorded, frozenset(name for name in recorded if may_run(self._cib.history(node, name))))
+        active = frozenset(name for name in recorded if may_run(self._cib.history(node, name)))
+        return History(recorded, active, erased_resources(self._cib.document, node))
 
     def _failed_on_others(self, node: str) -> list[str]:
         """Return the members, other than the owner, whose history of the connection ends with a failure."""

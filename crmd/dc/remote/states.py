@@ -193,6 +193,8 @@ class History(NamedTuple):
     recorded: frozenset[str] = frozenset()
     active: frozenset[str] = frozenset()
     """The resources whose last result does not prove that they are stopped."""
+    erased: frozenset[str] = frozenset()
+    """The resources that may be active, and have no results because their history was erased."""
 
 
 class AllResources:
@@ -221,7 +223,12 @@ def classify(facts: Facts) -> State:
 def restriction(state: State, facts: Facts, history: History) -> Restriction:
     """Return the actions that must wait while a node is in this state."""
     blocked = BLOCKED[state]
-    return Restriction(blocked, _possibly_active(state, facts, history) if Block.STARTS in blocked else frozenset())
+    if Block.STARTS not in blocked:
+        return Restriction(blocked)
+    resources = _possibly_active(state, facts, history)
+    if isinstance(resources, frozenset) and facts.presence is Presence.UP:
+        resources |= history.erased
+    return Restriction(blocked, resources)
 
 
 def waits_for_lease(state: State, facts: Facts) -> bool:

@@ -129,19 +129,12 @@ class Scenario:
         self._sizes = {name: size - 1 or 3 for name, size in self._sizes.items()}
         return f"resize {self._sizes}"
 
-    def _await_probes(self) -> None:
-        """Finish a refresh. No scheduler can find a resource that has neither a history nor a configuration."""
-        if self.cluster.has_unrecorded_resources():
-            self.cluster.settle()
-
     def _rename(self) -> str:
-        self._await_probes()
         name = self._random.choice(sorted(self._names))
         self._names[name] += "x"
         return f"rename to {self._names[name]}"
 
     def _delete(self) -> str:
-        self._await_probes()
         name = self._random.choice(self._present)
         self._present = [each for each in self._present if each != name] or self._present
         return f"delete {name}"

@@ -50,17 +50,18 @@ class ModelCluster:
     def where(self, resource: str) -> list[str]:
         return sorted(node for name, node in self.facts.active if name == resource)
 
-    def has_unrecorded_resources(self) -> bool:
-        return bool(self.facts.active - self._histories.keys())
-
     def refresh(self, matches: Callable[[str, str], bool]) -> None:
-        """Erase the history of the matching resources and nodes."""
-        self._histories = {key: each for key, each in self._histories.items() if not matches(*key)}
+        """Erase the history of the matching resources and nodes. An active resource keeps its last role."""
+        for key in [key for key in self._histories if matches(*key)]:
+            attributes = self._histories.pop(key).attributes
+            if key in self.facts.active:
+                role = "Promoted" if key in self.facts.promoted else "Started"
+                self._histories[key] = _History({**attributes, "last-role": role})
 
     def lose_remote(self, node: str) -> None:
         """Record that the connection to a remote or guest node has failed. Its resources run on until it is fenced."""
         for member in self.where(node):
-            if history := self._histories.get((node, member)):
+            if (history := self._histories.get((node, member))) and history.entries:
                 self.log.append(f"fail {node} {member}")
                 key = f"1:{self._transition}:0:{_UUID}"
                 result = {"call-id": str(len(self.log)), "rc-code": "1", "op-status": "0", "transition-key": key}

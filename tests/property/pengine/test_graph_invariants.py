@@ -195,3 +195,27 @@ def test_a_stop_that_is_required_anyway_does_not_wait_for_probes(reason: str) ->
     cluster.refresh(lambda name, _: name == "kv")
     cluster.configuration += f"\n{reason}"
     assert "vip" in unconditional_stops(cluster)
+
+
+@pytest.mark.parametrize("changed", [bundle("renamed", 2), bundle("kvs", 1)], ids=["rename", "shrink"])
+def test_a_primary_that_is_removed_before_its_probe_is_demoted(changed: str) -> None:
+    cluster = running(bundle("kvs", 2))
+    cluster.scores = {"kvs-1": 100}
+    cluster.settle()
+    assert cluster.facts.promoted == {("kv", "kvs-1")}
+    cluster.refresh(lambda *_: True)
+    cluster.configuration = cluster.configuration.replace(bundle("kvs", 2), changed)
+    assert "demote kv kvs-1" in settle(cluster)
+    assert (cluster.where("kvs-podman-1"), len(cluster.facts.promoted)) == ([], 1)
+
+
+@pytest.mark.parametrize("primary", PRIMARIES)
+def test_a_promotion_waits_for_an_unprobed_primary_that_must_stop(primary: str) -> None:
+    cluster = running(PRIMARIES[primary].replace('replicas="2"', 'replicas="3"'))
+    ((_, node),) = cluster.facts.promoted
+    (host,) = cluster.where(node) or [node]
+    cluster.refresh(lambda name, where: where in (node, host) and name != node)
+    cluster.standby = {host}
+    cluster.settle()
+    ((_, successor),) = cluster.facts.promoted
+    assert successor != node

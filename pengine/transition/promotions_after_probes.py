@@ -1,0 +1,47 @@
+"""Makes a promotion wait for the instances that may be promoted without a history.
+
+Pacemaker orders probes only before starts. If the unprobed instance is not going to start, for example because its node
+is shutting down, another instance is promoted at once. A probe that finds a running instance aborts the transition.
+"""
+
+from __future__ import annotations
+
+from pengine.run.actions import order_actions
+from pengine.run.working import Action, Cluster, Node, Resource
+from pengine.status.erased_histories import awaiting_probes
+from pengine.transition.removed_orderings import is_due, prerequisites
+from pengine.vocabulary import ORDERED, PRIMITIVE
+
+
+def order_promotions_after_probes(cluster: Cluster) -> None:
+    """Add the orderings. Call this after all others are applied, so that loops can be avoided."""
+    promotions: dict[Resource, list[Action]] = {}
+    for action in cluster.actions:
+        if action.task == "promote" and action.resource and action.resource.kind == PRIMITIVE and is_due(action):
+            promotions.setdefault(action.resource.outermost(), []).append(action)
+    erased = awaiting_probes(cluster) if promotions else ()
+    for top, node in dict.fromkeys((resource.outermost(), node) for resource, node in erased):
+        for check in _checks(cluster, top, node) if top in promotions else ():
+            needed = prerequisites([check])
+            for promotion in promotions[top]:
+                if promotion.id not in needed:
+                    order_actions(check, promotion, ORDERED)
+
+
+def _checks(cluster: Cluster, top: Resource, node: Node) -> list[Action]:
+    """Return the actions that reveal or end the instances of a clone or bundle on a node.
+
+    A remote or guest node is not probed while it seems to be down or is about to stop. The probes of its connection
+    and its launcher, and the launcher's stop, are therefore included.
+    """
+    connection = node.connection
+    launcher = connection.launcher if connection is not None else None
+    found = []
+    for action in cluster.actions:
+        resource = action.resource
+        if resource is None or action.interval_ms or not is_due(action):
+            continue
+        is_probed = resource in (connection, launcher) or (action.node is node and resource.outermost() is top)
+        if (action.task == "monitor" and is_probed) or (action.task == "stop" and resource is launcher):
+            found.append(action)
+    return found
