@@ -189,7 +189,10 @@ class Registry:
         """
         for resource in self.all():
             resource.outdate()
-            resource.unknown = resource.unknown or self.is_active(resource.name) or bool(resource.unacknowledged)
+            # A resource in a stopped container cannot be active, and no probe would ever clear the flag.
+            may_run = not resource.container or self.is_active(resource.container)
+            has_report = may_run and bool(resource.unacknowledged)
+            resource.unknown = resource.unknown or self.is_active(resource.name) or has_report
             self._save_or_drop(resource)
 
     def restore(self, event: Recovered) -> list[tuple[ResourceQueue, SavedResource]]:
