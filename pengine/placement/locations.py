@@ -245,6 +245,8 @@ def apply_node_criteria(cluster: Cluster) -> None:
         apply_location(cluster, location.resource, location)
     for resource in cluster.resources:
         _apply_stickiness(cluster, resource)
+    if cluster.state.as_run and not cluster.quorate and cluster.quorum_policy == "freeze":
+        _freeze_remote_nodes(cluster)
     exclusive = any(resource.placement.exclusive_discovery for resource in cluster.by_id.values())
     for node in cluster.nodes:
         failures = node.has_failures()
@@ -255,6 +257,14 @@ def apply_node_criteria(cluster: Cluster) -> None:
                 _apply_failures(cluster, resource, node)
             if exclusive:
                 _apply_exclusive_discovery(cluster, resource, node)
+
+
+def _freeze_remote_nodes(cluster: Cluster) -> None:
+    """Keep active resources from moving to a remote node. The majority fences only the members of this partition."""
+    for node in cluster.nodes:
+        for resource in cluster.resources if node.is_remote_kind and not node.is_guest else ():
+            if resource.found.running_on and node not in resource.found.running_on:
+                ban(cluster, resource, node, "quorum-freeze")
 
 
 def _apply_stickiness(cluster: Cluster, resource: Resource) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from crmd.dc.execution import Execution
 from crmd.dc.join import Join
-from crmd.dc.outbox import DcOutbox, Upkeep
+from crmd.dc.outbox import DcOutbox, JoinRecorded, Upkeep
 from crmd.dc.remote import containers
 from crmd.dc.remote.reachability import capable_members
 from crmd.dc.remote.session import Joined
@@ -131,10 +131,15 @@ class RemoteJoins:
         assert own is not None
         marks = remote_states.joined(self._cib, node, state.life, stopping=state.stopping)
         histories = [*remote_states.history(self._cib, node, own), *self._execution.inside(node, state.table, parts)]
+        # A member that still has the node recorded as down would, as the next DC, start its resources elsewhere.
+        # After JoinRecorded, the next transition waits until every member has the write. A guest ends with its host.
+        configured = self._cib.remote_nodes().get(node)
+        returns = before.in_ccm == 0 and configured is not None and not configured.launcher
         if marks or histories:
-            self._outbox.write(Upkeep("the state of a remote node"), [*marks, *histories])
+            purpose = JoinRecorded(()) if returns else Upkeep("the state of a remote node")
+            self._outbox.write(purpose, [*marks, *histories])
         self._execution.take_over(parts, state.table, now)
-        if histories or had_orders or state.in_flight or state.stopping or (marks and before.in_ccm):
+        if returns or histories or had_orders or state.in_flight or state.stopping or (marks and before.in_ccm):
             self._execution.abort(f"{node} has joined", now)
         elif marks:
             self._execution.look_again(now)
