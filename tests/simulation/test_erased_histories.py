@@ -58,6 +58,7 @@ def test_a_deleted_resource_that_has_ended_in_maintenance_gets_no_stop():
     set_option(stage, "maintenance-mode", "false")
 
     assert orders(stage, "app_stop") == []
+    assert stage.controller("a").document.root.find(".//lrm_resource[@id='app']") is None
 
 
 def test_a_deleted_bundle_is_demoted_before_its_probe():

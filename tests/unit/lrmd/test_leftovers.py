@@ -33,13 +33,13 @@ def test_what_nobody_asks_for_is_looked_for_and_told_where_it_still_runs() -> No
     assert node.begun == ["old monitor"]
 
 
-def test_where_it_does_not_run_the_executor_knows_nothing_more_of_it_and_the_node_leaves_in_good_order() -> None:
+def test_an_orphan_that_has_ended_is_reported_and_needs_no_stop() -> None:
     node = orphan()
     told = len(node.finished())
     node.advance(node.now + 20_000)
     node.end("old", 7)
-    assert len(node.finished()) == told
-    assert node.directory.resources == {}
+    assert [each.exit_code for each in node.finished()[told:]] == [7]
+    assert node.executor.active_order == ()
     node.give(StopEverything("the node leaves"))
     assert [effect.code for effect in node.effects if isinstance(effect, EndExecutor)] == [0]
 

@@ -100,7 +100,7 @@ def test_an_operation_whose_agent_ended_with_nobody_looking_is_unknown_at_once()
     assert new.directory.notes == {}
 
 
-def test_what_nobody_asks_for_any_more_and_does_not_run_is_forgotten_whole() -> None:
+def test_a_self_probe_that_finds_nothing_replaces_the_history() -> None:
     """A start on record would be told to a later controller, which has dropped that history."""
     old = Node.ready()
     old.run(operation("db", "start"))
@@ -111,8 +111,8 @@ def test_what_nobody_asks_for_any_more_and_does_not_run_is_forgotten_whole() -> 
     new.advance(new.now + ExecutorSettings().doubt_ms)
     assert new.begun == ["db monitor"]
     new.end("db", 7)
-    assert new.directory.resources == {}
-    assert new.told() == ["db start DONE 0", "db stop ERROR 193"]
+    assert [each.operation.action for each in new.directory.resources["db"].history] == ["monitor"]
+    assert new.told() == ["db start DONE 0", "db stop ERROR 193", "db monitor DONE 7"]
 
 
 def test_an_unknown_result_is_repeated_until_it_is_acknowledged() -> None:
