@@ -162,13 +162,6 @@ class Registry:
     def ended_with_container(self, resource: ResourceQueue) -> None:
         """Nothing of it is left, and its history says nothing of the next container."""
         self._mark_inactive(resource)
-        self.settle_inactive(resource)
-
-    def settle_inactive(self, resource: ResourceQueue) -> None:
-        """Nobody needs to hear of what was looked for and does not run.
-
-        Its history went from the CIB when it became doubtful, and would tell a later controller of a start.
-        """
         resource.history.clear()
         self._save_or_drop(resource)
 
@@ -196,7 +189,10 @@ class Registry:
         """
         for resource in self.all():
             resource.outdate()
-            resource.unknown = resource.unknown or self.is_active(resource.name) or bool(resource.unacknowledged)
+            # A resource in a stopped container cannot be active, and no probe would ever clear the flag.
+            may_run = not resource.container or self.is_active(resource.container)
+            has_report = may_run and bool(resource.unacknowledged)
+            resource.unknown = resource.unknown or self.is_active(resource.name) or has_report
             self._save_or_drop(resource)
 
     def restore(self, event: Recovered) -> list[tuple[ResourceQueue, SavedResource]]:
