@@ -34,13 +34,17 @@ def state_of(cib: CibView, name: str) -> RemoteStateView:
     return remote_state(cib.document, name) or RemoteStateView(name)
 
 
-def joined(cib: CibView, name: str, life: int, *, stopping: bool) -> list[Request]:
-    """A machine has told its state. Attributes end with its life, but for a restart of its software in maintenance."""
+def joined(cib: CibView, name: str, life: int, *, stopping: bool, runs_resources: bool) -> list[Request]:
+    """Record that a remote node has joined.
+
+    A restart of its daemon deletes its transient attributes, unless it is in maintenance or its resources kept
+    running. Some agents set their promotion score only when they start.
+    """
     state, attributes = state_of(cib, name), cib.transient(name)
     requests = []
     if not state.in_ccm or state.life != life:
         requests.append(_up(cib, name, life=str(life)))
-        if attributes and not state.in_maintenance:
+        if attributes and not state.in_maintenance and not (state.in_ccm and runs_resources):
             requests.append(status.delete_transient_attributes(name))
     if stopping:
         return [*requests, *cib.ask_to_leave(name)]

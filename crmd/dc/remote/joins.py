@@ -129,7 +129,8 @@ class RemoteJoins:
             self._routes.say(node, Recorded(keys))
         own = parts[node].table(state.table)
         assert own is not None
-        marks = remote_states.joined(self._cib, node, state.life, stopping=state.stopping)
+        is_active = bool(state.table.active_order)
+        marks = remote_states.joined(self._cib, node, state.life, stopping=state.stopping, runs_resources=is_active)
         histories = [*remote_states.history(self._cib, node, own), *self._execution.inside(node, state.table, parts)]
         # A member that still has the node recorded as down would, as the next DC, start its resources elsewhere.
         # After JoinRecorded, the next transition waits until every member has the write. A guest ends with its host.
