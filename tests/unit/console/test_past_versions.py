@@ -87,8 +87,8 @@ def test_the_first_page_says_who_ordered_a_standby_or_a_maintenance_and_when(tmp
     document = node.committed(50, option(document, "maintenance-mode", "true"), "bob")
     document = node.committed(55, scored(document, 200), "carol")
     page = words(node.get("/").text)
-    assert re.findall(r"crm (cluster start|maintenance off) Since .*?10:00.*?, by (\w+)", page) == [
-        ("cluster start", "alice"),
+    assert re.findall(r"crm (cluster start beta|maintenance off) Since .*?10:00.*?, by (\w+)", page) == [
+        ("cluster start beta", "alice"),
         ("maintenance off", "bob"),
     ]
     node.cib.write_text(document.replace('epoch="6"', 'epoch="9"'))  # what came since is not kept here
