@@ -15,7 +15,7 @@ from crmd.messages import Failed, TryWrites, WritesTried
 _SMALL_REQUESTS_MAX = 8
 
 
-class DryRun(msgspec.Struct, frozen=True, tag=True):
+class DryRun(msgspec.Struct, frozen=True):
     """A request, the user whose ACLs apply, and the state of the cluster."""
 
     request: TryWrites

@@ -17,7 +17,7 @@ from cib.errors import CibError
 from cib.requests import Request
 from crmd.messages import ClientReply, Failed
 from crmd.serving.dry_runs import DryRun
-from crmd.serving.query_worker import Query, QueryResult
+from crmd.serving.query_worker import DRY_RUN, Query, QueryResult
 from crmd.wire import MalformedClientMessage, decode_reply
 from ipc import exit_codes
 from ipc.limits import MIB
@@ -86,9 +86,10 @@ class QueryProcesses:
     async def _run(self, job: Query | DryRun, what: str, hints: tuple[str, ...]) -> tuple[bytes, int | None]:
         """Return the output and the exit code of the worker. Raises QueryTookTooMuch."""
         question = msgspec.msgpack.encode(job)
+        command = [*self._command, DRY_RUN] if isinstance(job, DryRun) else self._command
         pipe = asyncio.subprocess.PIPE
         with rotation_waits():
-            process = await asyncio.create_subprocess_exec(*self._command, stdin=pipe, stdout=pipe)
+            process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe)
         answering = asyncio.create_task(process.communicate(question))
         try:
             if limit := await self._watch(process.pid, answering, self._memory_max + DOCUMENT_FACTOR * len(question)):

@@ -17,9 +17,11 @@ from crmd.serving import dry_runs
 from ipc.ordinary import become_ordinary
 
 NICENESS = 10
+DRY_RUN = "--dry-run"
+"""Selects a dry run. Without it the input is a `Query`, which an older controller still sends after an upgrade."""
 
 
-class Query(msgspec.Struct, frozen=True, tag=True):
+class Query(msgspec.Struct, frozen=True):
     """What is asked of which document, and for whom (as `cib.access.lists.Subject` writes it)."""
 
     query: Request
@@ -48,8 +50,12 @@ def main() -> None:
     """Answer the question on standard input."""
     become_ordinary()
     os.nice(NICENESS)
-    question = msgspec.msgpack.decode(sys.stdin.buffer.read(), type=Query | dry_runs.DryRun)
-    result = answer(question) if isinstance(question, Query) else dry_runs.answer(question)
+    data = sys.stdin.buffer.read()
+    result: msgspec.Struct
+    if DRY_RUN in sys.argv[1:]:
+        result = dry_runs.answer(msgspec.msgpack.decode(data, type=dry_runs.DryRun))
+    else:
+        result = answer(msgspec.msgpack.decode(data, type=Query))
     sys.stdout.buffer.write(msgspec.msgpack.encode(result))
     sys.stdout.buffer.flush()
     os._exit(0)  # the document is given back with the process
