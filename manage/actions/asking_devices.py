@@ -18,6 +18,7 @@ from manage.backend import Backend
 from manage.configuration.fencing_check import watchdog_nodes
 from manage.ground.errors import did_you_mean
 from manage.ground.failure import Failure
+from manage.status.background_checks import expire_report
 from stonith.coverage import of_no_use, out_of_reach, troubles
 from stonith.device import is_same_node
 from stonith.messages import DeviceAnswer
@@ -115,6 +116,8 @@ def ask_all_devices(
                 times.append(checked.checked_at)
                 told = (answer for answer in checked.answers if answer.device in used)
                 answers[member] = tuple(_put_right(answer, checked.checked_at, fenced) for answer in told)
+    if not last:
+        expire_report(client)
     names = fenceable_nodes(document)
     no_device = out_of_reach(names, configured.levels, answers, configured.devices) if used else names
     watchdogs = _ask_watchdogs(client, document, by_watchdog) if by_watchdog and not last else {}

@@ -17,7 +17,16 @@ from cib.requests import Request
 from cib.schema import validate
 from crmd.client import Client
 from crmd.events import ClientAsked
-from crmd.messages import AskClusterState, AskMessaging, CibContent, Failed, QueryCib, ReadMetadata, TryWrites
+from crmd.messages import (
+    AskClusterState,
+    AskMessaging,
+    CibContent,
+    Failed,
+    QueryCib,
+    ReadIncidents,
+    ReadMetadata,
+    TryWrites,
+)
 from crmd.serving import dry_runs
 from crmd.wire import decode_request, encode
 from crmsh.levels.dispatch import leave_all, run_line
@@ -89,7 +98,7 @@ class Connection:
                 return dry_runs.answer(dry_runs.DryRun(request, self._user, controller.write_conditions()))
             case AskClusterState():
                 return msgspec.structs.replace(controller.cluster_state(), id=request.id)
-            case AskMessaging() | ReadMetadata():
+            case AskMessaging() | ReadMetadata() | ReadIncidents():
                 return Failed(request.id, exit_codes.UNAVAILABLE, "not simulated")
         cluster.answers.clear()
         cluster.give(self._node, ClientAsked(1, request, self._user))
