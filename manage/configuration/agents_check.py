@@ -163,6 +163,8 @@ def _missing(element: Element, standard: str, provider: str, kind: str) -> Repor
 
 def _hasty_stop(copy: WorkingCopy, source: Element, element: Element, metadata: AgentMetadata) -> list[Report]:
     """A warning of a stop that gets less time than it may need because nobody has said anything."""
+    if (source.get("provider"), source.get("type")) == ("pacemaker", "remote"):
+        return []  # the controller closes the connection itself, and no agent runs
     advised = next((dict(each.attributes).get("timeout") for each in metadata.actions if each.name == "stop"), None)
     operations = [each for part in (element, source) for each in descendants(part) if each.tag in ("op", "operations")]
     is_told = any(each.get("id-ref") or (each.get("name") == "stop" and each.get("timeout")) for each in operations)

@@ -61,3 +61,9 @@ def test_inherited_monitors_count_and_disabled_ones_do_not():
     ):
         copy.enter(line)
     assert unmonitored(copy.document) == ["disabled", "probed"]
+
+
+def test_a_remote_connection_needs_no_stop_timeout(tmp_path):
+    path = tmp_path / "cib.xml"
+    path.write_text(cib())
+    assert run(path, "configure primitive far ocf:pacemaker:remote op monitor interval=30s", "verify").err == ""
