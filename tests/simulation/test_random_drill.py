@@ -113,7 +113,7 @@ def mistake(kind):
 def test_the_manual_shows_what_is_found_and_verify_does_not_see(kind, file):
     text, known = mistake(kind)
     said = run(file(text), "configure verify")
-    assert [line for line in said.err.splitlines() if "not installed" not in line] == []
+    assert [line for line in said.err.splitlines() if "there is no agent" not in line] == []
     tally = drilled(cib(text), first=5, until=lambda finding: True, **known)
     assert kinds(tally) == [kind]
     shown = manual.block(PAGE, MISTAKES[kind][2]).text.splitlines()

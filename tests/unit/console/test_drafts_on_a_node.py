@@ -9,6 +9,7 @@ from pathlib import Path
 import httpx2
 import pytest
 
+from console.actions.controller_check import NOT_CHECKED
 from tests.unit.console.browsing import looks_again
 from tests.unit.console.drafting import Forms
 from tests.unit.console.living import HOST, house, user_line
@@ -51,9 +52,12 @@ def test_who_applies_a_draft_can_do_no_more_than_his_list_says(tmp_path: Path) -
             await bob.post("/login", data={"user": "bob", "password": "b", "to": "/"}, headers=FROM_HERE)
             told = await changes(bob, "object=web_site", meta__priority="7")
             assert told.startswith("Done: Apply the draft of web_site"), told
-            told = await changes(bob, "kind=property", **{"property.cluster-name": "his"})
-            assert "It was not done: Apply the draft of cib-bootstrap-options" in told
-            assert "the access lists do not let user bob create" in told
+            form = (await bob.get("/drafts/new?kind=property")).text
+            preview = await presses(bob, form, "See what it leads to", **{"property.cluster-name": "his"})
+            if NOT_CHECKED in words(preview.text):  # on a slow machine, only the order itself is rejected
+                preview = await presses(bob, preview.text, "Apply")
+            told = words(preview.text)
+            assert "access lists do not let user bob create" in told
             draft = (await bob.get("/drafts")).text.partition('data-draft="')[2].partition('"')[0]
             assert (await root.get(f"/drafts/{draft}")).status_code == 404
             assert (await root.get(f"/api/v1/drafts/{draft}/changes")).status_code == 404

@@ -73,7 +73,7 @@ def test_the_examples_of_a_kind_of_line_are_taken_as_they_stand(keyword: str, tm
     for example in examples:
         done = run(cib, example)
         assert (done.err, done.failed) == ("", False), example
-    checked = run(cib, "configure verify")
+    checked = run(cib, "options check-frequency never", "configure verify")  # the agents may not be installed
     assert (checked.err, checked.failed) == ("", False)
 
 

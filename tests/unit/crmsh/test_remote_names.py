@@ -75,7 +75,7 @@ def test_resources_are_moved_there_and_their_failures_counted(cib: Path) -> None
     assert not ran.failed, ran.err
     assert ran.out.endswith("value=2\n")
     assert crm_resource.main(["--ban", "-r", "web", "-N", "db7"]) == 0
-    assert run(cib, "configure verify").err == ""
+    assert run(cib, "options check-frequency never", "configure verify").err == ""
     assert "did you mean 'db7'" in run(cib, "resource move web db77").err
 
 
