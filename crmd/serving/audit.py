@@ -207,7 +207,7 @@ def refused(what: str, why: str, asker: Asker, node: str) -> Note:
 
 def tried(request: ApplyCib, asker: Asker, node: str) -> Note:
     """Return the log entry for a dry run of this request."""
-    return _note("notice", "tool.dry-run", f"dry run for {asker.told(node)}: {deed(request)}", asker)
+    return _note("notice", "tool.dry-run", f"dry run for {asker.told(node)}: {deed(request).text}", asker)
 
 
 def is_lasting(request: ClientRequest) -> bool:

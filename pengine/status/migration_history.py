@@ -325,7 +325,7 @@ def _fence_if_sent(cluster: Cluster, resource: Resource, source: str, target: No
         and cluster.options.fencing_enabled
         and not target.maintenance
     ):
-        fence_node(cluster, target, f"{resource.id} may have migrated there", topic=state_topic(resource.id))
+        fence_node(cluster, target, f"{resource.id} may have migrated there")
         resource.found.dangling_sources.append(target)
 
 
