@@ -70,6 +70,8 @@ class Refused(msgspec.Struct, frozen=True, tag="refused"):
 
     request: int
     reason: str
+    is_invalid: bool = False
+    """The worker has the right document, but its configuration cannot be scheduled."""
 
 
 class Look(msgspec.Struct, frozen=True, tag="look"):

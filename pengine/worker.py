@@ -136,7 +136,7 @@ class Worker:
         try:
             outcome = self._decisions.decide(self._document.state(), request.now)
         except CibError as error:
-            return wire.Refused(request.request, f"nothing can be decided: {error}")
+            return wire.Refused(request.request, f"nothing can be decided: {error}", is_invalid=True)
         # Whoever carries the graph out has no use for what is outside of it.
         graph = msgspec.structs.replace(outcome.graph, outside=())
         graph = with_announcements(beside(graph, outcome.cluster, self._decisions.components, request.busy))

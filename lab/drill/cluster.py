@@ -59,15 +59,10 @@ class Deed(NamedTuple):
     node: str
 
 
-class _Overheard(World):
-    """Its trace is not kept."""
+class _Untraced(World):
+    """A world that keeps no trace."""
 
-    def __init__(self, seed: int, hear: Callable[[str, str], None]) -> None:
-        super().__init__(seed)
-        self._hear = hear
-
-    def trace(self, who: str, what: str) -> None:
-        self._hear(who, what)
+    def trace(self, who: str, what: str) -> None: ...
 
 
 class _AnyOrders(OrderWatch):
@@ -96,7 +91,7 @@ class DrilledCluster(SimulatedCluster):
     """One episode after the other: from rest through faults to rest."""
 
     def __init__(self, model: ClusterModel, seed: int) -> None:
-        world, scenario = _Overheard(seed, self._traced), replace(model.scenario, seed=seed)
+        world, scenario = _Untraced(seed), replace(model.scenario, seed=seed)
         super().__init__(world, scenario, model.content)
         self.model = model
         self.power = self.devices = Devices(self)
@@ -169,10 +164,10 @@ class DrilledCluster(SimulatedCluster):
         if controller is not None and not controller.core.cluster_state().quorate:
             self.without_quorum.add(node)
 
-    def _traced(self, who: str, what: str) -> None:
-        """Tell of machines that boot or reset themselves."""
-        machine = self.all_machines.get(who) if what.startswith("power o") else None
-        if machine is None or (who in self.remotes and self.remotes[who].launcher):
+    def power_changed(self, machine: SimulatedMachine, reason: str = "") -> None:
+        """Record machines that boot or reset themselves."""
+        who = machine.name
+        if who in self.remotes and self.remotes[who].launcher:
             return
         if machine.powered and machine.boots > 1:
             self.tell_event(f"{who} has booted")
@@ -180,7 +175,7 @@ class DrilledCluster(SimulatedCluster):
             if self._counted("boot", who) <= FENCED_MAX:
                 self.stirred_at = self.world.now
         elif not machine.powered and self.power.has_power(who):
-            self.tell_event(f"{who} resets itself: {what.partition(': ')[2]}")
+            self.tell_event(f"{who} resets itself: {reason}")
 
     def _counted(self, *what: str) -> int:
         self._counts[what] += 1

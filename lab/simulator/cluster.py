@@ -173,6 +173,10 @@ class SimulatedCluster:
                 return machine
         return None
 
+    def power_changed(self, machine: SimulatedMachine, reason: str = "") -> None:
+        """Record that a machine was powered on or off."""
+        self.world.trace(machine.name, "power on" if machine.powered else f"power off: {reason}")
+
     def heal(self) -> None:
         """No more faults: power, network, clocks, disks and agents are well from now on."""
         self.world.trace("fault", "everything heals")

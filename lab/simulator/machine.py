@@ -108,7 +108,7 @@ class SimulatedMachine:
         self.cut_off = False
         self.boots += 1
         self.booted_at = self.world.now
-        self.world.trace(self.name, "power on")
+        self.cluster.power_changed(self)
         self.start_messaging()
 
     def power_off(self, reason: str) -> None:
@@ -118,7 +118,7 @@ class SimulatedMachine:
         self.powered = False
         self.paused = False
         self.watchdog.disarm()
-        self.world.trace(self.name, f"power off: {reason}")
+        self.cluster.power_changed(self, reason)
         self.cluster.invariants.interruption.node_down(self.name, reason)
         self.cluster.network.vanish(self.name)
         for process in self.processes():

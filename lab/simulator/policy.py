@@ -48,8 +48,8 @@ class PolicyProcess:
         match decode_reply(answer):
             case Outcome(_, graph, notes, plans, topics):
                 return Scheduled(wanted.request, graph, notes, plans, topics)
-            case Refused(_, reason):
-                if not reason.startswith("nothing can be decided"):
+            case Refused(_, reason, is_invalid):
+                if not is_invalid:
                     self._watch.fail(3, f"{self._node}: the policy engine's document is not the controller's: {reason}")
                 return ScheduleFailed(wanted.request, reason)
             case other:
