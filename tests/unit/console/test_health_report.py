@@ -1,0 +1,48 @@
+"""The console shows the DC's background findings, but only to users who may read the whole configuration."""
+
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from manage.ground.remedy import advise
+from manage.status.background_checks import not_run
+from manage.status.finding import WRONG, Finding
+from tests.unit.console.clusters import AT, HEALTHY
+from tests.unit.console.living import House
+from tests.unit.console.test_a_part import NODES, STATUS, WEB, as_alice
+from tests.unit.console.test_emergencies import Person, at_night
+from tests.unit.console.test_first_page import says_soon
+
+ADVICE = advise("Remove the address", "ip address flush", "eth1", on="n2", risk="Connections break.")
+DUPLICATE = Finding.of(WRONG, "surroundings.duplicate-address", "web's address is in use", remedy=ADVICE, node="n2")
+
+
+def test_pages_api_and_metrics_follow_the_background_check(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("console.cluster_feed.TICK_S", 0.05)
+
+    async def play(here: House, person: Person) -> None:
+        await says_soon(person, "All is well")
+        here.controller.checked = [replace(DUPLICATE, checked_at=AT)]
+        page = await says_soon(person, "address is in use")
+        assert "Warning: Connections break. Remove the address. Run this command on n2." in page
+        assert "Checked at" in page
+        health = (await person.browser.get("/api/v1/health")).json()
+        assert (health["level"], health["findings"][0]["code"]) == ("wrong", DUPLICATE.code)
+        assert {"name": "surroundings", "result": "fail", "checked_at": AT} in health["checks"]
+        assert '{check="surroundings",result="fail"} 1' in (await person.browser.get("/metrics")).text
+
+        here.controller.checked = [not_run("the process failed")]
+        assert "All is well" not in await says_soon(person, "some checks were not run")
+        assert '{check="surroundings",result="not-run"} 1' in (await person.browser.get("/metrics")).text
+
+    at_night(tmp_path, HEALTHY, play)
+
+
+def test_a_restricted_user_sees_the_background_checks_as_not_run(tmp_path: Path) -> None:
+    async def play(person: Person) -> None:
+        health = (await person.browser.get("/api/v1/health")).json()
+        assert {"name": "machines", "result": "not-run", "checked_at": 0} in health["checks"]
+        assert health["tone"] != "well"
+
+    as_alice(tmp_path, HEALTHY, dict.fromkeys((WEB, NODES, STATUS), "read"), play)
