@@ -79,7 +79,7 @@ def test_faults_of_a_web_server(site: Site) -> None:
 
     # Started by hand on a second node.
     site.do("systemctl start apache2", "node2")
-    tells(site, r"^wrong  apache runs on node2 without the cluster, beside .* on node1: stop it there by hand")
+    tells(site, r"^wrong  apache runs on node2 without the cluster, beside .* on node1.*Stop that copy by hand")
     site.do("test ! -e /run/systemd/system/apache2.service.d; systemctl stop apache2", "node2")  # told, not touched
     assert "without the cluster" not in site.ask("crm cluster health")
 
@@ -131,6 +131,10 @@ def test_faults_of_a_database(site: Site) -> None:
     def dies_by(line: str) -> None:
         site.do(f"{line}; pkill -KILL -x postgres", site.wait_running("db"))
 
+    def cleanup_advice(reason: str = "") -> str:
+        tells(site, rf"^wrong  db runs nowhere.*{reason}.*crm resource (cleanup|failures) db")
+        return tells(site, r"crm resource cleanup \w+", "crm resource failures db")[0]
+
     def mended(line: str, advice: str) -> None:
         site.settle()
         site.do(line, site.wait_running("disk"))
@@ -139,19 +143,19 @@ def test_faults_of_a_database(site: Site) -> None:
 
     # Its directory has another owner.
     dies_by(f"chown root {DATA}")
-    advice = tells(site, r"^wrong  db runs nowhere.*not writable by postgres.*(crm resource cleanup \w+)")[1]
+    advice = cleanup_advice("not writable by postgres")
     mended(f"chown postgres {DATA}", advice)
 
     # Its disk is full.
     dies_by(f"cat /dev/zero >{DATA}/filler || true")
-    advice = tells(site, r"^wrong  db runs nowhere.*(crm resource cleanup \w+)")[1]
+    advice = cleanup_advice()
     tells(site, rf"^wrong  {DATA} of \w+ on node\d is full")
     assert "kill -s 0" not in site.ask("crm cluster health")
     mended(f"rm {DATA}/filler", advice)
 
     # pg_hba.conf refuses the monitor.
     site.everywhere(f"sed -i.before '1i local all postgres reject' {SETTINGS}/pg_hba.conf; pkill -HUP -x postgres || :")
-    advice = tells(site, r"^wrong  db runs nowhere.*(crm resource cleanup \w+)")[1]
+    advice = cleanup_advice()
     tells(site, "pg_hba.conf rejects", "crm history resource db")
     site.everywhere(f"mv {SETTINGS}/pg_hba.conf.before {SETTINGS}/pg_hba.conf")
     mended("true", advice)
