@@ -9,6 +9,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
+from functools import partial
 from typing import IO, Any, assert_never
 
 import msgspec
@@ -264,7 +265,10 @@ class ExecutorDaemon:
         if not command:
             self._take_result(event, operation, sources)
             return
-        give = _at_the_latest(event, operation, lambda: self._take_result(event, operation, sources))
+        give: Callable[[], None] = partial(self._take_result, event, operation, sources)
+        was_killed = event.run_id in self._signalled
+        if not was_killed:  # waiting must not turn the failure into a timeout
+            give = _at_the_latest(event, operation, give)
 
         def log_read(task: asyncio.Task[str]) -> None:
             self._log_readers.discard(task)
@@ -272,7 +276,7 @@ class ExecutorDaemon:
                 sources.append(task.result())
                 give()
 
-        reader = asyncio.create_task(read_log(command, self._finder.base))
+        reader = asyncio.create_task(read_log(command, self._finder.base, was_killed=was_killed))
         self._log_readers.add(reader)
         reader.add_done_callback(log_read)
 

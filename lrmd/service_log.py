@@ -1,4 +1,4 @@
-"""Reads the log of a failed container or systemd unit, before the recovery removes the container."""
+"""Reads the log of a failed container, systemd unit or database, before the recovery removes the container."""
 
 import asyncio
 import contextlib
@@ -11,9 +11,14 @@ from collections.abc import Mapping, Sequence
 from lrmd.containers.first_process import RUNTIMES
 from lrmd.messages import ERROR_LINES_MAX, Operation
 
-LIMIT_S = 2.0
-"""The longest delay that reading a log adds to a recovery."""
+LIMIT_S = 1.5
+"""The longest delay that reading a log adds to a recovery. It must be below the executor's `stuck_ms`."""
+CONTAINER_LIMIT_S = 5.0
+"""The limit for a container runtime, which is slow to start, unless the agent was killed."""
 _BYTES_MAX = 64 * 1024
+_DATABASE_LOGS = {"pgsql": ("logfile", "pgdba", "postgres"), "mysql": ("log", "user", "mysql")}
+"""By agent: the parameters that name the server's log file and its user, and the default user."""
+_NO_GROUP = 65534
 
 
 def log_command(operation: Operation, pid: int, environment: Mapping[str, str]) -> tuple[str, ...]:
@@ -24,6 +29,13 @@ def log_command(operation: Operation, pid: int, environment: Mapping[str, str]) 
     if agent.standard == "ocf" and agent.type in RUNTIMES:
         name = operation.parameters.get("name") or operation.resource
         return (agent.type, "logs", f"--tail={ERROR_LINES_MAX}", "--", name)
+    if agent.standard == "ocf" and agent.type in _DATABASE_LOGS and operation.action == "start":
+        file_parameter, user_parameter, user = _DATABASE_LOGS[agent.type]
+        if os.path.isabs(path := operation.parameters.get(file_parameter, "")):
+            # The database user could replace the file with a link to one that only root may read.
+            user = operation.parameters.get(user_parameter) or user
+            as_user = ("setpriv", f"--reuid={user}", f"--regid={_NO_GROUP}", "--clear-groups")
+            return (*as_user, "tail", f"--lines={ERROR_LINES_MAX // 2}", path)
     since = int(time.time()) - (operation.interval_ms + operation.timeout_ms) // 1000 - 1
     journal = ("journalctl", "--quiet", "--no-pager", "--output=cat", f"--lines={ERROR_LINES_MAX}", f"--since=@{since}")
     if agent.standard == "systemd":
@@ -34,8 +46,8 @@ def log_command(operation: Operation, pid: int, environment: Mapping[str, str]) 
     return ()
 
 
-async def read_log(command: Sequence[str], environment: Mapping[str, str]) -> str:
-    """Return the output of a command, or an empty string if it fails or exceeds `LIMIT_S`."""
+async def read_log(command: Sequence[str], environment: Mapping[str, str], *, was_killed: bool = False) -> str:
+    """Return the output of a command, or an empty string if it fails or takes too long."""
     try:
         process = await asyncio.create_subprocess_exec(
             *command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=environment,
@@ -46,7 +58,7 @@ async def read_log(command: Sequence[str], environment: Mapping[str, str]) -> st
     assert process.stdout is not None
     output = b""
     try:
-        async with asyncio.timeout(LIMIT_S):
+        async with asyncio.timeout(CONTAINER_LIMIT_S if command[0] in RUNTIMES and not was_killed else LIMIT_S):
             while chunk := await process.stdout.read(_BYTES_MAX):
                 output = (output + chunk)[-_BYTES_MAX:]
             return "" if await process.wait() else whole_lines(output.decode(errors="replace"), _BYTES_MAX)

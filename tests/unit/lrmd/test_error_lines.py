@@ -73,7 +73,12 @@ def test_remote_nodes_and_containers_cannot_read_error_output(xpath):
 @pytest.mark.parametrize("command", [("sleep", "1000"), ("sh", "-c", "echo no such container; exit 1"), ("/missing",)])
 def test_unreadable_log_is_empty(command, monkeypatch):
     monkeypatch.setattr(service_log, "LIMIT_S", 0.2)
-    assert asyncio.run(service_log.read_log(command, os.environ)) == ""
+
+    async def body():
+        assert await service_log.read_log(command, os.environ) == ""
+        await asyncio.sleep(0.2)  # lets asyncio reap the killed process before the loop closes
+
+    run(body())
 
 
 def test_executor_collects_output_of_agent_and_log_file(tmp_path):
