@@ -1,10 +1,12 @@
-"""Checks the file systems below the services of this node: full, read-only or failing."""
+"""Checks the file systems below the services and the cluster software of this node: full, read-only or failing."""
 
 from __future__ import annotations
 
 import errno
 import os
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path
 
 from lrmd.messages import Operation
 from manage.ground.remedy import advise
@@ -12,11 +14,14 @@ from manage.status.finding import RISK, WRONG, Finding
 from ocf.mounts import Mount, mount_of, read_mounts
 
 FULL_PERCENT = 99
+CIB_DISK_FULL = "surroundings.cib-disk-full"
+_AMPLE_BYTES = 256 << 20
 _DATA_DIRECTORIES = ("pgdata", "datadir", "rundir")
 """Parameters that name a directory to which the service must write."""
 _ABORTED = frozenset({"emergency_ro", "shutdown", "abort"})
 """Mount options with which ext4 shows that it rejects writes after an error. The mount can still be listed as `rw`."""
 _ALWAYS_READ_ONLY = ("iso9660", "squashfs", "erofs", "cramfs", "udf")
+_FREE_SPACE = advise("Delete files there, or enlarge the file system")
 
 
 def about_disks(probes: Iterable[Operation]) -> Iterator[Finding]:
@@ -29,6 +34,19 @@ def about_disks(probes: Iterable[Operation]) -> Iterator[Finding]:
             if mount is not None and mount.filesystem not in reported and (finding := _check(probe, path, mount)):
                 reported.add(mount.filesystem)
                 yield finding
+
+
+def about_cluster_disks(cib: Path, log: Path) -> Iterator[Finding]:
+    """Yield a finding for each of the cluster's own directories that is on a full file system."""
+    for directory, code, cause in (
+        (cib, CIB_DISK_FULL, "the node may fail to save configuration changes"),
+        (log, "surroundings.log-disk-full", "log messages may be lost"),
+    ):
+        with suppress(OSError):
+            disk = os.statvfs(directory)
+            has_room = disk.f_bavail * disk.f_frsize >= _AMPLE_BYTES and disk.f_favail
+            if not has_room and (shortage := _shortage(disk)):
+                yield Finding.of(RISK, code, f"{directory} on {{}} {shortage}", cause, remedy=_FREE_SPACE)
 
 
 def _directories(probe: Operation) -> Iterator[str]:
@@ -54,8 +72,7 @@ def _check(probe: Operation, path: str, mount: Mount) -> Finding | None:
     if is_read_only or not (shortage := _shortage(disk)):
         return None
     level = RISK if disk.f_bavail * disk.f_frsize >> 20 and (disk.f_favail or not disk.f_files) else WRONG
-    way = advise("Delete files there, or enlarge the file system")
-    return Finding.of(level, "surroundings.disk-full", f"{subject} {shortage}", remedy=way, resources=resources)
+    return Finding.of(level, "surroundings.disk-full", f"{subject} {shortage}", remedy=_FREE_SPACE, resources=resources)
 
 
 def _must_be_writable(probe: Operation, path: str, mount: Mount) -> bool:

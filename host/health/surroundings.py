@@ -22,10 +22,11 @@ from cib.configuration import MachineAddress, remote_nodes
 from cib.document import Document
 from crmd.client import ClientError
 from host.health.remote_ports import about_port
-from host.health.service_disks import about_disks
+from host.health.service_disks import CIB_DISK_FULL, about_cluster_disks, about_disks
 from host.joining.join_checks import about_resolving
 from host.placing.system_files import REMOTE
 from ipc.decoding import from_json
+from ipc.directories import NodeDirectories
 from ipc.secret_text import MASK
 from lrmd.messages import Operation
 from lrmd.outcome import printable
@@ -38,6 +39,7 @@ from manage.agents.metadata import read_metadata
 from manage.backend import Backend
 from manage.configuration.units_check import check_units, units_of
 from manage.ground.remedy import advise
+from manage.history.source import log_of
 from manage.status.finding import RISK, UNSEEN, WRONG, Finding
 from manage.status.not_running import listed
 from ocf import arp
@@ -76,7 +78,7 @@ class Observation(msgspec.Struct, frozen=True):
 def about_surroundings(backend: Backend, told: Sequence[Finding]) -> list[Finding]:
     """Inspect all members, and all connected remote and guest nodes. Identical findings are merged.
 
-    A report about the configuration that is already in `told` is left out.
+    A problem that is already in `told` is left out.
     """
     document = backend.parsed()
     members = backend.client().state().members
@@ -88,9 +90,15 @@ def about_surroundings(backend: Backend, told: Sequence[Finding]) -> list[Findin
     for name, seen in sights.items():
         for finding in (sight.finding for sight in seen if sight.finding is not None):
             checked = finding if name in members else from_machine(finding, name)
-            if "report" not in checked.facts or all(checked.facts != each.facts for each in told):
+            if not _is_told(checked, name, told):
                 merged.setdefault(msgspec.json.encode(checked), (checked, []))[1].append(name)
     return [*(_with_nodes(*each) for each in merged.values()), *_astray({name: sights[name] for name in members})]
+
+
+def _is_told(finding: Finding, node: str, told: Sequence[Finding]) -> bool:
+    if finding.code == CIB_DISK_FULL:
+        return any((each.code, each.node) == ("machines.disk", node) for each in told)
+    return "report" in finding.facts and any(finding.facts == each.facts for each in told)
 
 
 def from_machine(finding: Finding, node: str) -> Finding:
@@ -181,6 +189,8 @@ def look_around(read: Callable[[], bytes], name: str) -> Iterator[Observation]:
     failed = {each.resource_id for each in cluster.failed_operations}
     here = [probe for each, probe in probes if node in each.found.running_on or each.base_id in failed]
     yield from map(Observation, about_disks(here))
+    directories = NodeDirectories.from_environment()
+    yield from map(Observation, about_cluster_disks(directories.cib, log_of(directories).parent))
 
 
 def _disconnected(document: Document, cluster: Cluster) -> Iterator[tuple[str, MachineAddress]]:
@@ -196,7 +206,7 @@ def _disconnected(document: Document, cluster: Cluster) -> Iterator[tuple[str, M
 
 
 def _disabled_at_boot(node: Node) -> Iterator[Finding]:
-    unit = REMOTE
+    unit = REMOTE if node.is_remote_kind else "heartbeat.service"
     if not os.path.lexists(_ACTIVE_UNITS + unit):
         return
     state = subprocess.run(["systemctl", "is-enabled", unit], capture_output=True, text=True, check=False).stdout
