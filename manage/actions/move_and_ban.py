@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 
 from msgspec import Struct
 
+from cib.catalogue.runners import is_of_pacekeeper
 from manage.actions.editing import ActionError, edit, read_copy
 from manage.actions.move_constraints import ban, clear, for_the_whole, prefer
 from manage.actions.parameters import find_resource
 from manage.actions.waiting import OperationFailed, StillToDo, wait_until_idle
 from manage.backend import Backend
-from manage.configuration.plan import destinations_of, explanation_of, interruptions, steps_of
+from manage.configuration.plan import destinations_of, interruptions, steps_of
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.remedy import Remedy, remedy
+from manage.simulation.explanation import text_lines, ways_out
 from manage.status.activity import placed_on
+from pengine.explain.resource import explain
+from pengine.local_zone import zone_here
+from pengine.scheduler import schedule
+from pengine.unpack import unpack
 
 
 class Constrained(Struct, frozen=True):
@@ -82,9 +89,11 @@ def check_move(copy: WorkingCopy, moved: Constrained, node: str) -> None:
     if nodes and (not node or node in nodes):
         return
     where = f"on {node}" if node else "anywhere else"
-    reason, *more = explanation_of(data, moved.resource, node)
-    remedies = [line.strip() for line in more if line.startswith("  To change it: ") and CLEARING not in line]
-    details = tuple(dict.fromkeys(remedies))
+    state = unpack(data, zone_here(), as_run=is_of_pacekeeper(data.root))
+    explanation = explain(schedule(state, int(time.time()), complete=True).cluster, moved.resource, node or None)
+    reason = text_lines(explanation)[0]
+    ways = (way for part in explanation.parts for way in ways_out(part, on_one_node=bool(node)))
+    details = tuple(dict.fromkeys(f"To change it: {way}" for way in ways if way.action != CLEARING))
     raise ActionError(1, f"'{moved.resource}' was not moved: it would not run {where}: {reason}", details)
 
 

@@ -118,13 +118,18 @@ def because(part: PartView) -> str:
     if not part.causes:
         return "nothing speaks against it"
     if part.causes[0].kind == "no-usable-node":
-        told = "; ".join(_on_node(reason, part.id) for reason in _together(part.causes[1:]))
+        told = node_by_node(part.causes[1:], part.id)
         return f"no node can run it: {told}" if told else "there is no node that could run it"
     lead, rest = part.causes[0], part.causes[1:]
     text = cause(lead, part.id)
     if lead.kind == "highest" and rest:
         return f"{text}: {', '.join(cause(reason, part.id) for reason in rest)}"
     return "; ".join([text, *(cause(reason, part.id) for reason in rest)])
+
+
+def node_by_node(reasons: list[Reason], identifier: str) -> str:
+    """Return what keeps a resource off each node, as a list of clauses."""
+    return "; ".join(_on_node(reason, identifier) for reason in _together(reasons))
 
 
 def _together(reasons: list[Reason]) -> list[Reason]:
@@ -167,9 +172,10 @@ def _anywhere(reasons: list[Reason]) -> list[Reason]:
     ]
 
 
-def ways_out(part: PartView) -> list[Remedy]:
-    """What would let it run, as far as a person can do it."""
-    told = dict.fromkeys(remedy(reason, part.id) for reason in _anywhere(part.causes))
+def ways_out(part: PartView, *, on_one_node: bool = False) -> list[Remedy]:
+    """Return the advice that would let a part run: anywhere, or on the one node that it was explained for."""
+    reasons = _reasons_on_node(part) if on_one_node else _anywhere(part.causes)
+    told = dict.fromkeys(remedy(reason, part.id) for reason in reasons)
     return [found for found in told if found is not None]
 
 
@@ -241,13 +247,19 @@ def _about_node(explanation: Explanation) -> list[str]:
             lines.append(f"{part.id} has nothing to do with {node}.")
             continue
         lines.append(_node_answer(part, view))
-        told = view.obstacles or ([view.against] if view.against is not None else [])
-        lines += _remedies(part.causes if view.chosen else told, part.id, "  ")
+        lines += _remedies(_reasons_on_node(part), part.id, "  ")
         lines += _node_lines(view, part.id)
         for action in part.actions:
             if action.node == node:
                 lines += _action_lines(action, part.id)
     return lines
+
+
+def _reasons_on_node(part: PartView) -> list[Reason]:
+    if not part.nodes:
+        return []
+    view = part.nodes[0]
+    return part.causes if view.chosen else view.obstacles or ([view.against] if view.against is not None else [])
 
 
 def _node_answer(part: PartView, view: NodeScore) -> str:
