@@ -7,10 +7,9 @@ from collections.abc import Iterable
 from msgspec import Struct
 
 from manage.ground.remedy import Remedy
-from manage.simulation.explanation import because, ways_out
-from manage.simulation.explanation_words import cause
+from manage.simulation.explanation import because, node_by_node, ways_out
 from pengine.explain.resource import NothingToExplain, explain
-from pengine.explain.values import PartView, Reason
+from pengine.explain.values import FAILURE_KINDS, PartView
 from pengine.run.working import Cluster, Resource
 
 _OF_ANOTHER = frozenset({"blocked-by", "no-node", "no-partner", "with-nowhere", "with-nowhere-role"})
@@ -51,9 +50,13 @@ def standstills(cluster: Cluster, names: Iterable[str]) -> dict[str, Standstill]
             continue
         ways = ways_out(part)
         kind = (part.failure or part.causes[-1]).kind if part.causes else ""
-        text = because(part).removeprefix(f"{cause(Reason('no-usable-node'), name)}: ")
+        causes = part.causes
+        if causes and causes[0].kind == "no-usable-node":  # a failure is more relevant than an intended ban
+            text = node_by_node(sorted(causes[1:], key=lambda each: each.kind not in FAILURE_KINDS), part.id)
+        else:
+            text = ""
         behind = _behind(name, part, views, parts_of)
-        found[name] = Standstill(text, ways[0] if len(ways) == 1 else None, kind, behind)
+        found[name] = Standstill(text or because(part), ways[0] if len(ways) == 1 else None, kind, behind)
     return found
 
 

@@ -127,9 +127,11 @@ def _of_row(cluster: Cluster, resource: Resource, node: Node, row: Contribution)
         return [Reason("failed-there", resource.base_id, last.task, row.constraint, name, last.exit_reason or "")]
     if row.source == "shutdown-lock":
         return [Reason("shutdown-lock", row.constraint, node=name)]
+    if row.source == "fatal-error":  # a failure on one node bans the resource from all
+        node = next((each.node for each in cluster.failed_operations if each.entry.id == row.constraint), node)
     if row.source in _HISTORY:
         said = exit_reason(cluster, row.constraint, node)
-        return [Reason(row.source, resource.base_id, row.constraint, said, name)]
+        return [Reason(row.source, resource.base_id, row.constraint, said, node.name)]
     return [Reason(row.source, row.constraint, row.constraint, node=name)]
 
 

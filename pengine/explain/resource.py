@@ -394,6 +394,8 @@ class _Explainer:
             if not any(item.kind in STRUCTURAL for item in view.obstacles)
             for reason in view.obstacles[:1]
         ]
+        if fatal := [reason for view in views for reason in view.obstacles if reason.kind == "fatal-error"]:
+            return fatal[:1]
         everywhere = {reason.kind for reason in told}
         if len(told) > 1 and everywhere <= _EVERYWHERE:
             first = told[0]
@@ -440,7 +442,7 @@ class _Explainer:
         return Reason("promotion-none", detail=score)
 
 
-_EVERYWHERE = frozenset({"with-nowhere", "with-nowhere-role", "ticket", "fatal-error", "multiple-active"})
+_EVERYWHERE = frozenset({"with-nowhere", "with-nowhere-role", "ticket", "multiple-active"})
 """Obstacles that are the same on every node, so that they are told once."""
 _STATES = frozenset({"offline", "unclean", "standby", "standby-on-fail", "pending", "shutdown", "node-maintenance"})
 

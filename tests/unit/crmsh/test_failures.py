@@ -85,11 +85,16 @@ def test_tracing_adds_a_parameter_to_operations_and_takes_it_away_again(cib: Pat
 def test_health_names_what_is_wrong_and_what_to_do_the_worst_first(cib: Path) -> None:
     ran = run(cib, "cluster health")
     assert re.sub(", for .* now", "", ran.out).splitlines() == [
-        "wrong  node beta is offline: 'crm cluster start' on it",
+        "wrong  node beta is offline. Start the cluster software: run 'crm cluster start beta' on beta",
         "wrong  site is down, and is being restarted on alpha: monitor of vip failed on alpha: the address is gone",
         "wrong  db is being looked for on alpha, and then started on alpha",
-        "risk   vip has failed on alpha (monitor: the address is gone): 'crm resource failures vip'",
-        "risk   fencing is off: shared data may be damaged when a node is lost: 'crm help fencing'",
+        "risk   vip has failed on alpha (monitor: the address is gone). "
+        "Show the error output: run 'crm resource failures vip'",
+        "risk   fencing is off: shared data may be damaged when a node is lost. "
+        "Configure a fencing device: run 'crm cluster fence-setup'",
+        "risk   web is not monitored: the cluster will not notice if it fails. "
+        "Add a monitor: run 'crm configure monitor web 30s'",
+        "?      the checks on the nodes were not run: this is a file, not a running cluster",
         "well   the partition has quorum",
         "well   the configuration is valid",
         "well   no constraint is left of a move",
