@@ -201,7 +201,7 @@ def _disconnected(document: Document, cluster: Cluster) -> Iterator[tuple[str, M
         if node is None or node.connection is None or node.connection.settings.target_role == STOPPED:
             continue
         is_lost = not node.online and (name in failed or bool(node.status_attributes.get("absent")))
-        if configured.address is not None and (is_lost or is_connecting(node)):
+        if is_lost or is_connecting(node):
             yield name, configured.address
 
 
