@@ -300,7 +300,7 @@ class ClientApi:
         what = audit.deed(request)
         note = audit.ended(what, failed, client.asker, self._node, lasting=False)
         if note is not None:
-            self._reception.tell(client, note, LINES_MAX if what else 1)  # who may not read asks again and again
+            self._reception.tell(client, note, LINES_MAX if what.text else 1)  # Refused queries are often repeated.
 
     async def _take(self, client: ToolClient, request: ClientRequest) -> None:
         match request:
