@@ -21,7 +21,7 @@ def about_notices(status: ClusterStatus, idle: list[Idle], found: Sequence[Findi
     """Yield a warning for each notice whose condition is not among the findings."""
     codes = {each.code for each in found}
     failing = {name for each in found for name in each.resources}
-    misconfigured = {each.facts["id"] for each in found if each.code == "configuration.report"}
+    misconfigured = {str(each.facts["id"]) for each in found if each.code == "configuration.report"}
     stopped = {name for each in idle for name in each.names}
     groups = ([member.id for member in resource.primitives()] for resource in status.resources)
     explained = stopped | {member for members in groups if not stopped.isdisjoint(members) for member in members}
