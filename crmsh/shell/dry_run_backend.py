@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Sequence
+from typing import cast
 
 from cib.document import Document
 from cib.requests import Request, Write
 from crmd.client import Client
 from crmd.messages import ChangeFiles, ClientReply, ClientRequest, Done, LookAround, UpdateAttribute
-from crmd.recorded.cib_view import CibView
+from crmd.recorded.cib_view import CibView, HasDocument
 from crmd.serving.read_only import only_reads
 from ipc import exit_codes
 from manage.backend import Backend, BackendError, own_name
@@ -69,7 +70,7 @@ class DryRunBackend(Backend):
     def _intercept(self, request: ClientRequest) -> ClientReply | None:
         match request:
             case UpdateAttribute(node=node, name=name, value=value, lifetime=lifetime, set_name=set_name):
-                cib = CibView(self)
+                cib = CibView(cast("HasDocument", self))  # attributes need the document, but not its history
                 node = cib.name_of(node or own_name(self.real))
                 requests = cib.set_attribute(node, name, value, permanent=lifetime == "forever", set_name=set_name)
                 if requests:
