@@ -74,6 +74,8 @@ class ClientRow(Struct, frozen=True):
     times: int
     away: Away
     away_on_return: Away
+    is_any_replica: bool = False
+    """Whether an answer from any replica of a bundle counted."""
 
 
 class Report(Struct, frozen=True):
@@ -124,7 +126,13 @@ def report(
         row = ServiceRow(name, service.nodes, after, away_ms, without, out, course.at_end.get(name, ()), back)
         rows.append(replace(row, foretold_hosts=fate.hosts if fate else {}, hosts=hosts))
     clients = (
-        ClientRow(one.question.service, one.question.text, one.times, *_aways(one.gaps, began, course.turned_at, now))
+        ClientRow(
+            one.question.service,
+            one.question.text,
+            one.times,
+            *_aways(one.gaps, began, course.turned_at, now),
+            is_any_replica=bool(one.question.alternatives),
+        )
         for one in answers
     )
     deviations = tuple(sentence for each in rows if (sentence := _deviation(each)))
@@ -220,14 +228,18 @@ def _timeline(steps: Iterable[Step]) -> list[str]:
 
 
 def _downtimes(told: Report, row: ServiceRow) -> list[str]:
-    """Return one figure for the way out and one for the way back. A client's measurement takes precedence."""
-    asked = [each for each in told.clients if each.service == row.service]
+    """Return one figure for the way out and one for the way back.
+
+    A client's measurement takes precedence, unless a standby may have answered while there was no primary.
+    """
+    asked = [each for each in told.clients if each.service == row.service and not each.is_any_replica]
     figures = []
     for recorded, measured in (
         (row.away, [each.away for each in asked]),
         (row.away_on_return, [each.away_on_return for each in asked]),
     ):
-        longest = max(measured, key=lambda each: each.at_most_ms, default=Away(0, 0))
+        plausible = (each for each in measured if each.at_most_ms >= recorded.at_least_ms)
+        longest = max(plausible, key=lambda each: each.at_most_ms, default=Away(0, 0))
         figures.append(_away(longest) or ("not known" if told.incidents is None else _away(recorded)))
     return figures
 

@@ -114,6 +114,13 @@ def test_the_report_gives_one_duration_for_an_outage():
     assert text.count("1.5 to 1.7 s") == text.count(" to ") == 2
 
 
+@pytest.mark.parametrize(("alternatives", "back_at"), [(("192.0.2.2",), 3600), ((), 2200)])
+def test_an_open_port_does_not_hide_the_downtime_that_the_cluster_recorded(alternatives, back_at):
+    question = clients.Question("a", "192.0.2.1", 80, alternatives=alternatives)
+    answers = clients.Answers(question, 0, 9, [Outage("a", 1900, back_at=back_at)])
+    assert "1.0 to 2.5 s" in "\n".join(report.lines(moved(plan(MOVES), [OUTAGE], [answers])))
+
+
 def test_incidents_dated_in_the_future_by_a_wrong_clock_are_not_the_drills(monkeypatch):
     earlier, own = (Incident(["n2"], [Step((1 << 50) - age, "")]) for age in (0, 3_600_000))
     backend = Mock(parsed=lambda: Document.from_bytes(cib(nodes=("n1", "n2")).encode()))
