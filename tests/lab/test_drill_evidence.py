@@ -125,6 +125,15 @@ def test_redis_in_a_bundle_is_checked_from_a_node_that_hosts_no_replica(make_clu
     assert [redis(host, "get orders") for host in (standby, "node2")] == ["3", "3"]
 
 
+def test_a_forced_drill_fails_if_an_empty_container_is_promoted(make_cluster: ClusterMaker) -> None:
+    cluster, primary, standby = with_redis(make_cluster)
+    load(
+        cluster, f"location never caches role=Promoted -inf: {standby}\nlocation spare caches role=Promoted 1: node2\n"
+    )
+    report = forced(cluster, primary)
+    assert "cache may have lost data" in str(report["troubles"]), report
+
+
 def test_a_guest_is_drilled_and_a_stop_that_ends_in_fencing_fails(make_cluster: ClusterMaker) -> None:
     cluster = members(make_cluster)
     lab = cluster.lab
