@@ -268,7 +268,7 @@ class ExecutorDaemon:
         give: Callable[[], None] = partial(self._take_result, event, operation, sources)
         was_killed = event.run_id in self._signalled
         if not was_killed:  # waiting must not turn the failure into a timeout
-            give = _at_the_latest(event, operation, give)
+            give = _at_the_latest(event, operation, give, percent=90)
 
         def log_read(task: asyncio.Task[str]) -> None:
             self._log_readers.discard(task)
@@ -538,8 +538,10 @@ class ExecutorDaemon:
             os.write(2, line.encode(errors="replace"))
 
 
-def _at_the_latest(event: AgentExited, operation: Operation, then: Callable[[], None]) -> Callable[[], None]:
-    """Do something once: when what is returned is called, or half of the operation's time is over."""
+def _at_the_latest(
+    event: AgentExited, operation: Operation, then: Callable[[], None], percent: int = 50
+) -> Callable[[], None]:
+    """Do something once: when what is returned is called, or `percent` of the operation's time is over."""
     limit: list[asyncio.TimerHandle] = []
 
     def once() -> None:
@@ -547,7 +549,7 @@ def _at_the_latest(event: AgentExited, operation: Operation, then: Callable[[], 
             limit.pop().cancel()
             then()
 
-    left_ms = max(0, (operation.timeout_ms or DEFAULT_TIMEOUT_MS) // 2 - event.exec_ms)
+    left_ms = max(0, (operation.timeout_ms or DEFAULT_TIMEOUT_MS) * percent // 100 - event.exec_ms)
     limit.append(asyncio.get_running_loop().call_later(left_ms / 1000, once))
     return once
 

@@ -95,3 +95,13 @@ def test_executor_collects_output_of_agent_and_log_file(tmp_path):
             assert not (await node.run(agent, "stop")).error_lines
 
     run(body())
+
+
+def test_executor_collects_the_log_of_a_failed_container(tmp_path):
+    async def body():
+        async with ExecutorProcess.running(tmp_path, environ={"PATH": f"{tmp_path}:/usr/bin:/bin"}) as node:
+            ocf_agent(tmp_path / "podman", 'echo "$1 of $4"')
+            ocf_agent(tmp_path / "ocf/resource.d/test/podman", "exit 1")
+            assert (await node.run(AGENT, "start", {"name": "shop"})).error_lines == ("logs of shop",)
+
+    run(body())
