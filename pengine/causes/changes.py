@@ -47,8 +47,6 @@ def changes(before: ClusterState, after: ClusterState, guests: Collection[str]) 
             continue
         if _is_up(old) and _is_up(new):
             found = [*_attributes(old, new), *_failures(old, new)]
-            if (old.attributes.get("join"), new.attributes.get("join")) == ("member", "pending"):
-                found.append(_held(old))
         else:
             found = [] if new.name in guests else list(_membership(old, new))
         for change in found:
@@ -132,12 +130,6 @@ def _is_up(status: NodeStatus) -> bool:
     values = status.attributes
     has_controller = is_true(values.get("remote_node")) or online_time(values) > 0
     return has_controller and values.get("in_ccm", "0") not in ("0", "false")
-
-
-def _held(old: NodeStatus) -> Change:
-    """Return the change by which the DC suspends a member, as before a manual fencing. The CIB has no reason for it."""
-    undo = partial(_edit_node, old.name, lambda status: replace(status, attributes=old.attributes))
-    return Change(Occurrence(Code.UNKNOWN, old.name or ""), undo)
 
 
 def _membership(old: NodeStatus, new: NodeStatus) -> Iterator[Change]:

@@ -12,10 +12,12 @@ from collections.abc import Generator, Sequence
 from itertools import pairwise
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pengine.causes.changes import Change, changes
 from pengine.causes.occurrence import Cause, Code, Interruption, Occurrence, StopReason
 from pengine.causes.timeline import Input
+from pengine.document.state import NodeStatus
 from pengine.explain.action_reasons import why_action
 from pengine.run.working import Node
 from pengine.scheduler import finish
@@ -119,7 +121,8 @@ class Tracer:
 
 
 def _decide(given: Input, places: set[_Place]) -> _Plan:
-    cluster = read_cluster(given.state, given.at // 1000)
+    state = replace(given.state, node_status=tuple(map(_without_hold, given.state.node_status)))
+    cluster = read_cluster(state, given.at // 1000)
     graph = finish(cluster).graph
     interrupted: dict[_Place, StopReason | None] = {("", node.name): None for node in cluster.nodes if _is_lost(node)}
     for action in cluster.actions:
@@ -139,6 +142,13 @@ def _decide(given: Input, places: set[_Place]) -> _Plan:
         not graph.synapses,
         graph.recheck_at,
     )
+
+
+def _without_hold(status: NodeStatus) -> NodeStatus:
+    """Treat a member that awaits a manual fencing as usable. The DC withholds the stops that its state would cause."""
+    if (status.attributes.get("join"), status.attributes.get("expected")) != ("pending", "member"):
+        return status
+    return replace(status, attributes={**status.attributes, "join": "member"})
 
 
 def _is_lost(node: Node) -> bool:

@@ -193,6 +193,15 @@ def test_a_manual_fencing_is_one_incident(report_ms, cause):
     assert site.history() == [(cause, False, ["db", "site"])]
 
 
+def test_a_move_during_a_manual_fencing_is_not_blamed_on_the_fencing():
+    site = Site(location("r1", "c", 100), home="r1")
+    site.fence_report_ms = 3000
+    site.give("a", ClientAsked(1, Fence(1, "c", "reboot"), asker="bob"))
+    site.run(100)
+    site.add("constraints", location("site", "a", 500))
+    assert ("alice changed the configuration with crm (at-site-a)", True, ["site"]) in site.history()
+
+
 def test_a_returning_node_does_not_report_its_own_absence_as_an_outage():
     site = Site()
     site.crash_and_view("b")
