@@ -34,6 +34,11 @@ def test_levels_are_told_in_their_order(tmp_path: Path) -> None:
         for index, devices in ((2, "power"), (1, "power,outlet"))
     )
     document = WELL.replace("</constraints>", f"</constraints><fencing-topology>{levels}</fencing-topology>")
+    outlet = (
+        '<primitive id="outlet" class="stonith" type="fence_apc"><instance_attributes id="outlet-ia">'
+        '<nvpair id="outlet-hosts" name="pcmk_host_list" value="n1"/></instance_attributes></primitive>'
+    )
+    document = document.replace("</resources>", f"{outlet}</resources>")
 
     async def play(here: House, person: Person) -> None:
         assert "n1 online 1. power with outlet 2. power n2 online power" in await person.opens("/fencing")

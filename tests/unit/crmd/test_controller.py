@@ -555,7 +555,7 @@ def test_replicas_agree_after_a_node_missed_a_part_of_the_history() -> None:
     assert len({m.controller.core.document.digest() for m in cluster.live() if m.controller}) == 1
 
 
-def test_a_fencing_is_told_once_when_it_begins_and_once_when_it_is_done() -> None:
+def test_the_order_start_and_end_of_a_fencing_are_each_logged_once() -> None:
     cluster = two(stonith=True)
     cluster.notes.clear()
     cluster.crash_and_view("n2")
@@ -563,7 +563,7 @@ def test_a_fencing_is_told_once_when_it_begins_and_once_when_it_is_done() -> Non
     cluster.settle()
     told = [note.text for _, _, note in cluster.notes if note.level == "notice" and note.event.startswith("fence.")]
 
-    assert told == ["n2 is to be fenced: peer is no longer part of the cluster", "n2 was fenced"]
+    assert told == ["fencing n2 (reboot)", "n2 is to be fenced: peer is no longer part of the cluster", "n2 was fenced"]
 
 
 def test_a_node_that_was_fenced_is_not_fenced_again_because_the_only_controller_left_was_restarted() -> None:

@@ -54,7 +54,7 @@ def test_a_peer_is_lost_exactly_deadtime_after_its_last_heartbeat() -> None:
     assert peers.lost_at(Member("b", 1)) == 1300
     (note,) = effects
     assert isinstance(note, Note)
-    assert note.level == "notice"
+    assert note.level == "warning"
     assert note.fields["last_heard_at"] == 300
 
 
