@@ -11,6 +11,7 @@ from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 
+from crmd.alerts.remote_watch import FENCED
 from crmd.incidents.facts import (
     Came,
     Drilled,
@@ -184,7 +185,7 @@ class Chronicle:
                 for name, (incident, _) in list(self._away.items()):
                     if incident.code == Code.SOFTWARE_STOPPED and fact.at <= incident.began:
                         self._withdraw(name)
-            case NodeLost():
+            case NodeLost() if not self._is_aftermath(fact):
                 if (loss := self._losses.lost(fact)) is not None:
                     self._node_gone(loss, fact.node, fact.heard_at, fact.inside)
             case OutOfView():
@@ -197,6 +198,11 @@ class Chronicle:
                 self._fenced(fact)
             case OperationEnded():
                 self._operation(fact)
+
+    def _is_aftermath(self, fact: NodeLost) -> bool:
+        """Return whether a guest is recorded as down after a fault that this node did not observe."""
+        is_observed = fact.node in self._incidents.of_node or any(fact.node in each for each in self._places.values())
+        return fact.is_guest and fact.why == FENCED and not is_observed
 
     def _fenced(self, fact: Fenced) -> None:
         incident, node = self._losses.fenced(fact), fact.event.node
@@ -249,7 +255,8 @@ class Chronicle:
             self._goes(incident, Outage(name, fact.began - fact.interval_ms))
         elif fact.has_failed and incident is not None and not self._is_served(name):  # it was to start, and does not
             self._goes(incident, self._stopped.pop(name, Outage(name, fact.began, fact.at)))
-        if fault is not None or fact.task != "probe":
+        is_other_replica = part.promoted and not is_start and fact.node not in self._unconfirmed.get(name, ())
+        if fault is not None or not (fact.task == "probe" or is_other_replica):
             self._unconfirmed.pop(name, None)
         if name in self._away and not self._is_served(name):
             outage = self._away[name][1]

@@ -7,6 +7,7 @@ import msgspec
 import pytest
 
 from cib.typed.changes import OperationRecorded
+from crmd.alerts.remote_watch import FENCED
 from crmd.drill_mark import DrillMark
 from crmd.events import FromHeartbeat, Paused
 from crmd.incidents import files
@@ -358,3 +359,19 @@ def test_text_is_rendered_from_the_code_unless_the_code_is_from_a_later_version(
 def test_every_code_has_a_text_and_is_documented(code):
     assert describe(Occurrence(code))
     assert f"`{code}`" in (Path(__file__).parents[3] / "docs/user/incidents.md").read_text()
+
+
+def test_a_guest_that_went_down_before_this_node_joined_is_no_new_incident():
+    assert look(watching(), [NodeLost(5000, "g1", 3000, FENCED, is_guest=True)], mail("n3"), 5250) == []
+
+
+def test_the_start_of_another_replica_does_not_prove_that_the_primary_was_down():
+    def primary(*nodes, **more):
+        part = ServicePart("mail", nodes, True, True, 2000)
+        return Service("mail", "runs" if nodes else "waits", bool(nodes), "", ("mail",), (part,), **more)
+
+    chronicle = Chronicle("n1", UnfinishedIncidents(0), 0)
+    look(chronicle, [], primary("n3"), 1000)
+    look(chronicle, [], primary(awaited=("n2",)), 5000, idle=False)
+    assert [each.service for each in chronicle.open[0].outages] == ["mail"]
+    assert look(chronicle, [done(6000, "start", "n1")], primary("n3"), 6250) == []
