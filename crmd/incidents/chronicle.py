@@ -244,6 +244,8 @@ class Chronicle:
             self._goes_unobserved(name, part, self._changed_at, fact.at)
             for each in self._services[name].parts:  # the other parts may have stopped unobserved too
                 self._places.get(each.name, set()).clear()
+        elif is_start and part.single and name in self._unwatched:
+            self._goes_unobserved(name, part, self._unwatched[name], fact.at)
         was_served = self._is_served(name)
         incident = self._away[name][0] if name in self._away else None
         if (fault := _fault(fact, part, places)) is not None:

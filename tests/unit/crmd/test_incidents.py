@@ -375,3 +375,10 @@ def test_the_start_of_another_replica_does_not_prove_that_the_primary_was_down()
     look(chronicle, [], primary(awaited=("n2",)), 5000, idle=False)
     assert [each.service for each in chronicle.open[0].outages] == ["mail"]
     assert look(chronicle, [done(6000, "start", "n1")], primary("n3"), 6250) == []
+
+
+def test_the_start_of_a_service_whose_state_was_unknown_proves_an_outage():
+    chronicle = watching()
+    look(chronicle, [], mail(state="unknown"), 5000)
+    (incident,) = look(chronicle, [done(60_000, "start", "n3")], mail("n3"), 60_250)
+    assert [(each.well_at, each.back_at) for each in incident.outages] == [(2750, 60_000)]
