@@ -24,6 +24,7 @@ from console.picture import Watcher
 from console.privileged.root_files import NoSuchFile, RootFiles
 from console.web.application import application
 from console.web.guard import RequestGuard
+from console.web.other_consoles import UnreachableConsole
 from console.web.request_context import RequestContext
 from console.web.server import configuration
 from ipc import exit_codes
@@ -92,7 +93,7 @@ class Node(TestClient):
 
     async def _ask(self, name: str, path: str) -> bytes:
         if name not in self.others:
-            raise Failure(exit_codes.DISCONNECT, f"{name} can't be asked: it does not answer within 3 s")
+            raise UnreachableConsole(name, "it does not answer within 3 s")
         self.others[name].asked.append(path)
         answer = await asyncio.to_thread(self.others[name].get, path)
         if answer.status_code != 200:

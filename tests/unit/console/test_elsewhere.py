@@ -43,6 +43,6 @@ def test_what_another_node_sees_is_told_with_its_name_and_followed(
     window.wait_for("Seen by n2 at")
     window.wait_until_visible("web runs nowhere, and job waits for it")
     other.sees(HEALTHY)
-    window.wait_until("document.querySelector('#seen .sentence')?.textContent.includes('All is well')")
+    window.wait_until("document.querySelector('#seen .sentence')?.textContent.includes('No problem was found')")
     window.open(f"{console.address}/elsewhere")
     window.wait_for("Go on at the console of n2")
