@@ -72,7 +72,7 @@ def cluster(kind, *, failing="", remotes=(), fenceable="a b c r1", deadtime_ms=1
 <constraints>{"".join(rules)}{location("svc", kind.hosts[0], 10)}</constraints></configuration><status/></cib>""",
     )
     if kind.xml.startswith("<clone"):  # a Stage expects every resource to run on one node
-        stage.invariants.resources.activated = lambda _node, _resource: None
+        stage.invariants.resources.activated = lambda *_: None
     stage.results = {(host, victim, failing): (1, 50) for host in kind.hosts for victim in kind.victims}
     stage.boot(*MEMBERS, *remotes)
     stage.run(10)
