@@ -1,7 +1,7 @@
 """The messaging layer of one node as one object: detector, membership, quorum, session and supervisor behind one door.
 
 It hands events to the smaller cores, gives what one of them finds out to the others, and says in heartbeats what all
-of them have to say. docs/design/nodes-and-views.md has the protocol.
+of them have to say. docs/design/membership.md has the protocol.
 """
 
 from msgspec.structs import replace

@@ -1,7 +1,7 @@
 """The datagrams of membership: what nodes tell each other about who is there, and how they agree on a view.
 
 Every datagram is authenticated and guarded against replay by the shell before it comes here. The cores do not rely on
-the latter alone: a repeated, late or reordered packet of this module changes nothing (docs/design/nodes-and-views.md).
+the latter alone: a repeated, late or reordered packet of this module changes nothing (docs/design/membership.md).
 """
 
 from typing import Literal

@@ -1,6 +1,6 @@
 """The stages of a run, in order: from what the document says to a transition graph.
 
-The rules (docs/design/deciding.md):
+The rules (docs/design/scheduler.md):
 
 - A decision follows from the document and the time alone. No run changes the state that was read.
 - Scores and graph are Pacemaker's, except where those endanger data or interrupt a service needlessly.

@@ -1,4 +1,4 @@
-"""Who may be the owner of a remote machine, while it has one that is heard (docs/design/nodes-and-views.md)."""
+"""Who may be the owner of a remote machine, while it has one that is heard (docs/design/membership.md)."""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 
 A connection outlives its link. While there is none the machine is *sought*, by this member and, at its request, by all
 others. Only when nobody has reached it is that a failure, which has the machine fenced. Any other end is a result that
-is not known, after which the connection is probed and made anew (docs/design/nodes-and-views.md).
+is not known, after which the connection is probed and made anew (docs/design/membership.md).
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@ view, into two halves that both believe in themselves.
 - More than half of the votes are quorum, and may change the configuration.
 - One of two goes on and may change it where it has lost its partner from a quorate view of this life.
 - One of two that never met the other goes on after initdead, and changes it by force alone.
-- An arbiter or a ping node can only take that away (docs/design/nodes-and-views.md, "Two nodes").
+- An arbiter or a ping node can only take that away (docs/design/membership.md, "Two nodes").
 """
 
 from heartbeat.messages import NO_QUORUM, Quorum, QuorumBasis, View

@@ -4,7 +4,7 @@ For each ordered pair of lives (a life is a node's name with its generation) the
 The sender keeps what was not acknowledged, so that the stream goes on without loss or repetition on another link
 when one ends. A message carries the number of the view it was sent in and is delivered only within that view.
 
-The rules, and why they are safe, are in docs/design/nodes-and-views.md.
+The rules, and why they are safe, are in docs/design/membership.md.
 """
 
 from collections.abc import Iterable

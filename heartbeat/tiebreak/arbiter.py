@@ -2,7 +2,7 @@
 
 It knows no views, no detector and no time but one: how long ago a node has spoken. All that counts is on its disk: who
 has the vote, and the newest view of that node when it got it. Why no two nodes go on by it at once is in
-docs/design/nodes-and-views.md, "An arbiter".
+docs/design/membership.md, "An arbiter".
 """
 
 from collections.abc import Mapping

@@ -1,6 +1,6 @@
 """View agreement: which view this node wants, which proposals it agrees with, and the view that it is in.
 
-The rules (docs/design/nodes-and-views.md says why they are safe):
+The rules (docs/design/membership.md says why they are safe):
 
 - Two lives are connected when each says that it hears the other. A view is a clique of these (`clique`).
 - A node wants another view when a member is lost, leaves, went elsewhere, did not install the view within deadtime, or

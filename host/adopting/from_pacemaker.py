@@ -4,7 +4,7 @@ Where a step fails, what was done before it is undone, and the other manager run
 noted on disk before it is done.
 
 Where Corosync is kept, both managers have quorum by the same ring until the last node has moved: see "Both managers on
-one ring" in docs/design/leaving.md.
+one ring" in docs/design/shutdown.md.
 """
 
 from __future__ import annotations

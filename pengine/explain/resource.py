@@ -2,7 +2,7 @@
 
 Pure and afterwards: it reads the ledger, the scores and the actions of a run that is over.
 
-See docs/design/deciding.md, "Explanations".
+See docs/design/scheduler.md, "Explanations".
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Where resources and instances are or shall be, and which node is better than which.
 
-See docs/design/deciding.md, "Placement".
+See docs/design/scheduler.md, "Placement".
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@ Every action succeeds at once, but for those that are to fail. The order is that
 actions ready when it goes over the graph again and again. After a failure only what has the highest priority goes on,
 and points of the graph that do not depend on what failed.
 
-See docs/design/deciding.md, "Simulation".
+See docs/design/scheduler.md, "Simulation".
 """
 
 from __future__ import annotations

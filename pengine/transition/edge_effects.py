@@ -1,6 +1,6 @@
 """What one edge does to the two actions that it joins.
 
-See docs/design/deciding.md, "Orderings".
+See docs/design/scheduler.md, "Orderings".
 """
 
 from __future__ import annotations

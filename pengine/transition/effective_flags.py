@@ -1,6 +1,6 @@
 """What an action of a group or clone amounts to, given the actions of what is below it.
 
-See docs/design/deciding.md, "Orderings".
+See docs/design/scheduler.md, "Orderings".
 """
 
 from __future__ import annotations

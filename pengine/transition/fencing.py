@@ -3,7 +3,7 @@
 Here lies the safety of the whole: what needs fencing starts only after every lost node has been fenced,
 and a stop on a lost node is never asked of that node but follows from its fencing.
 
-Source: Pacemaker Explained, "Fencing". See docs/design/deciding.md, "Safety".
+Source: Pacemaker Explained, "Fencing". See docs/design/scheduler.md, "Safety".
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Resolves ordering requests into edges, and lets what is required or impossible spread along them.
 
-See docs/design/deciding.md, "Orderings".
+See docs/design/scheduler.md, "Orderings".
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """What must wait for the probes: whatever relies on knowing where things run.
 
-See docs/design/deciding.md, "Safety".
+See docs/design/scheduler.md, "Safety".
 """
 
 from __future__ import annotations

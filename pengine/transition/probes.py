@@ -1,6 +1,6 @@
 """Probes: finding out where things run before anything is started.
 
-Source: Pacemaker Explained, "Probes". See docs/design/deciding.md, "Safety".
+Source: Pacemaker Explained, "Probes". See docs/design/scheduler.md, "Safety".
 """
 
 from __future__ import annotations
