@@ -14,7 +14,7 @@ from pathlib import PurePosixPath
 
 from msgspec import Struct, field
 
-from manage.importing.cman.conversion import Conversion
+from manage.importing.builder import ProposalBuilder
 from manage.importing.cman.trees import Resource
 from manage.importing.proposal import Verdict
 from manage.language.secret_values import is_masked
@@ -49,7 +49,7 @@ class Counterpart(Struct):
     more_operations: list[str] = field(default_factory=list)
 
 
-def _address(resource: Resource, _service: Sequence[Resource], made: Conversion) -> Counterpart:
+def _address(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
     tag = resource.tag
     try:
         address = ipaddress.ip_interface(resource.name)
@@ -57,7 +57,7 @@ def _address(resource: Resource, _service: Sequence[Resource], made: Conversion)
         raise tag.refusal(f'address="{resource.name}": expected an IP address, with /PREFIX or without') from None
     tag.settle("family")
     text = f"{tag.place}: {address.ip} answers, so its service still runs somewhere and would run twice"
-    made.require(f"! ping -n -c 1 -W 1 {shlex.quote(str(address.ip))}", text)
+    builder.require_locally(f"! ping -n -c 1 -W 1 {shlex.quote(str(address.ip))}", text)
     prefix = str(address.network.prefixlen) if "/" in resource.name else ""
     parameters = {"ip": str(address.ip), "cidr_netmask": prefix, "nic": tag.text("prefer_interface")}
     parameters["monitor_link"] = "true" * tag.flag("monitor_link", default=True)
@@ -89,28 +89,28 @@ def _disk_of(resource: Resource) -> str:
     return f"UUID={device}" if _UUID.fullmatch(device) else f"LABEL={device}"
 
 
-def _tell_of_volume(resource: Resource, service: Sequence[Resource], made: Conversion) -> None:
+def _tell_of_volume(resource: Resource, service: Sequence[Resource], builder: ProposalBuilder) -> None:
     if _VOLUME.fullmatch(device := _disk_of(resource)) and not any(each.tag.name == "lvm" for each in service):
         text = f"if clvmd has activated {device}, nothing does now: put an LVM-activate before its mount"
-        made.say(Verdict.TO_DO, resource.tag, text)
+        builder.note(Verdict.TO_DO, resource.tag.place, text)
 
 
-def _filesystem(resource: Resource, service: Sequence[Resource], made: Conversion) -> Counterpart:
-    _tell_of_volume(resource, service, made)
+def _filesystem(resource: Resource, service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
+    _tell_of_volume(resource, service, builder)
     return _mount(resource, _disk_of(resource), resource.tag.text("fstype", "auto"))
 
 
-def _cluster_filesystem(resource: Resource, service: Sequence[Resource], made: Conversion) -> Counterpart:
-    _tell_of_volume(resource, service, made)
+def _cluster_filesystem(resource: Resource, service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
+    _tell_of_volume(resource, service, builder)
     found = _mount(resource, _disk_of(resource), "gfs2")
     found.stays = not resource.tag.flag("force_unmount")
     if resource.tag.choice("fstype", ("gfs", "gfs2"), "gfs2") == "gfs":
-        made.say(Verdict.TO_DO, resource.tag, "Linux mounts no GFS any more: make it GFS2, with gfs2_convert")
+        builder.note(Verdict.TO_DO, resource.tag.place, "Linux mounts no GFS any more: make it GFS2, with gfs2_convert")
         found.is_unfinished = True
     return found
 
 
-def _network_filesystem(resource: Resource, _service: Sequence[Resource], made: Conversion) -> Counterpart:
+def _network_filesystem(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
     tag = resource.tag
     host, export = tag.needed("host"), tag.text("exportpath") or tag.needed("export")
     if (fstype := tag.choice("fstype", ("nfs", "nfs4", "cifs"), "nfs")) == "cifs":
@@ -119,47 +119,51 @@ def _network_filesystem(resource: Resource, _service: Sequence[Resource], made: 
         found = _mount(resource, f"{host}:{export}", fstype, "sync,soft,noac")
     if is_masked("options", found.parameters["options"]):
         text = "options has a password, and is masked above: with credentials=FILE it is in no configuration"
-        made.say(Verdict.TO_DO, tag, text)
+        builder.note(Verdict.TO_DO, tag.place, text)
     found.stays = tag.flag("no_unmount")
     return found
 
 
-def _volumes(resource: Resource, _service: Sequence[Resource], made: Conversion) -> Counterpart:
+def _volumes(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
     group = resource.tag.needed("vg_name")
     text = "a volume group is owned by its system id, not by tags or clvmd: see lvmsystemid(7)"
-    made.say(Verdict.TO_DO, resource.tag, text)
+    builder.note(Verdict.TO_DO, resource.tag.place, text)
     parameters = {"vgname": group, "lvname": resource.tag.text("lv_name"), "vg_access_mode": "system_id"}
     return Counterpart("ocf:heartbeat:LVM-activate", parameters, f"the volume group {group}", holds_data=True)
 
 
-def _script(resource: Resource, _service: Sequence[Resource], made: Conversion) -> Counterpart:
+def _script(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
     path = PurePosixPath(resource.tag.needed("file"))
     text = "'status' of a script is asked on every node, and has to exit with 3 where its service does not run"
-    made.say(Verdict.DIFFERS, resource.tag, text)
+    builder.note(Verdict.DIFFERS, resource.tag.place, text)
     if str(path.parent) in _INIT_DIRECTORIES and re.fullmatch(r"\w[\w.@-]*", path.name, re.ASCII):
         agent = f"service:{path.name}"
     else:
         # With its whole path as its name it is not taken for a package's script.
         name = re.sub(r"[^A-Za-z0-9_.]+", "-", str(path)).strip("-.") or "script"
-        made.say(Verdict.TO_DO, resource.tag, f"first, on every node: ln -s {quote(str(path))} /etc/init.d/{name}")
+        builder.note(
+            Verdict.TO_DO, resource.tag.place, f"first, on every node: ln -s {quote(str(path))} /etc/init.d/{name}"
+        )
         agent = f"lsb:{name}"
     return Counterpart(agent, {}, f"the script {agent.partition(':')[2]}", is_per_node=True, timeout_s=300)
 
 
-def _nfs_server(resource: Resource, _service: Sequence[Resource], _made: Conversion) -> Counterpart:
+def _nfs_server(resource: Resource, _service: Sequence[Resource], _builder: ProposalBuilder) -> Counterpart:
     state = PurePosixPath(_exported(resource), resource.tag.text("nfspath", ".clumanager/nfs").lstrip("/"))
     return Counterpart("ocf:pacekeeper:nfsserver", {"nfs_shared_infodir": str(state)}, "the NFS server", True)
 
 
-def _nfs_client(resource: Resource, _service: Sequence[Resource], made: Conversion) -> Counterpart:
+def _nfs_client(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
     tag, directory = resource.tag, _exported(resource)
     options = [option for option in tag.text("options").split(",") if option]
     fsid = next((each[5:] for each in options if each.startswith("fsid=")), resource.inherited("fsid"))
     if not fsid:
         fsid = str(zlib.crc32(directory.encode()) % 2**31 + 1)
-        made.say(Verdict.DIFFERS, resource.use, "an export without fsid gets one: its clients have to mount anew")
+        builder.note(
+            Verdict.DIFFERS, resource.use.place, "an export without fsid gets one: its clients have to mount anew"
+        )
     if not resource.is_below("nfsserver"):
-        made.say(Verdict.TO_DO, resource.use, "an export needs the NFS server running on every node")
+        builder.note(Verdict.TO_DO, resource.use.place, "an export needs the NFS server running on every node")
     parameters = {
         "clientspec": tag.needed("target"),
         "directory": directory,
@@ -175,17 +179,19 @@ def _exported(resource: Resource) -> str:
     raise resource.use.refusal("expected the attribute path, or an <fs> around it")
 
 
-def _apache(resource: Resource, _service: Sequence[Resource], made: Conversion) -> Counterpart:
+def _apache(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
     tag = resource.tag
     root = tag.text("server_root", "/etc/httpd")
     file = str(PurePosixPath(root, tag.text("config_file", "conf/httpd.conf")))
-    made.say(Verdict.DIFFERS, tag, f"{file} is used as it is: its Listen lines do not get the service's addresses")
+    builder.note(
+        Verdict.DIFFERS, tag.place, f"{file} is used as it is: its Listen lines do not get the service's addresses"
+    )
     options = f"-D{quote(resource.name)} -d {quote(root)} {tag.text('httpd_options')}".strip()
     parameters = {"configfile": file, "httpd": tag.text("httpd"), "options": options}
     return Counterpart("ocf:pacekeeper:apache", parameters, f"the web server of {file}", is_per_node=True)
 
 
-def _mysql(resource: Resource, service: Sequence[Resource], made: Conversion) -> Counterpart:
+def _mysql(resource: Resource, service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
     tag = resource.tag
     file = tag.text("config_file", "/etc/my.cnf")
     first = next((each.name for each in service if each.tag.name == "ip"), "")
@@ -194,18 +200,22 @@ def _mysql(resource: Resource, service: Sequence[Resource], made: Conversion) ->
     parameters = {"config": file, "additional_parameters": options}
     found = Counterpart("ocf:heartbeat:mysql", parameters, f"the database of {file}", True, timeout_s=300)
     if not any(each.tag.values.get("mountpoint", "").rstrip("/") == _MYSQL_DATA for each in service):
-        made.say(Verdict.TO_DO, tag, f"the agent takes {_MYSQL_DATA} whatever {file} says: set its parameter datadir")
+        builder.note(
+            Verdict.TO_DO, tag.place, f"the agent takes {_MYSQL_DATA} whatever {file} says: set its parameter datadir"
+        )
         found.is_unfinished = True
     return found
 
 
-def _postgres(resource: Resource, _service: Sequence[Resource], made: Conversion) -> Counterpart:
+def _postgres(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
     tag = resource.tag
     file = tag.text("config_file", "/var/lib/pgsql/data/postgresql.conf")
     options = tag.text("postmaster_options")
     named = re.search(r"(?<!\S)-D\s*(\S+)", options)
     data = named[1] if named else str(PurePosixPath(file).parent)
-    made.say(Verdict.DIFFERS, tag, f"{file} is used as it is: listen_addresses does not get the service's addresses")
+    builder.note(
+        Verdict.DIFFERS, tag.place, f"{file} is used as it is: listen_addresses does not get the service's addresses"
+    )
     parameters = {
         "config": file,
         "pgdata": data,
@@ -215,24 +225,24 @@ def _postgres(resource: Resource, _service: Sequence[Resource], made: Conversion
     return Counterpart("ocf:heartbeat:pgsql", parameters, f"the database in {data}", True, timeout_s=300)
 
 
-def _drbd(resource: Resource, _service: Sequence[Resource], made: Conversion) -> Counterpart:
+def _drbd(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
     name = resource.tag.needed("resource")
     text = "the cluster brings DRBD up, on two nodes: no unit or script may. 'crm script show drbd' has its handlers"
-    made.say(Verdict.TO_DO, resource.tag, text)
+    builder.note(Verdict.TO_DO, resource.tag.place, text)
     more = ["promote timeout=90s", "demote timeout=90s", "monitor interval=29s role=Promoted timeout=60s"]
     parameters = {"drbd_resource": name}
     claim = f"the DRBD resource {name}"
     return Counterpart("ocf:linbit:drbd", parameters, claim, holds_data=True, timeout_s=240, more_operations=more)
 
 
-def _guest(resource: Resource, _service: Sequence[Resource], made: Conversion) -> Counterpart:
+def _guest(resource: Resource, _service: Sequence[Resource], builder: ProposalBuilder) -> Counterpart:
     tag = resource.tag
     directory = tag.text("path", "/etc/libvirt/qemu").split(":")[0]
     file = tag.text("xmlfile", str(PurePosixPath(directory, f"{resource.name}.xml")))
     if "xmlfile" not in tag.values:
-        made.say(Verdict.TO_DO, tag, f"every node needs libvirt's description of the guest as {file}")
+        builder.note(Verdict.TO_DO, tag.place, f"every node needs libvirt's description of the guest as {file}")
     if tag.choice("migrate", ("live", "pause"), "live") == "pause":
-        made.say(Verdict.DIFFERS, tag, "a guest is not paused while it migrates")
+        builder.note(Verdict.DIFFERS, tag.place, "a guest is not paused while it migrates")
     tag.settle("use_virsh")
     uri = tag.text("hypervisor_uri", "auto")
     kind = tag.choice("hypervisor", ("auto", "qemu", "xen"), "auto")
@@ -251,7 +261,7 @@ def _guest(resource: Resource, _service: Sequence[Resource], made: Conversion) -
     )
 
 
-COUNTERPARTS: dict[str, Callable[[Resource, Sequence[Resource], Conversion], Counterpart]] = {
+COUNTERPARTS: dict[str, Callable[[Resource, Sequence[Resource], ProposalBuilder], Counterpart]] = {
     "ip": _address,
     "fs": _filesystem,
     "clusterfs": _cluster_filesystem,

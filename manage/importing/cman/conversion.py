@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 
 from cib.tree.xml import Element, children, tag_of
+from manage.importing.builder import ProposalBuilder, format_pairs
 from manage.importing.proposal import NotImported, Place, Remark, Verdict
 from manage.language.write import always_quoted
 
@@ -98,33 +99,17 @@ class Tag:
             yield from child.left_out()
 
 
-class Conversion:
-    """Lines and remarks. No id is given twice, nor one of `reserved`."""
+def new_builder(node_names: Iterable[str], local_nodes: Iterable[str]) -> ProposalBuilder:
+    """Create a builder that reserves only node names and crm keywords.
 
-    def __init__(self, reserved: Iterable[str]) -> None:
-        self.lines: list[str] = []
-        self.remarks: list[Remark] = []
-        self.tests: dict[str, str] = {}
-        """Commands of the shell that have to succeed on this node, with what is wrong where not."""
-        self._uses = dict.fromkeys((*reserved, *_WORDS_OF_LINES), 1)
+    The same file therefore always produces the same IDs, and a second import is rejected as a conflict.
+    """
+    return ProposalBuilder(_to_id, (*node_names, *_WORDS_OF_LINES), local_nodes)
 
-    def say(self, verdict: Verdict, tag: Tag | None, text: str) -> None:
-        """A sentence for the preview."""
-        self.remarks.append(Remark(verdict, tag.place if tag else None, text))
 
-    def require(self, test: str, otherwise: str) -> None:
-        """Add what this node has to fulfil."""
-        self.tests.setdefault(test, otherwise)
-
-    def new_id(self, *words: str) -> str:
-        """An id of these words. The same file gives the same ones, so that a second import is refused."""
-        base = re.sub(r"[^A-Za-z0-9_.]+", "-", "-".join(words)).strip("-")
-        made = base = base if base[:1].isalpha() else f"service-{base}"
-        while made in self._uses:
-            self._uses[base] += 1
-            made = f"{base}-{self._uses[base]}"
-        self._uses[made] = 1
-        return made
+def _to_id(name: str) -> str:
+    stem = re.sub(r"[^A-Za-z0-9_.]+", "-", name).strip("-")
+    return stem if stem[:1].isalpha() else f"service-{stem}"
 
 
 def by_name(tags: Iterable[Tag]) -> dict[str, Tag]:
@@ -137,15 +122,15 @@ def by_name(tags: Iterable[Tag]) -> dict[str, Tag]:
     return found
 
 
-def tell_of_unused(definitions: Iterable[Tag], made: Conversion) -> None:
+def tell_of_unused(definitions: Iterable[Tag], builder: ProposalBuilder) -> None:
     """Name those to which nothing refers."""
     for tag in definitions:
         if not tag.is_named:
             tag.settle()
-            made.say(Verdict.NO_COUNTERPART, tag, f"a <{tag.name}> that nothing uses")
+            builder.note(Verdict.NO_COUNTERPART, tag.place, f"a <{tag.name}> that nothing uses")
 
 
 def pairs(keyword: str, values: Mapping[str, str]) -> str:
     """A part of a line, with its blank in front; nothing where no name has a value."""
-    words = "".join(f" {name}={always_quoted(value)}" for name, value in values.items() if value)
-    return f" {keyword}{words}" if words else ""
+    words = format_pairs({name: value for name, value in values.items() if value}, always_quoted)
+    return f" {keyword} {words}" if words else ""

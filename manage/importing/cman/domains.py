@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from manage.importing.cman.conversion import Conversion, Tag, by_name
+from manage.importing.builder import ProposalBuilder
+from manage.importing.cman.conversion import Tag, by_name
 from manage.importing.proposal import Verdict
 
 STICKINESS = 100
@@ -37,9 +38,9 @@ class Domain(Struct, frozen=True):
 class Domains:
     """Those of a file."""
 
-    def __init__(self, manager: Tag, nodes: dict[str, str], made: Conversion) -> None:
+    def __init__(self, manager: Tag, nodes: dict[str, str], builder: ProposalBuilder) -> None:
         self.tags = by_name(manager.below("failoverdomains", "failoverdomain"))
-        self._nodes, self._made = nodes, made
+        self._nodes, self._builder = nodes, builder
         # Its two ways of deciding disagree on a node without priority: first of all, or last.
         self._no_priority = _LAST_PRIORITY + 1 if manager.flag("central_processing") else 0
 
@@ -48,7 +49,9 @@ class Domains:
         name = service.text("domain").strip()
         if (tag := self.tags.get(name.lower())) is None:
             if name:
-                self._made.say(Verdict.SAME, service, f"there is no domain '{name}', so the service runs on any node")
+                self._builder.note(
+                    Verdict.SAME, service.place, f"there is no domain '{name}', so the service runs on any node"
+                )
             return Domain({})
         tag.is_named = True
         is_ordered = tag.flag("ordered")
@@ -56,7 +59,7 @@ class Domains:
         for written, member in by_name(tag.below("failoverdomainnode")).items():
             priority = member.number("priority")
             if written not in self._nodes:
-                self._made.say(Verdict.SAME, member, f"'{written}' is no <clusternode>, and so of no domain")
+                self._builder.note(Verdict.SAME, member.place, f"'{written}' is no <clusternode>, and so of no domain")
                 continue
             valid = priority if 0 < priority <= _LAST_PRIORITY else self._no_priority
             priorities[self._nodes[written]] = valid * is_ordered
@@ -64,7 +67,7 @@ class Domains:
         domain = Domain(
             {n: ranks[p] for n, p in priorities.items()}, tag.flag("restricted"), not tag.flag("nofailback")
         )
-        self._made.say(Verdict.SAME, tag, f"domain {tag.needed('name')}: {_in_words(domain)}")
+        self._builder.note(Verdict.SAME, tag.place, f"domain {tag.needed('name')}: {_in_words(domain)}")
         return domain
 
 

@@ -15,7 +15,8 @@ from cib.configuration import cluster_options, fencing_devices, fencing_topology
 from cib.values.scalars import is_name
 from manage.agents.metadata import read_metadata
 from manage.configuration.working_copy import WorkingCopy
-from manage.importing.cman.conversion import Conversion, Tag, by_name, pairs, tell_of_unused
+from manage.importing.builder import ProposalBuilder
+from manage.importing.cman.conversion import Tag, by_name, pairs, tell_of_unused
 from manage.importing.proposal import Verdict
 
 _BY_HAND = ("fence_manual", "fence_ack_manual")
@@ -60,43 +61,45 @@ class _Device(Struct):
     id: str = ""
 
 
-def convert_fencing(cluster: Tag, nodes: dict[str, str], copy: WorkingCopy, made: Conversion) -> bool:
+def convert_fencing(cluster: Tag, nodes: dict[str, str], copy: WorkingCopy, builder: ProposalBuilder) -> bool:
     """Returns whether fencing is on afterwards. Raises NotImported."""
     options = cluster_options(copy.document)
     is_on = options.stonith_enabled
     # It stands for a quorum disk, which came behind the file's devices. Levels that somebody has made stay.
     sbd = sbd_devices(copy) if cluster.below("quorumd") and not fencing_topology(copy.document) else []
     for tag in cluster.below("fence_daemon"):
-        _tell_of_daemon(tag, made)
+        _tell_of_daemon(tag, builder)
     known = by_name(cluster.below("fencedevices", "fencedevice"))
     tags = cluster.below("clusternodes", "clusternode")
     if there := [device.id for device in fencing_devices(copy.document) if device.id not in sbd]:
         for tag in (*known.values(), *(each for node in tags for each in node.children if "fence" in each.name)):
             tag.settle()
         text = f"the cluster has fence devices ({', '.join(there)}) and keeps them: those of the file are not taken"
-        made.say(Verdict.DIFFERS, None, text)
+        builder.note(Verdict.DIFFERS, None, text)
         return is_on
     devices: dict[object, list[_Device]] = {}
     levels: dict[str, list[list[_Device]]] = {}
     for number, tag in enumerate(tags, 1):
         node = nodes[tag.needed("name").lower()]
-        methods = [uses for method in tag.below("fence", "method") if (uses := _method(method, known, made))]
+        methods = [uses for method in tag.below("fence", "method") if (uses := _method(method, known, builder))]
         if not methods and not sbd:
             advice = "with fencing on, what a lost node ran waits for 'stonith_admin --confirm'"
-            made.say(Verdict.TO_DO, tag, f"a node has no fence device: {advice}. See 'crm cluster fence-setup'")
+            builder.note(
+                Verdict.TO_DO, tag.place, f"a node has no fence device: {advice}. See 'crm cluster fence-setup'"
+            )
             continue
         unfencing = _unfencing(tag, {use.name for uses in methods for use in uses})
         for use in (use for uses in methods for use in uses if use.agent == "fence_scsi"):
-            _complete_reservation(use, number, made)
+            _complete_reservation(use, number, builder)
         for use in (use for uses in methods for use in uses):
-            _bring_up_to_date(use, made)
-            _allow_its_time(use, options.stonith_timeout_ms // 1000, made)
-            _tell_of_other_name(use, tag.needed("name"), made)
+            _bring_up_to_date(use, builder)
+            _allow_its_time(use, options.stonith_timeout_ms // 1000, builder)
+            _tell_of_other_name(use, tag.needed("name"), builder)
         levels[node] = [[_device(use, node, use.name in unfencing, devices) for use in uses] for uses in methods]
-    tell_of_unused(known.values(), made)
-    _write([device for alike in devices.values() for device in alike], levels, sbd, made)
+    tell_of_unused(known.values(), builder)
+    _write([device for alike in devices.values() for device in alike], levels, sbd, builder)
     if levels and len(levels) == len(tags) and not is_on:
-        made.lines.append("property stonith-enabled=true")
+        builder.lines.append("property stonith-enabled=true")
         return True
     return is_on
 
@@ -106,27 +109,33 @@ def sbd_devices(copy: WorkingCopy) -> list[str]:
     return [device.id for device in fencing_devices(copy.document) if device.type in _BY_DISK]
 
 
-def _tell_of_daemon(tag: Tag, made: Conversion) -> None:
+def _tell_of_daemon(tag: Tag, builder: ProposalBuilder) -> None:
     if tag.number("post_fail_delay"):
         # As a delay of all devices it would take the place of the head start that ends a duel of two nodes.
-        made.say(Verdict.DIFFERS, tag, "a lost node is fenced at once; fence_kdump as first level waits for its dump")
+        builder.note(
+            Verdict.DIFFERS, tag.place, "a lost node is fenced at once; fence_kdump as first level waits for its dump"
+        )
     if tag.flag("clean_start"):
-        made.say(Verdict.DIFFERS, tag, "a node that does not come up with the others is fenced: it may still run")
+        builder.note(
+            Verdict.DIFFERS, tag.place, "a node that does not come up with the others is fenced: it may still run"
+        )
 
 
-def _method(method: Tag, known: dict[str, Tag], made: Conversion) -> list[_Use]:
+def _method(method: Tag, known: dict[str, Tag], builder: ProposalBuilder) -> list[_Use]:
     """Its devices, each once: a level switches all off and then all on by itself. None where a person was asked."""
     method.settle("name")
     uses = [_use(tag, known) for tag in method.below("device")]
     if any(use.agent in _BY_HAND for use in uses):
-        made.say(Verdict.DIFFERS, method, "fencing by hand needs no device: it is 'stonith_admin --confirm=NODE'")
+        builder.note(
+            Verdict.DIFFERS, method.place, "fencing by hand needs no device: it is 'stonith_admin --confirm=NODE'"
+        )
         return []
     switching = {(use.name, use.plug): use for use in uses if use.action != "on"}
     for use in uses:
         if use.action == "on" and (use.name, use.plug) in switching:
             switching[use.name, use.plug].action = "reboot"
         elif use.action == "on":
-            made.say(Verdict.NO_COUNTERPART, use.tag, "a device that is only switched on")
+            builder.note(Verdict.NO_COUNTERPART, use.tag.place, "a device that is only switched on")
     return list(switching.values())
 
 
@@ -171,7 +180,7 @@ def _unfencing(node: Tag, fencing: set[str]) -> set[str]:
     return {named[tag.values["name"].lower()] for tag in mirrors}
 
 
-def _bring_up_to_date(use: _Use, made: Conversion) -> None:
+def _bring_up_to_date(use: _Use, builder: ProposalBuilder) -> None:
     """An agent ignores a parameter that it no longer knows."""
     parameters = use.parameters
     if former := [name for name in _RENAMED if name in parameters]:
@@ -179,17 +188,19 @@ def _bring_up_to_date(use: _Use, made: Conversion) -> None:
         for name in former:
             if name not in known and _RENAMED[name] in known:
                 parameters.setdefault(_RENAMED[name], parameters.pop(name))
-                made.say(Verdict.SAME, use.tag, f"{name} of {use.agent} is called {_RENAMED[name]} today")
+                builder.note(Verdict.SAME, use.tag.place, f"{name} of {use.agent} is called {_RENAMED[name]} today")
     if ("ssl" in parameters or use.agent in _ALWAYS_TLS) and not parameters.keys() & {"ssl_secure", "ssl_insecure"}:
         text = f"today's {use.agent} checks the device's certificate: have every node trust it, or set ssl_insecure=1"
-        made.say(Verdict.TO_DO, use.tag, text)
+        builder.note(Verdict.TO_DO, use.tag.place, text)
 
 
-def _allow_its_time(use: _Use, timeout_s: int, made: Conversion) -> None:
+def _allow_its_time(use: _Use, timeout_s: int, builder: ProposalBuilder) -> None:
     if use.longest_s > timeout_s:
         for action in ("reboot", "off", "on"):
             use.parameters.setdefault(f"pcmk_{action}_timeout", f"{use.longest_s}s")
-        made.say(Verdict.DIFFERS, use.tag, f"{use.name} has {use.longest_s} s for its waits; fenced set no limit")
+        builder.note(
+            Verdict.DIFFERS, use.tag.place, f"{use.name} has {use.longest_s} s for its waits; fenced set no limit"
+        )
 
 
 def _parameter_names(agent: str) -> set[str]:
@@ -197,17 +208,19 @@ def _parameter_names(agent: str) -> set[str]:
     return {parameter.name for parameter in metadata.parameters} if metadata else set()
 
 
-def _tell_of_other_name(use: _Use, node: str, made: Conversion) -> None:
+def _tell_of_other_name(use: _Use, node: str, builder: ProposalBuilder) -> None:
     if (name := use.tag.values.get("nodename", node)).lower().partition(".")[0] != node.lower().partition(".")[0]:
-        made.say(Verdict.TO_DO, use.tag, f"{use.agent} is told its node's own name, and not {name}: try it out")
+        builder.note(
+            Verdict.TO_DO, use.tag.place, f"{use.agent} is told its node's own name, and not {name}: try it out"
+        )
 
 
-def _complete_reservation(use: _Use, node_number: int, made: Conversion) -> None:
+def _complete_reservation(use: _Use, node_number: int, builder: ProposalBuilder) -> None:
     """fence_scsi asked cman for a node's key, and clvmd for the disks."""
     use.parameters.setdefault("key", f"{node_number:x}")
     if "devices" not in use.parameters:
         text = "fence_scsi took the disks of all clustered volume groups: name them in its parameter devices"
-        made.say(Verdict.TO_DO, use.tag, text)
+        builder.note(Verdict.TO_DO, use.tag.place, text)
 
 
 def _device(use: _Use, node: str, unfences: bool, devices: dict[object, list[_Device]]) -> _Device:
@@ -228,16 +241,18 @@ def _device(use: _Use, node: str, unfences: bool, devices: dict[object, list[_De
     return alike[-1]
 
 
-def _write(devices: list[_Device], levels: dict[str, list[list[_Device]]], last: list[str], made: Conversion) -> None:
+def _write(
+    devices: list[_Device], levels: dict[str, list[list[_Device]]], last: list[str], builder: ProposalBuilder
+) -> None:
     names = Counter(device.name for device in devices)
     for device in devices:
         whose = list(device.plugs) if len(device.plugs) == 1 and names[device.name] > 1 else []
-        device.id = made.new_id(*([] if device.name.lower().startswith("fence") else ["fence"]), device.name, *whose)
+        device.id = builder.new_id(*([] if device.name.lower().startswith("fence") else ["fence"]), device.name, *whose)
         if any(device.plugs.values()):
             hosts = {"pcmk_host_map": ";".join(f"{node}:{plug}" for node, plug in device.plugs.items())}
         else:
             hosts = {"pcmk_host_list": " ".join(device.plugs)}
-        made.lines.append(
+        builder.lines.append(
             f"primitive {device.id} stonith:{device.agent}{pairs('params', device.parameters | hosts)}"
             f"{pairs('meta', {'provides': 'unfencing' * device.unfences})} op monitor interval=5min timeout=60s"
         )
@@ -246,9 +261,13 @@ def _write(devices: list[_Device], levels: dict[str, list[list[_Device]]], last:
             f"{node}: {' '.join([*(','.join(device.id for device in level) for level in its), *last])}"
             for node, its in levels.items()
         ]
-        made.lines.append(f"fencing_topology {' '.join(words)}")
+        builder.lines.append(f"fencing_topology {' '.join(words)}")
         if last:
-            made.say(Verdict.SAME, None, f"{' and '.join(last)} comes last, where no method of a node has succeeded")
-        made.say(Verdict.SAME, None, "a node's methods are tried in turn, and all devices of one have to succeed")
+            builder.note(
+                Verdict.SAME, None, f"{' and '.join(last)} comes last, where no method of a node has succeeded"
+            )
+        builder.note(Verdict.SAME, None, "a node's methods are tried in turn, and all devices of one have to succeed")
     if devices:
-        made.say(Verdict.TO_DO, None, "'crm cluster fence-test' asks the devices, whose agents are newer than cman's")
+        builder.note(
+            Verdict.TO_DO, None, "'crm cluster fence-test' asks the devices, whose agents are newer than cman's"
+        )

@@ -10,12 +10,12 @@ from cib.tree.xml import parse
 from manage.actions.other_nodes import is_here
 from manage.configuration.working_copy import WorkingCopy
 from manage.ground.text_files import is_xml
-from manage.importing.cman.conversion import Conversion, Tag
+from manage.importing.cman.conversion import Tag, new_builder
 from manage.importing.cman.fencing import convert_fencing, sbd_devices
 from manage.importing.cman.membership import node_names, tell_of_membership
 from manage.importing.cman.quorum_disk import convert_quorum_disk
 from manage.importing.cman.services import convert_services
-from manage.importing.proposal import NotImported, Place, Proposal, Requirement, Source
+from manage.importing.proposal import NotImported, Place, Proposal, Source
 
 _MOST_BYTES = 1024 * 1024
 
@@ -30,21 +30,21 @@ def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
     cluster = _read(sources)
     members = copy.member_names()
     nodes = node_names(cluster, members)
-    made = Conversion([*copy.node_names(), *nodes.values()])
-    tell_of_membership(cluster, nodes, members, made)
-    is_fenced = convert_fencing(cluster, nodes, copy, made)
+    # Preflight checks run only on this node, because other nodes may be down during the migration.
+    builder = new_builder([*copy.node_names(), *nodes.values()], filter(is_here, members))
+    tell_of_membership(cluster, nodes, members, builder)
+    is_fenced = convert_fencing(cluster, nodes, copy, builder)
     services: list[str] = []
     for manager in cluster.below("rm"):
         if manager.flag("disabled"):
             raise manager.refusal("disabled: rgmanager has run nothing here")
-        services += convert_services(manager, nodes, is_fenced, copy, made)
+        services += convert_services(manager, nodes, is_fenced, copy, builder)
     for tag in cluster.below("quorumd"):
-        convert_quorum_disk(tag, len(nodes), services, bool(sbd_devices(copy)), made)
-    if not made.lines:
+        convert_quorum_disk(tag, len(nodes), services, bool(sbd_devices(copy)), builder)
+    if not builder.lines:
         raise cluster.refusal("no <service>, <vm> or fence device to take over; nodes come by 'crm cluster join'")
-    # This node alone is asked: during a change-over others may well be away.
-    requirements = tuple(Requirement(node, *each) for node in filter(is_here, members) for each in made.tests.items())
-    return Proposal(tuple(made.lines), (*made.remarks, *cluster.left_out()), requirements=requirements)
+    builder.remarks += cluster.left_out()
+    return builder.proposal()
 
 
 def _read(sources: Sequence[Source]) -> Tag:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from manage.importing.cman.conversion import Conversion, Tag, by_name
+from manage.importing.builder import ProposalBuilder
+from manage.importing.cman.conversion import Tag, by_name
 from manage.importing.proposal import NotImported, Verdict
 
 
@@ -33,24 +34,28 @@ def _short(name: str) -> str:
     return name.lower().partition(".")[0]
 
 
-def tell_of_membership(cluster: Tag, nodes: dict[str, str], members: Sequence[str], made: Conversion) -> None:
+def tell_of_membership(cluster: Tag, nodes: dict[str, str], members: Sequence[str], builder: ProposalBuilder) -> None:
     """None of this is in the CIB, so it is said."""
     cluster.settle("name", "alias", "config_version")
     for tag in cluster.below("clusternodes", "clusternode"):
         here = nodes[tag.needed("name").lower()]
         tag.settle("nodeid", *(["votes"] if tag.values.get("votes") == "1" else []))
         if members and here not in members:
-            made.say(Verdict.TO_DO, tag, f"{here} is no node yet, and has to join under this name: 'crm cluster add'")
+            builder.note(
+                Verdict.TO_DO, tag.place, f"{here} is no node yet, and has to join under this name: 'crm cluster add'"
+            )
         for other in tag.below("altname"):
             other.settle()
-            made.say(Verdict.TO_DO, other, "a second ring is a second link in ha.cf")
+            builder.note(Verdict.TO_DO, other.place, "a second ring is a second link in ha.cf")
     for tag in cluster.below("cman"):
         expected = tag.number("expected_votes")
         if tag.flag("two_node"):
-            made.say(Verdict.SAME, tag, "one of two nodes goes on alone, once it has fenced the other")
+            builder.note(Verdict.SAME, tag.place, "one of two nodes goes on alone, once it has fenced the other")
         elif 0 < expected < len(nodes):
-            made.say(Verdict.DIFFERS, tag, "expected_votes: also at its start a cluster needs most of its nodes")
+            builder.note(
+                Verdict.DIFFERS, tag.place, "expected_votes: also at its start a cluster needs most of its nodes"
+            )
     for tag in cluster.below("totem"):
         if token_ms := tag.number("token"):
             text = f"a node was lost after {token_ms / 1000:g} s: that is deadtime in ha.cf, see 'crm cluster timing'"
-            made.say(Verdict.TO_DO, tag, text)
+            builder.note(Verdict.TO_DO, tag.place, text)

@@ -12,7 +12,8 @@ from collections.abc import Sequence
 from itertools import combinations
 from pathlib import PurePath
 
-from manage.importing.cman.conversion import Conversion, Tag, pairs
+from manage.importing.builder import ProposalBuilder
+from manage.importing.cman.conversion import Tag, pairs
 from manage.importing.proposal import Verdict
 from manage.language.words import quote
 
@@ -25,7 +26,9 @@ _CYCLES, _HEURISTIC_INTERVAL_S = 10, 2
 _RESTART = "'systemctl restart heartbeat' on one node after the other"
 
 
-def convert_quorum_disk(tag: Tag, node_count: int, services: Sequence[str], has_sbd: bool, made: Conversion) -> None:
+def convert_quorum_disk(
+    tag: Tag, node_count: int, services: Sequence[str], has_sbd: bool, builder: ProposalBuilder
+) -> None:
     """`services`: their ids. Raises NotImported."""
     heuristics = tag.below("heuristic")
     if node_count <= _TWO_NODES:
@@ -34,16 +37,16 @@ def convert_quorum_disk(tag: Tag, node_count: int, services: Sequence[str], has_
             "corosync-qdevice): 'scp /etc/ha.d/authkeys NAME:/etc/ha.d/', there 'heartbeat arbiter --enable', then "
             f"'arbiter NAME ADDRESS' in ha.cf of both nodes, and {_RESTART}"
         )
-        made.say(Verdict.TO_DO, tag, text)
+        builder.note(Verdict.TO_DO, tag.place, text)
         for heuristic in heuristics:
             if address := _pinged(heuristic.text("program")):
                 text = f"without an arbiter, 'ping {address}' in ha.cf of both nodes tells which one is cut off"
-                made.say(Verdict.TO_DO, heuristic, f"{text}, after 'heartbeat reload' on each")
+                builder.note(Verdict.TO_DO, heuristic.place, f"{text}, after 'heartbeat reload' on each")
     else:
         text = "the votes of the quorum disk: services run only while more than half of the nodes are together"
-        made.say(Verdict.NO_COUNTERPART, tag, text)
+        builder.note(Verdict.NO_COUNTERPART, tag.place, text)
     if has_sbd:
-        made.say(Verdict.SAME, tag, "a node resets itself when it is told so on a disk: by the cluster's sbd")
+        builder.note(Verdict.SAME, tag.place, "a node resets itself when it is told so on a disk: by the cluster's sbd")
     else:
         disk = quote(tag.text("device", "DISK") if "label" not in tag.values else "DISK")
         text = (
@@ -52,20 +55,22 @@ def convert_quorum_disk(tag: Tag, node_count: int, services: Sequence[str], has_
             f"'crm script run sbd devices={disk}'. Done before the import, it becomes each node's last level; "
             "after it, a node that has levels uses sbd only once you have added it to fencing_topology"
         )
-        made.say(Verdict.TO_DO, tag, text)
+        builder.note(Verdict.TO_DO, tag.place, text)
     if heuristics and tag.flag("reboot", default=True) and services:
-        _convert_heuristics(tag, heuristics, services, made)
+        _convert_heuristics(tag, heuristics, services, builder)
     else:
         for heuristic in heuristics:
-            made.say(Verdict.NO_COUNTERPART, heuristic, "a heuristic that only takes the disk's votes from its node")
+            builder.note(
+                Verdict.NO_COUNTERPART, heuristic.place, "a heuristic that only takes the disk's votes from its node"
+            )
     tag.settle()
 
 
-def _convert_heuristics(tag: Tag, heuristics: list[Tag], services: Sequence[str], made: Conversion) -> None:
+def _convert_heuristics(tag: Tag, heuristics: list[Tag], services: Sequence[str], builder: ProposalBuilder) -> None:
     if len(heuristics) > _HEURISTICS_MAX:
         raise heuristics[_HEURISTICS_MAX].refusal(f"expected at most {_HEURISTICS_MAX}")
     patience_s = (tag.seconds("interval") or 1) * ((tag.number("tko") or _CYCLES) - 1)
-    scores = {_check(each, patience_s, made): max(each.number("score"), 1) for each in heuristics}
+    scores = {_check(each, patience_s, builder): max(each.number("score"), 1) for each in heuristics}
     total = sum(scores.values())
     least = tag.number("min_score") if tag.number("min_score") > 0 else (total + 1) // 2
     if least > total:
@@ -80,27 +85,29 @@ def _convert_heuristics(tag: Tag, heuristics: list[Tag], services: Sequence[str]
     # One that has not answered yet counts as failed.
     rules = " ".join("rule -inf: " + " and ".join(f"{name} ne 1" for name in names) for names in fatal)
     subject = services[0] if len(services) == 1 else f"{{ {' '.join(services)} }}"
-    made.lines.append(f"location {made.new_id('where-heuristics-pass')} {subject} {rules}")
-    made.say(Verdict.SAME, tag, f"services run only where the heuristics score {least} of {total}")
-    made.say(Verdict.DIFFERS, tag, "a node whose heuristics fail stops its services, and is not rebooted")
+    builder.lines.append(f"location {builder.new_id('where-heuristics-pass')} {subject} {rules}")
+    builder.note(Verdict.SAME, tag.place, f"services run only where the heuristics score {least} of {total}")
+    builder.note(Verdict.DIFFERS, tag.place, "a node whose heuristics fail stops its services, and is not rebooted")
 
 
-def _check(heuristic: Tag, patience_s: int, made: Conversion) -> str:
+def _check(heuristic: Tag, patience_s: int, builder: ProposalBuilder) -> str:
     """Add its clone; returns the attribute that it keeps. One without `tko` may fail for `patience_s`."""
-    program, name = heuristic.needed("program"), made.new_id("heuristic")
+    program, name = heuristic.needed("program"), builder.new_id("heuristic")
     interval_s = heuristic.seconds("interval") or _HEURISTIC_INTERVAL_S
     failures = max(heuristic.number("tko") or patience_s // interval_s, 1)
     timeout_s = max(interval_s * failures, 10)
     script = shlex.join(["/bin/sh", "-c", program])
     values = {"name": name, "script": script, "user": "root", "timeout": str(timeout_s), "fall": str(failures)}
     limit = f"timeout={timeout_s + 20}s"
-    made.lines += [
+    builder.lines += [
         f"primitive {name} ocf:pacekeeper:track{pairs('params', values)}"
         f" op start {limit} op stop {limit} op monitor interval={interval_s}s {limit}",
-        f"clone {made.new_id(name, 'clone')} {name} meta failure-timeout=60s",
+        f"clone {builder.new_id(name, 'clone')} {name} meta failure-timeout=60s",
     ]
     if first := re.match(r"[\w/.+-]+(?!\S)", program):
-        made.require(f"command -v {first[0]}", f"{heuristic.place}: there is no {first[0]}, so no service would run")
+        builder.require_locally(
+            f"command -v {first[0]}", f"{heuristic.place}: there is no {first[0]}, so no service would run"
+        )
     return name
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec import Struct, field
 
+from manage.importing.builder import ProposalBuilder
 from manage.importing.cman.agents import Counterpart
-from manage.importing.cman.conversion import Conversion
 from manage.importing.cman.trees import Resource
 from manage.importing.proposal import Verdict
 
@@ -23,49 +23,57 @@ class Recovery(Struct, frozen=True):
     stops_after: str = ""
 
 
-def recovery_of(head: Resource, service: Resource, fails_back: bool, made: Conversion) -> Recovery:
+def recovery_of(head: Resource, service: Resource, fails_back: bool, builder: ProposalBuilder) -> Recovery:
     """That of a service, or of a subtree of it. Raises NotImported."""
     tag = service.tag
     policy = tag.choice("recovery", _POLICIES, "restart")
     if head is not service:
-        return _of_subtree(head, policy, made)
+        return _of_subtree(head, policy, builder)
     if policy == "restart-disable":
-        made.say(Verdict.DIFFERS, tag, "restart-disable: restarts have no limit; a start that fails stops the resource")
+        builder.note(
+            Verdict.DIFFERS, tag.place, "restart-disable: restarts have no limit; a start that fails stops the resource"
+        )
         return Recovery(stops_after="start")
     restarts, expiry_s = tag.number("max_restarts"), tag.seconds("restart_expire_time")
     if policy == "disable":
         text = "disable: what has failed and all after it is stopped, until 'crm resource cleanup'; the rest stays"
-        made.say(Verdict.DIFFERS, tag, text)
+        builder.note(Verdict.DIFFERS, tag.place, text)
         return Recovery(stops_after="monitor")
     if policy == "relocate":
         ban_s = _BAN_WITH_FAILBACK_S if fails_back else _BAN_S
         then = "goes back to it" if fails_back else "may use it again"
         text = f"relocate: a service leaves the node at its first failure, and {then} {ban_s} s later"
-        made.say(Verdict.DIFFERS, tag, text)
+        builder.note(Verdict.DIFFERS, tag.place, text)
         return Recovery(_limit(0, ban_s))
     text = "restart: only what has failed and all after it restarts; a node where a start fails is avoided"
-    made.say(Verdict.DIFFERS, tag, f"{text} until 'crm resource cleanup' or failure-timeout")
+    builder.note(Verdict.DIFFERS, tag.place, f"{text} until 'crm resource cleanup' or failure-timeout")
     if restarts <= 0:
         return Recovery()
-    made.say(Verdict.DIFFERS, tag, "max_restarts counts for each resource, and expires after its last failure")
+    builder.note(
+        Verdict.DIFFERS, tag.place, "max_restarts counts for each resource, and expires after its last failure"
+    )
     return Recovery(_limit(restarts, expiry_s))
 
 
-def _of_subtree(head: Resource, policy: str, made: Conversion) -> Recovery:
+def _of_subtree(head: Resource, policy: str, builder: ProposalBuilder) -> Recovery:
     use = head.use
     if head.subtree == "independent":
-        made.say(Verdict.SAME, use, "an independent subtree is restarted by itself, and moves with its service")
+        builder.note(
+            Verdict.SAME, use.place, "an independent subtree is restarted by itself, and moves with its service"
+        )
         if policy != "relocate":
             return Recovery()
     restarts, expiry_s = use.number("__max_restarts"), use.seconds("__restart_expire_time")
     limit = _limit(restarts, expiry_s) if restarts > 0 and expiry_s else {}
     if head.subtree == "independent":
         return Recovery(limit)
-    made.say(
-        Verdict.SAME, use, "a non-critical subtree that has used up its restarts is stopped, and its service stays"
+    builder.note(
+        Verdict.SAME,
+        use.place,
+        "a non-critical subtree that has used up its restarts is stopped, and its service stays",
     )
     if limit:
-        made.say(Verdict.DIFFERS, use, "a non-critical subtree is tried again after __restart_expire_time")
+        builder.note(Verdict.DIFFERS, use.place, "a non-critical subtree is tried again after __restart_expire_time")
     return Recovery({"critical": "false", **(limit or _limit(0, 0))})
 
 
@@ -73,7 +81,9 @@ def _limit(restarts: int, expiry_s: int) -> dict[str, str]:
     return {"migration-threshold": str(restarts + 1), "failure-timeout": f"{expiry_s}s" if expiry_s else ""}
 
 
-def operations_of(resource: Resource, found: Counterpart, recovery: Recovery, made: Conversion, role: str) -> str:
+def operations_of(
+    resource: Resource, found: Counterpart, recovery: Recovery, builder: ProposalBuilder, role: str
+) -> str:
     """The `op` parts of a primitive's line. `role` is added to its monitor."""
     timeouts = {"start": found.timeout_s, "stop": found.timeout_s, "monitor": _MONITOR_TIMEOUT_S}
     interval_s = found.interval_s
@@ -88,19 +98,21 @@ def operations_of(resource: Resource, found: Counterpart, recovery: Recovery, ma
             if (given_s := action.seconds("timeout")) and (is_enforced or given_s > timeouts[name]):
                 timeouts[name] = given_s
     if not is_enforced:
-        made.say(Verdict.DIFFERS, None, "every timeout counts, while rgmanager waited for ever: look at those above")
+        builder.note(
+            Verdict.DIFFERS, None, "every timeout counts, while rgmanager waited for ever: look at those above"
+        )
     more = {"start": "", "stop": "", "monitor": f" interval={interval_s}s{role}"}
     if recovery.stops_after:
         more[recovery.stops_after] += " on-fail=stop"
     is_hard = resource.service.tag.flag("hardrecovery")
     if resource.tag.flag("self_fence"):
-        made.say(Verdict.SAME, resource.tag, "self_fence: a stop that fails has the node fenced")
+        builder.note(Verdict.SAME, resource.tag.place, "self_fence: a stop that fails has the node fenced")
     elif is_hard:
-        made.say(Verdict.SAME, resource.service.tag, "hardrecovery: a stop that fails has the node fenced")
+        builder.note(Verdict.SAME, resource.service.tag.place, "hardrecovery: a stop that fails has the node fenced")
     else:
         more["stop"] = " on-fail=block"
         text = "a stop that fails leaves the service to a person; without on-fail=block its node would be fenced"
-        made.say(Verdict.SAME, None, text)
+        builder.note(Verdict.SAME, None, text)
     if not interval_s:
         del timeouts["monitor"]
     operations = [f"{name} timeout={timeout_s}s{more[name]}" for name, timeout_s in timeouts.items()]

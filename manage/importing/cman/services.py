@@ -9,8 +9,9 @@ from itertools import combinations, pairwise
 from pathlib import PurePosixPath
 
 from manage.configuration.working_copy import WorkingCopy
+from manage.importing.builder import ProposalBuilder
 from manage.importing.cman.agents import COUNTERPARTS, Counterpart
-from manage.importing.cman.conversion import Conversion, Tag, pairs, tell_of_unused
+from manage.importing.cman.conversion import Tag, pairs, tell_of_unused
 from manage.importing.cman.domains import STICKINESS, Domain, Domains
 from manage.importing.cman.recovery import Recovery, operations_of, recovery_of
 from manage.importing.cman.trees import Resource, definitions_in, in_start_order
@@ -43,33 +44,35 @@ class _Service:
 
 
 def convert_services(
-    manager: Tag, nodes: dict[str, str], is_fenced: bool, copy: WorkingCopy, made: Conversion
+    manager: Tag, nodes: dict[str, str], is_fenced: bool, copy: WorkingCopy, builder: ProposalBuilder
 ) -> list[str]:
     """`manager` is `<rm>`. Returns the ids of its services. Raises NotImported."""
-    definitions, domains = definitions_in(manager), Domains(manager, nodes, made)
+    definitions, domains = definitions_in(manager), Domains(manager, nodes, builder)
     trees = [list(in_start_order(tag, definitions)) for tag in manager.children if tag.name in ("service", "vm")]
     services: dict[str, _Service] = {}
     for root, *_ in trees:
         if (name := f"{root.tag.name}:{root.name}") in services:
             raise root.use.refusal(f"'{root.name}' is that of line {services[name].root.use.place.line} already")
-        services[name] = _Service(root, made.new_id(root.name), domains.of(root.tag))
+        services[name] = _Service(root, builder.new_id(root.name), domains.of(root.tag))
     for service, tree in zip(services.values(), trees, strict=True):
-        _find_members(service, tree, made)
-    _hold_back(list(services.values()), is_fenced, made)
-    clones = _Clones(list(services.values()), copy, made)
+        _find_members(service, tree, builder)
+    _hold_back(list(services.values()), is_fenced, builder)
+    clones = _Clones(list(services.values()), copy, builder)
     for service in services.values():
-        _write(service, clones, len(nodes), made)
-        _depend(service, services, made)
+        _write(service, clones, len(nodes), builder)
+        _depend(service, services, builder)
     _refuse_circles(services)
-    _exclude(list(services.values()), made)
-    tell_of_unused([*definitions.values(), *domains.tags.values()], made)
+    _exclude(list(services.values()), builder)
+    tell_of_unused([*definitions.values(), *domains.tags.values()], builder)
     if services:
-        made.say(Verdict.TO_DO, None, "before this is committed, stop rgmanager everywhere: or its services run twice")
-        made.require("! grep -Eqsx 'rgmanager|clurgmgrd' /proc/[0-9]*/comm", "rgmanager still runs")
+        builder.note(
+            Verdict.TO_DO, None, "before this is committed, stop rgmanager everywhere: or its services run twice"
+        )
+        builder.require_locally("! grep -Eqsx 'rgmanager|clurgmgrd' /proc/[0-9]*/comm", "rgmanager still runs")
     return [service.id for service in services.values()]
 
 
-def _hold_back(services: list[_Service], is_fenced: bool, made: Conversion) -> None:
+def _hold_back(services: list[_Service], is_fenced: bool, builder: ProposalBuilder) -> None:
     """Keep stopped what could be started twice."""
     has_drbd = any(member.resource.tag.name == "drbd" for service in services for member in service.members)
     for service in services:
@@ -78,23 +81,25 @@ def _hold_back(services: list[_Service], is_fenced: bool, made: Conversion) -> N
             service.members.remove(member)
             member.resource.tag.settle("name")
             text = "the script drbd is left out, since the cluster brings DRBD up: add the devices that no <drbd> names"
-            made.say(Verdict.TO_DO, member.resource.use, text)
+            builder.note(Verdict.TO_DO, member.resource.use.place, text)
             service.is_unfinished |= bool(service.members)
         if not is_fenced and any(member.counterpart.holds_data for member in service.members):
             text = "fencing is off, so that two nodes could write to its data, which cman never let happen"
-            made.say(Verdict.TO_DO, service.root.use, f"{text}: 'crm cluster fence-setup' before you start it")
+            builder.note(
+                Verdict.TO_DO, service.root.use.place, f"{text}: 'crm cluster fence-setup' before you start it"
+            )
             service.is_unfinished = True
         elif not is_fenced:
             text = "fencing is off: nodes that don't hear each other may both run it, while cman waited"
-            made.say(Verdict.DIFFERS, service.root.use, text)
+            builder.note(Verdict.DIFFERS, service.root.use.place, text)
 
 
-def _find_members(service: _Service, tree: list[Resource], made: Conversion) -> None:
+def _find_members(service: _Service, tree: list[Resource], builder: ProposalBuilder) -> None:
     seen = set()
     for resource in tree:
         kind = resource.tag.name
         if kind in COUNTERPARTS:
-            found = COUNTERPARTS[kind](resource, tree, made)
+            found = COUNTERPARTS[kind](resource, tree, builder)
             service.is_unfinished |= found.is_unfinished
             if (whole := (found.agent, *found.parameters.values())) not in seen:
                 service.members.append(_Member(resource, found))
@@ -103,7 +108,7 @@ def _find_members(service: _Service, tree: list[Resource], made: Conversion) -> 
             resource.tag.settle("name")
         elif resource.parent is not None:
             resource.tag.settle("ref", *resource.tag.values)
-            made.say(Verdict.NO_COUNTERPART, resource.use, f"<{kind}>: add a resource for it to {service.id}")
+            builder.note(Verdict.NO_COUNTERPART, resource.use.place, f"<{kind}>: add a resource for it to {service.id}")
             service.is_unfinished = True
 
 
@@ -142,7 +147,7 @@ def _needs(mount: _Member, service: _Service) -> Iterator[_Member]:
             yield each
 
 
-def _cloned_mounts(holders: dict[str, list[tuple[_Service, _Member]]], made: Conversion) -> set[str]:
+def _cloned_mounts(holders: dict[str, list[tuple[_Service, _Member]]], builder: ProposalBuilder) -> set[str]:
     """Their claims. A clone starts before its services, so one that needs a part of them stays inside where it can."""
     mounts = [its[0][1] for its in holders.values() if its[0][1].counterpart.is_shared]
     cloned: set[str] = set()
@@ -157,30 +162,30 @@ def _cloned_mounts(holders: dict[str, list[tuple[_Service, _Member]]], made: Con
             for service, member in its:
                 service.has_twin |= len(users) > 1
                 if member.counterpart.stays:
-                    made.say(Verdict.DIFFERS, member.resource.tag, "this is unmounted when its service stops")
+                    builder.note(Verdict.DIFFERS, member.resource.tag.place, "this is unmounted when its service stops")
             continue
         cloned.add(mount.counterpart.claim)
         if inner:
             text = f"this shared mount now comes before the <{inner.tag.name}> of line {inner.use.place.line}"
-            made.say(Verdict.TO_DO, mount.resource.tag, f"{text}: see that it does without, on all its nodes")
+            builder.note(Verdict.TO_DO, mount.resource.tag.place, f"{text}: see that it does without, on all its nodes")
             for service in users:
                 service.is_unfinished = True
     return cloned
 
 
-def _tell_of_overtaken(drbd: _Member, service: _Service, made: Conversion) -> None:
+def _tell_of_overtaken(drbd: _Member, service: _Service, builder: ProposalBuilder) -> None:
     for each in service.members[: service.members.index(drbd)]:
         if (kind := each.resource.tag.name) != "drbd":
             text = f"DRBD now comes before the <{kind}> of line {each.resource.use.place.line}"
-            made.say(Verdict.TO_DO, drbd.resource.use, f"{text}: see that it does without, on both its nodes")
+            builder.note(Verdict.TO_DO, drbd.resource.use.place, f"{text}: see that it does without, on both its nodes")
 
 
 class _Clones:
     """What runs on several nodes beside the services: the lock manager, mounts that they share or that stay, DRBD."""
 
-    def __init__(self, services: list[_Service], copy: WorkingCopy, made: Conversion) -> None:
-        self._holders, self._made = _holders(services), made
-        self._shared = _cloned_mounts(self._holders, made)
+    def __init__(self, services: list[_Service], copy: WorkingCopy, builder: ProposalBuilder) -> None:
+        self._holders, self._builder = _holders(services), builder
+        self._shared = _cloned_mounts(self._holders, builder)
         self._ties: set[tuple[str, str]] = set()
         self._mounts: dict[str, str] = {}
         self._locks = ""
@@ -192,7 +197,7 @@ class _Clones:
         """Tie a service to what a member needs on several nodes; returns whether that is the member itself."""
         found, kind = member.counterpart, member.resource.tag.name
         if kind == "drbd":
-            _tell_of_overtaken(member, service, self._made)
+            _tell_of_overtaken(member, service, self._builder)
             clone = self._clone(member, "promotable=true promoted-max=1 clone-max=2 notify=true", " role=Unpromoted")
             self._tie(service.id, clone, is_promoted=True)
             return True
@@ -200,7 +205,7 @@ class _Clones:
             if found.claim not in self._mounts:
                 self._mounts[found.claim] = self._clone(member, "interleave=true")
                 text = "a mount that services share or leave in place is on all their nodes, and must not be in fstab"
-                self._made.say(Verdict.DIFFERS, member.resource.tag, text)
+                self._builder.note(Verdict.DIFFERS, member.resource.tag.place, text)
                 if kind == "clusterfs":
                     self._tie(self._mounts[found.claim], self._lock_manager(member))
             for each in _needs(member, service):
@@ -213,27 +218,30 @@ class _Clones:
         return False
 
     def _clone(self, member: _Member, meta: str, role: str = "") -> str:
-        member.id = self._made.new_id(member.resource.tag.name, member.resource.name)
-        clone = self._made.new_id(member.id, "clone")
+        member.id = self._builder.new_id(member.resource.tag.name, member.resource.name)
+        clone = self._builder.new_id(member.id, "clone")
         users = [service for service, _ in self._holders[member.counterpart.claim]]
         meta += self._state(clone, users, member)
-        self._made.lines += [_primitive(member, Recovery(), self._made, role), f"clone {clone} {member.id} meta {meta}"]
+        self._builder.lines += [
+            _primitive(member, Recovery(), self._builder, role),
+            f"clone {clone} {member.id} meta {meta}",
+        ]
         if all(service.domain.is_restricted for service in users):
-            _keep_on(clone, [node for service in users for node in service.domain.ranks], "", self._made)
+            _keep_on(clone, [node for service in users for node in service.domain.ranks], "", self._builder)
         return clone
 
     def _state(self, clone: str, users: list[_Service], member: _Member) -> str:
         if not all(service.is_stopped for service in users):
             return ""
         text = f"{clone} is stopped, as its services are: 'crm resource start {clone}' before them"
-        self._made.say(Verdict.TO_DO, member.resource.tag, text)
+        self._builder.note(Verdict.TO_DO, member.resource.tag.place, text)
         return " target-role=Stopped"
 
     def _lock_manager(self, member: _Member) -> str:
         if not self._locks:
-            dlm, self._locks = self._made.new_id("dlm"), self._made.new_id("dlm-clone")
+            dlm, self._locks = self._builder.new_id("dlm"), self._builder.new_id("dlm-clone")
             times = "op start timeout=90s op stop timeout=100s op monitor interval=30s timeout=60s"
-            self._made.lines.append(f"primitive {dlm} ocf:pacemaker:controld {times}")
+            self._builder.lines.append(f"primitive {dlm} ocf:pacemaker:controld {times}")
             users = [
                 service
                 for its in self._holders.values()
@@ -241,9 +249,9 @@ class _Clones:
                 if each.resource.tag.name == "clusterfs"
             ]
             state = self._state(self._locks, users, member)
-            self._made.lines.append(f"clone {self._locks} {dlm} meta interleave=true{state}")
+            self._builder.lines.append(f"clone {self._locks} {dlm} meta interleave=true{state}")
             text = "GFS2 needs 'crm cluster engine corosync', and no-quorum-policy=freeze"
-            self._made.say(Verdict.TO_DO, member.resource.tag, text)
+            self._builder.note(Verdict.TO_DO, member.resource.tag.place, text)
         return self._locks
 
     def _tie(self, then: str, clone: str, is_promoted: bool = False) -> None:
@@ -251,17 +259,17 @@ class _Clones:
             return
         self._ties.add((then, clone))
         role, steps = (":Promoted", f"{clone}:promote {then}:start") if is_promoted else ("", f"{clone} {then}")
-        self._made.lines.append(f"colocation {self._made.new_id(then, 'with', clone)} inf: {then} {clone}{role}")
-        self._made.lines.append(f"order {self._made.new_id(then, 'after', clone)} Mandatory: {steps}")
+        self._builder.lines.append(f"colocation {self._builder.new_id(then, 'with', clone)} inf: {then} {clone}{role}")
+        self._builder.lines.append(f"order {self._builder.new_id(then, 'after', clone)} Mandatory: {steps}")
 
 
-def _primitive(member: _Member, recovery: Recovery, made: Conversion, role: str = "", meta: str = "") -> str:
+def _primitive(member: _Member, recovery: Recovery, builder: ProposalBuilder, role: str = "", meta: str = "") -> str:
     found = member.counterpart
-    operations = operations_of(member.resource, found, recovery, made, role)
+    operations = operations_of(member.resource, found, recovery, builder, role)
     return f"primitive {member.id} {found.agent}{pairs('params', found.parameters)}{meta}{operations}"
 
 
-def _write(service: _Service, clones: _Clones, node_count: int, made: Conversion) -> None:
+def _write(service: _Service, clones: _Clones, node_count: int, builder: ProposalBuilder) -> None:
     root = service.root
     members = [member for member in service.members if not clones.take(member, service)]
     if not any(member.resource.head is root for member in members):
@@ -270,33 +278,35 @@ def _write(service: _Service, clones: _Clones, node_count: int, made: Conversion
     is_guest = root.tag.name == "vm" and len(members) == 1
     units: dict[Resource, list[_Member]] = {root: []}
     for member in members:
-        member.id = service.id if is_guest else made.new_id(member.resource.tag.name, member.resource.name)
+        member.id = service.id if is_guest else builder.new_id(member.resource.tag.name, member.resource.name)
         units.setdefault(member.resource.head, []).append(member)
     if service.is_unfinished:
-        made.say(Verdict.TO_DO, root.use, f"{service.id} stays stopped until that is done: 'crm resource start' then")
-    ids = {head: service.id if head is root else made.new_id(service.id, its[0].id) for head, its in units.items()}
+        builder.note(
+            Verdict.TO_DO, root.use.place, f"{service.id} stays stopped until that is done: 'crm resource start' then"
+        )
+    ids = {head: service.id if head is root else builder.new_id(service.id, its[0].id) for head, its in units.items()}
     for head, its in units.items():
-        recovery = recovery_of(head, root, service.domain.takes_back(node_count), made)
+        recovery = recovery_of(head, root, service.domain.takes_back(node_count), builder)
         values = {"resource-stickiness": str(STICKINESS), **recovery.meta, "allow-migrate": "true" * is_guest}
         meta = pairs("meta", values | {"target-role": "Stopped" * (service.is_stopped and head is root)})
-        made.lines += [_primitive(member, recovery, made, meta=meta * is_guest) for member in its]
+        builder.lines += [_primitive(member, recovery, builder, meta=meta * is_guest) for member in its]
         if not is_guest:
-            made.lines.append(f"group {ids[head]} {' '.join(member.id for member in its)}{meta}")
+            builder.lines.append(f"group {ids[head]} {' '.join(member.id for member in its)}{meta}")
         if head is not root:
-            made.lines.append(f"colocation {made.new_id(ids[head], 'with')} inf: {ids[head]} {service.id}")
+            builder.lines.append(f"colocation {builder.new_id(ids[head], 'with')} inf: {ids[head]} {service.id}")
         if service.domain.is_restricted and (head is root or service.has_twin):
-            _keep_on(ids[head], list(service.domain.ranks), " resource-discovery=never" * service.has_twin, made)
+            _keep_on(ids[head], list(service.domain.ranks), " resource-discovery=never" * service.has_twin, builder)
     for node, score in service.domain.scores(len(members)).items():
-        made.lines.append(f"location {made.new_id(service.id, 'on', node)} {service.id} {score}: {node}")
-    _order_subtrees(members, made)
+        builder.lines.append(f"location {builder.new_id(service.id, 'on', node)} {service.id} {score}: {node}")
+    _order_subtrees(members, builder)
 
 
-def _keep_on(resource: str, nodes: list[str], options: str, made: Conversion) -> None:
+def _keep_on(resource: str, nodes: list[str], options: str, builder: ProposalBuilder) -> None:
     others = " and ".join(f"#uname ne {node}" for node in dict.fromkeys(nodes)) or "defined #uname"
-    made.lines.append(f"location {made.new_id(resource, 'domain')} {resource}{options} rule -inf: {others}")
+    builder.lines.append(f"location {builder.new_id(resource, 'domain')} {resource}{options} rule -inf: {others}")
 
 
-def _order_subtrees(members: list[_Member], made: Conversion) -> None:
+def _order_subtrees(members: list[_Member], builder: ProposalBuilder) -> None:
     """All start in one row. A subtree restarts with what is before it and around it; nothing with a subtree."""
     latest: dict[Resource, _Member] = {}
     for before, member in pairwise(members):
@@ -308,9 +318,9 @@ def _order_subtrees(members: list[_Member], made: Conversion) -> None:
             around = around.parent.head
         needed = latest.get(around) if around is not head else None
         if needed is not None:
-            made.lines.append(f"order {made.new_id(member.id, 'needs')} Mandatory: {needed.id} {member.id}")
+            builder.lines.append(f"order {builder.new_id(member.id, 'needs')} Mandatory: {needed.id} {member.id}")
         if needed is not before:
-            made.lines.append(f"order {made.new_id(member.id, 'after')} Optional: {before.id} {member.id}")
+            builder.lines.append(f"order {builder.new_id(member.id, 'after')} Optional: {before.id} {member.id}")
 
 
 def _dependency(service: _Service) -> str:
@@ -326,7 +336,7 @@ def _refuse_circles(services: dict[str, _Service]) -> None:
         raise services[circle[0]].root.tag.refusal(f"depend: {', '.join(circle)} wait for each other") from None
 
 
-def _depend(service: _Service, services: dict[str, _Service], made: Conversion) -> None:
+def _depend(service: _Service, services: dict[str, _Service], builder: ProposalBuilder) -> None:
     tag = service.root.tag
     is_hard = tag.choice("depend_mode", ("hard", "soft"), "hard") == "hard"
     if not (name := tag.text("depend").strip()):
@@ -335,12 +345,14 @@ def _depend(service: _Service, services: dict[str, _Service], made: Conversion) 
     if first is None or first is service:
         raise tag.refusal(f'depend="{name}": expected service:NAME or vm:NAME of another one in this file')
     kind = "Mandatory" if is_hard else "Optional"
-    made.lines.append(f"order {made.new_id(service.id, 'after', first.id)} {kind}: {first.id} {service.id}")
+    builder.lines.append(f"order {builder.new_id(service.id, 'after', first.id)} {kind}: {first.id} {service.id}")
     if not is_hard:
-        made.say(Verdict.DIFFERS, tag, "with a soft dependency a service starts also where the other one can't")
+        builder.note(
+            Verdict.DIFFERS, tag.place, "with a soft dependency a service starts also where the other one can't"
+        )
 
 
-def _exclude(services: list[_Service], made: Conversion) -> None:
+def _exclude(services: list[_Service], builder: ProposalBuilder) -> None:
     exclusive = [service for service in services if service.root.tag.flag("exclusive")]
     if len(exclusive) * len(services) > _MOST_EXCLUSIONS:
         text = f"{len(exclusive)} exclusive services of {len(services)} need more than {_MOST_EXCLUSIONS} constraints"
@@ -348,6 +360,8 @@ def _exclude(services: list[_Service], made: Conversion) -> None:
     others = {service.id: service for service in services}
     for service in reversed(exclusive):
         del others[service.id]
-        made.lines += [f"colocation {made.new_id(service.id, 'without', o)} -inf: {service.id} {o}" for o in others]
+        builder.lines += [
+            f"colocation {builder.new_id(service.id, 'without', o)} -inf: {service.id} {o}" for o in others
+        ]
         text = "an exclusive service runs alone on its node, but gives way where another one has no other node left"
-        made.say(Verdict.DIFFERS, service.root.tag, text)
+        builder.note(Verdict.DIFFERS, service.root.tag.place, text)

@@ -42,7 +42,7 @@ def propose(sources: Sequence[Source], copy: WorkingCopy) -> Proposal:
         _add(service, placement, servers, objects)
     servers.everywhere()
     if not objects.lines:
-        told = [(each.place, each.text) for each in remarks if each.place and each.verdict is Verdict.TO_DO]
+        told = [(each.place, each.text) for each in objects.remarks if each.place and each.verdict is Verdict.TO_DO]
         raise NotImported((Place(sources[0].name), "it has neither a vrrp_instance nor a virtual_server"), *told)
     for node in machines:
         text = "keepalived still runs, and would fight over the addresses: 'systemctl disable --now keepalived'"
@@ -67,13 +67,13 @@ def _add(service: Service, placement: Placement, servers: VirtualServers, object
     objects.lines.append(f"group {group} {' '.join(parts)} meta resource-stickiness={stickiness}")
     names = listed(instance.name for instance in service.on(service.nodes[0]))
     what = listed(service.addresses) if service.addresses else "no address"
-    objects.say(Verdict.SAME, service.first.place, f"{names}: the group {group}, on one node at a time, with {what}")
-    objects.say(Verdict.DIFFERS, None, NO_VRRP)
+    objects.note(Verdict.SAME, service.first.place, f"{names}: the group {group}, on one node at a time, with {what}")
+    objects.note(Verdict.DIFFERS, None, NO_VRRP)
     for instance in (each for node in service.nodes for each in service.on(node) if each.peers >= len(service.nodes)):
         text = (
             f"{instance.name} has more peers than nodes: a keepalived that goes on there would take the addresses too"
         )
-        objects.say(Verdict.TO_DO, instance.place, text)
+        objects.note(Verdict.TO_DO, instance.place, text)
     placement.constrain(service, group, len(parts))
 
 
@@ -94,18 +94,18 @@ def _heed_fencing_and_quorum(copy: WorkingCopy, objects: Objects) -> None:
     options, there = cluster_options(copy.document), resources(copy.document)
     if not options.stonith_enabled:
         text = "there is no fencing: nodes that don't hear each other may both have an address"
-        objects.say(Verdict.SAME, None, text)
+        objects.note(Verdict.SAME, None, text)
     elif options.watchdog_timeout_ms or any(each.standard == "stonith" for each in there):
-        objects.say(Verdict.DIFFERS, None, "a lost node is fenced before its addresses move: never are they on two")
+        objects.note(Verdict.DIFFERS, None, "a lost node is fenced before its addresses move: never are they on two")
     elif there or "fencing-enabled" in options.values:
-        objects.say(Verdict.TO_DO, None, "nothing starts before there is a fence device: 'crm cluster fence-setup'")
+        objects.note(Verdict.TO_DO, None, "nothing starts before there is a fence device: 'crm cluster fence-setup'")
     else:
         objects.lines.append("property stonith-enabled=false")
         text = (
             "fencing is switched off, as keepalived has none: nodes that don't hear each other may both have an "
             "address. Before the cluster gets disks or databases: 'crm cluster fence-setup'"
         )
-        objects.say(Verdict.SAME, None, text)
+        objects.note(Verdict.SAME, None, text)
     if len(copy.member_names()) > 2:
         text = "only a majority of the nodes serves; the last one alone does with 'property no-quorum-policy=ignore'"
-        objects.say(Verdict.DIFFERS, None, text)
+        objects.note(Verdict.DIFFERS, None, text)

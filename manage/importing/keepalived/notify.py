@@ -83,12 +83,12 @@ def alert(service: Service, group: str, members: Sequence[str], placement: Place
         for command in (command for _, _, scripts in _scripts(service, node) for command in scripts.values()):
             require_script(node, command.place, command.words, "".join(command.account[:1]), AS_A_NOTICE, objects)
             text = "notify scripts get the same words and user as before: an alert runs them, by sudo"
-            objects.say(Verdict.SAME, command.place, text)
+            objects.note(Verdict.SAME, command.place, text)
     text = (
         "notify scripts run one after the other. FAULT is told to a node that loses the addresses or starts with a "
         "failed check, not to one that stands by; a node that is stopped tells BACKUP before STOP"
     )
-    objects.say(Verdict.DIFFERS, None, text)
+    objects.note(Verdict.DIFFERS, None, text)
 
 
 def _marker(group: str) -> str:

@@ -61,7 +61,7 @@ class Placement:
             self._track(key, by_node)
         if checks:
             text = "what is tracked runs as clones that set attributes; addresses start as soon as these have answered"
-            objects.say(Verdict.SAME, None, text)
+            objects.note(Verdict.SAME, None, text)
 
     def _tracked(self, service: Service, node: str) -> list[tuple[_Key, Tracked]]:
         """Each once. Of a sync group the first instance's weights count, and what any of them needs."""
@@ -98,7 +98,7 @@ class Placement:
             elif kind == "interface":
                 require_interface(node, name, objects)
             elif kind in ("process", "file"):
-                objects.say(Verdict.DIFFERS, check.place, "processes and files are looked at once a second")
+                objects.note(Verdict.DIFFERS, check.place, "processes and files are looked at once a second")
 
     def needs(self, service: Service, node: str) -> list[tuple[str, str]]:
         """Each attribute, with the test of the shell that its value passes while the node may have the service."""
@@ -211,9 +211,9 @@ class Placement:
                 text = f"{what} does not move {service.name}: beside nopreempt a weight counts only when it starts"
             else:
                 text = f"{what} counts for {service.name} with the weight {each.weight}"
-            self._objects.say(Verdict.SAME, each.place, text)
+            self._objects.note(Verdict.SAME, each.place, text)
             if each.weight and not 1 <= service.on(node)[0].priority + each.weight < OWNER:
-                self._objects.say(Verdict.DIFFERS, each.place, "priority and weights are not cut off at 1 and 254")
+                self._objects.note(Verdict.DIFFERS, each.place, "priority and weights are not cut off at 1 and 254")
 
 
 def _joined(rules: list[tuple[str, str]]) -> list[tuple[str, str]]:
@@ -282,20 +282,20 @@ def _tell_order(service: Service, priorities: dict[str, int], objects: Objects) 
             "stays where it is when a better node returns" if _stays(service) else "goes back when a better one returns"
         )
         text = f"{service.name} prefers {', then '.join(f'{node} ({priorities[node]})' for node in order)}, and {back}"
-        objects.say(Verdict.SAME, best.places.get("priority", best.place), text)
+        objects.note(Verdict.SAME, best.places.get("priority", best.place), text)
     elif len(priorities) > 1:
         text = f"{service.name} has one priority on {listed(order)}: the cluster chooses, not the higher address"
-        objects.say(Verdict.DIFFERS, best.places.get("priority", best.place), text)
+        objects.note(Verdict.DIFFERS, best.places.get("priority", best.place), text)
     if len({_preempts(service, node) for node in service.nodes}) > 1:
         text = f"nopreempt stands on some machines only: for {service.name} that of {_best(service)} holds for all"
         more = "; it gives way where a single check brings its priority below another's" if _stays(service) else ""
-        objects.say(Verdict.DIFFERS, best.place, text + more)
+        objects.note(Verdict.DIFFERS, best.place, text + more)
     for instance in (each for node in service.nodes for each in service.on(node) if each.preempt_delay_s):
         text = "preempt_delay counts from a node's start in the cluster, not from the end of each fault; and only "
-        objects.say(Verdict.DIFFERS, instance.places["preempt_delay"], f"{text}that of the best node, if it preempts")
+        objects.note(Verdict.DIFFERS, instance.places["preempt_delay"], f"{text}that of the best node, if it preempts")
     for router in service.routers[1:]:
         if sorted(priorities, key=lambda node: -router[node].priority) != order:
             text = (
                 f"the instances of {service.name} prefer different nodes: the priorities of {service.first.name} count"
             )
-            objects.say(Verdict.DIFFERS, router[order[0]].place, text)
+            objects.note(Verdict.DIFFERS, router[order[0]].place, text)

@@ -66,9 +66,9 @@ def _vmacs(router: Router, objects: Objects) -> list[str]:
         parameters = {node: each[number] for node, each in by_node.items()}
         found.append(objects.primitive(f"mac-{usual['name']}", "vmac", parameters, operations(_MONITOR_S)))
         place = first.places.get("use_vmac", first.place)
-        objects.say(Verdict.SAME, place, f"the hardware address {usual['mac']} moves too, as {usual['name']}")
+        objects.note(Verdict.SAME, place, f"the hardware address {usual['mac']} moves too, as {usual['name']}")
         text = "that interface is only where the addresses are; its start fails where a switch swallows its frames"
-        objects.say(Verdict.DIFFERS, place, text)
+        objects.note(Verdict.DIFFERS, place, text)
     return found
 
 
@@ -93,10 +93,10 @@ def _parameters(node: str, instance: Instance, address: Address, objects: Object
         fits = len(own) <= _LABEL_LETTERS and not own.endswith(":")
         found |= {"iflabel": own.rpartition(":")[2]} if fits else {}
         if own != label or not fits:
-            objects.say(Verdict.DIFFERS, address.place, f"the label {label} {f'is {own}' if fits else 'is left out'}")
+            objects.note(Verdict.DIFFERS, address.place, f"the label {label} {f'is {own}' if fits else 'is left out'}")
     for word in _LEFT_OUT:
         if word in options and options[word] != "global":
-            objects.say(Verdict.NO_COUNTERPART, address.place, f"'{f'{word} {options[word]}'.strip()}' of an address")
+            objects.note(Verdict.NO_COUNTERPART, address.place, f"'{f'{word} {options[word]}'.strip()}' of an address")
     return found
 
 
@@ -105,9 +105,9 @@ def _routing(instances: list[Instance], objects: Objects) -> dict[str, str]:
         for word in ("virtual_routes", "virtual_rules"):
             if word in instance.places:
                 text = "routes and rules move with the addresses, and are put back when somebody removes them"
-                objects.say(Verdict.SAME, instance.places[word], text)
+                objects.note(Verdict.SAME, instance.places[word], text)
                 text = "a route or rule that the kernel refuses is a start that fails; keepalived only logged it"
-                objects.say(Verdict.DIFFERS, instance.places[word], text)
+                objects.note(Verdict.DIFFERS, instance.places[word], text)
     routes = "; ".join(route for instance in instances for route in instance.routes)
     rules = "; ".join(rule for instance in instances for rule in instance.rules)
     return {name: value for name, value in (("routes", routes), ("rules", rules)) if value}

@@ -45,7 +45,7 @@ class VirtualServers:
             if each.keyword in ("vrrp_instance", "virtual_server"):
                 raise NotImported((each.place, f"{each.keyword} stands inside another block: a }} is missing above"))
             if each.keyword in ("lb_algo", "lvs_sched") and each.value() not in _SCHEDULERS:
-                self._objects.say(
+                self._objects.note(
                     Verdict.TO_DO, each.place, f"IPVS has no scheduler '{each.value()}': put one in the file"
                 )
 
@@ -56,7 +56,7 @@ class VirtualServers:
             return []
         text = f"virtual servers are kept as they are; keepalived runs them, without VRRP, where {group} is"
         other = "a node checks the real servers only while it has the addresses: after a takeover one that is down "
-        self._objects.say(Verdict.DIFFERS, None, f"{other}gets clients until its first check, unless 'alpha' is set")
+        self._objects.note(Verdict.DIFFERS, None, f"{other}gets clients until its first check, unless 'alpha' is set")
         if lacking := [node for node in service.nodes if node not in servers]:
             cause = f"{service.name} has virtual servers, but none on {', '.join(lacking)}: expected them in each file"
             raise NotImported((next(iter(servers.values()))[0].place, cause))
@@ -76,7 +76,7 @@ class VirtualServers:
         for node, own in by_node.items():
             objects.require(node, "command -v keepalived", "virtual servers need keepalived, which is not installed")
             for server in own:
-                objects.say(Verdict.SAME, server.place, text)
+                objects.note(Verdict.SAME, server.place, text)
         objects.lines.append(f"primitive {name} ocf:pacekeeper:ipvs params config={path} {operations(5, 30)}")
         return name
 
