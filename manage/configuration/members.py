@@ -24,12 +24,16 @@ def set_members(copy: WorkingCopy, container: Element, members: tuple[str, ...])
         if element is None or element.tag not in allowed:
             what = "no such resource" if element is None else f"it is {a_kind(element)}"
             raise LanguageError(
-                kind, f"'{name}' cannot be in {kind} '{container.get('id')}': {what}{copy.suggest(name, *allowed)}"
+                kind,
+                f"'{name}' cannot be in {kind} '{container.get('id')}': {what}{copy.suggest(name, *allowed)}",
+                word=name,
             )
         parent = parent_of(element)
         if parent is not None and parent is not container and parent.tag in CONTAINERS:
             raise LanguageError(
-                kind, f"'{name}' is in {kind_of(parent)} '{parent.get('id')}' already: take it out of there first"
+                kind,
+                f"'{name}' is in {kind_of(parent)} '{parent.get('id')}' already: take it out of there first",
+                word=name,
             )
         elements.append(element)
     for child in current:

@@ -28,7 +28,9 @@ def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
         with suppress(NotExpressible):
             return copy.put(read(element), update)
     if tag not in _KINDS:
-        raise LanguageError("xml", f"<{tag}> is not an object of the configuration{did_you_mean(tag, _KINDS)}")
+        raise LanguageError(
+            "xml", f"<{tag}> is not an object of the configuration{did_you_mean(tag, _KINDS)}", word=tag
+        )
     if tag in ("rsc_defaults", "op_defaults", "fencing-topology"):
         return _put_section(copy, element)
     identifier = element.get("id", "")
@@ -36,10 +38,10 @@ def put_raw(copy: WorkingCopy, thing: RawXml, update: bool) -> Element:
         raise LanguageError("xml", f"<{tag}> has no id")
     previous = next((e for e in copy.find_all(identifier) if (e.tag == "node") == (tag == "node")), None)
     if previous is not None and not update:
-        raise LanguageError("xml", f"the id '{identifier}' is in use by {a_kind(previous)}")
+        raise LanguageError("xml", f"the id '{identifier}' is in use by {a_kind(previous)}", word=identifier)
     inner = [e.get("id", "") for e in descendants(element) if e.tag in RESOURCES and e is not element]
     if identifier in inner:
-        raise LanguageError("xml", f"the id '{identifier}' is that of the element and of one in it")
+        raise LanguageError("xml", f"the id '{identifier}' is that of the element and of one in it", word=identifier)
     for name in inner:
         known = next((e for e in copy.find_all(name) if e.tag in RESOURCES), None)
         if known is not None and not (previous is not None and previous in known.iterancestors()):

@@ -280,7 +280,7 @@ class WorkingCopy:
                 element = self.put(thing)
             except LanguageError as error:
                 if not error.line:
-                    error.line, error.start, error.end = line, *_place_of(line, error)
+                    error.line, error.start, error.end = line, *_span_of(line, error.word)
                 raise
             if self._pending_comments:
                 add_remarks(self.document, element, self._pending_comments)
@@ -327,13 +327,16 @@ class WorkingCopy:
             raise LanguageError(
                 kind_of(previous),
                 f"the id '{object_id(previous)}' is in use by {a_kind(previous)}: choose another id, or change that",
+                word=object_id(previous),
             )
         element = build(thing, self._context_without(previous), former)
         if element.tag == "acl_role" and self.has_former_access:
             in_former_access(element)
         self.notices += unmask(element, self.root, self.base)
         if previous is not None and not isinstance(thing, Properties) and not _is_alike(previous, element):
-            raise LanguageError(kind_of(element), f"'{object_id(previous)}' is {a_kind(previous)} already")
+            raise LanguageError(
+                kind_of(element), f"'{object_id(previous)}' is {a_kind(previous)} already", word=object_id(previous)
+            )
         if isinstance(thing, Properties) and not (exactly or (update and thing.id)):
             _check_rules(previous, element)
         if previous is None:
@@ -390,7 +393,7 @@ class WorkingCopy:
             wanted = thing.id or ("" if thing.content.reference else DEFAULT_SET_IDS[thing.keyword])
             found = self.index.with_id(wanted) if wanted else None
             if found is not None and kind_of(found) != thing.keyword:
-                raise LanguageError(thing.keyword, f"the id '{wanted}' is in use by {a_kind(found)}")
+                raise LanguageError(thing.keyword, f"the id '{wanted}' is in use by {a_kind(found)}", word=wanted)
             return found
         if isinstance(thing, Node):
             nodes = [e for name in (thing.name, thing.id) if name for e in self.find_all(name) if e.tag == "node"]
@@ -410,7 +413,9 @@ class WorkingCopy:
     def _add_monitor(self, thing: Monitor) -> Element:
         element = self.find(thing.id)
         if element is None or element.tag not in ("primitive", "template"):
-            raise LanguageError("monitor", f"there is no primitive '{thing.id}'{self.suggest(thing.id, 'primitive')}")
+            raise LanguageError(
+                "monitor", f"there is no primitive '{thing.id}'{self.suggest(thing.id, 'primitive')}", word=thing.id
+            )
         operations = next((child for child in children(element) if child.tag == "operations"), None)
         if operations is None:
             operations = self.document.add(element, "operations")
@@ -423,6 +428,7 @@ class WorkingCopy:
                 raise LanguageError(
                     "monitor",
                     f"'{thing.id}' has a monitor with interval {thing.interval} already: use another interval",
+                    word=thing.id,
                 )
         made.set("id", context.free_id(f"{thing.id}-monitor-{thing.interval}"))
         self.document.insert(operations, made)
@@ -572,11 +578,11 @@ def _check_rules(previous: Element | None, element: Element) -> None:
         kind_of(previous),
         f"the set '{previous.get('id')}' is there already and a rule would apply to all of it: "
         f"name another set, as in '{kind_of(previous)} ID: rule …'",
+        word=previous.get("id", ""),
     )
 
 
-def _place_of(line: str, error: LanguageError) -> tuple[int, int]:
-    """Where the first quoted word of a message stands in the line; nowhere when it is not in it."""
-    word = error.message.partition("'")[2].partition("'")[0]
+def _span_of(line: str, word: str) -> tuple[int, int]:
+    """Return the start and end of `word` among the arguments of `line`, or (-1, -1) if it is absent."""
     start = line.find(word, line.find(" ")) if word else -1
     return (start, start + len(word)) if start >= 0 else (-1, -1)

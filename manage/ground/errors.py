@@ -30,6 +30,7 @@ class LanguageError(Exception):
         end: int = -1,
         syntax: bool = False,
         about: object = None,
+        word: str = "",
     ) -> None:
         super().__init__(subject, message)
         self.subject = subject
@@ -39,6 +40,8 @@ class LanguageError(Exception):
         self.end = end
         self.syntax = syntax
         self.about = about
+        self.word = word
+        """The offending word. A caller that has the line uses it to set `start` and `end`."""
 
     def __str__(self) -> str:
         if not self.subject:

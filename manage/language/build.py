@@ -29,7 +29,9 @@ class OpenReference(Struct, frozen=True):
         for element in descendants(target) if target is not None else ():
             if element.tag == self.tag and element.get("id"):
                 return element.get("id", "")
-        raise LanguageError(self.subject, f"there is no {self.tag} with the id '{self.reference}' to refer to")
+        raise LanguageError(
+            self.subject, f"there is no {self.tag} with the id '{self.reference}' to refer to", word=self.reference
+        )
 
 
 class Context(Struct):
