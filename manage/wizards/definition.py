@@ -1,4 +1,4 @@
-"""What a wizard asks for and makes: read from its file."""
+"""Wizard definitions, loaded from TOML files."""
 
 from __future__ import annotations
 
@@ -16,43 +16,46 @@ DIRECTORY = Path(__file__).parent / "data"
 
 
 class UnknownWizard(ValueError):
-    """There is no wizard of that name."""
+    """No wizard has the requested name."""
 
     def __init__(self, name: str) -> None:
         super().__init__(f"there is no wizard '{name}'{did_you_mean(name, names())}")
 
 
 class WizardParameter(Struct, frozen=True):
-    """Something that a wizard asks for. `kind` is a key of `values.KINDS`."""
+    """A parameter of a wizard. `kind` is a key of `values.KINDS`."""
 
     name: str
     kind: str
     summary: str
     example: str = ""
     default: str = ""
-    """A template, in which the parameters before this one can stand."""
+    """A template for the default value, which can refer to earlier parameters."""
     required: bool = False
-    """Whether it must be given, since there is nothing to take in its place."""
+    """Whether the user must supply a value."""
     in_example: bool = False
-    """Whether the wizard's example gives it although it has a default, which does not fit Debian."""
+    """Whether the example command sets this parameter because its default does not suit Debian."""
 
 
 class Include(Struct, frozen=True):
-    """Another wizard that this one contains; its parameters are called `WIZARD:NAME`.
+    """A wizard that is included in another. Its parameters are named `WIZARD:NAME`.
 
-    One that is not required is there as soon as one of its parameters is given.
+    An optional include is enabled by setting any of its parameters.
     """
 
     wizard: str
     required: bool = False
     defaults: tuple[tuple[str, str], ...] = ()
-    """For parameters of the other wizard, as templates with the parameters of this one."""
+    """Defaults for the included wizard, as templates over the parameters of the including wizard."""
     if_missing: str = ""
-    """What follows without it, where it is not required and yet usual: then people are asked for it, or warned."""
+    """The warning to show if this optional include is omitted. If set, interactive runs also prompt for the include."""
 
 
 class Preparation(Struct, frozen=True):
-    """What people do on the nodes before. `commands` is a template, with the values of `configuration` and `family`."""
+    """A step that the user performs on the nodes before running a wizard.
+
+    `commands` is a template that receives the wizard's parameters and the distribution `family`.
+    """
 
     nodes: Literal["each", "one"]
     purpose: str
@@ -60,7 +63,7 @@ class Preparation(Struct, frozen=True):
 
 
 class Wizard(Struct, frozen=True):
-    """A wizard. `configuration` is the template of its lines."""
+    """The definition of a wizard. `configuration` is the template of the crm lines that it generates."""
 
     name: str
     category: str
@@ -70,12 +73,12 @@ class Wizard(Struct, frozen=True):
     includes: tuple[Include, ...]
     configuration: str
     packages: tuple[str, ...] = ()
-    """What each node needs, by the names that `Family.install` takes."""
+    """The packages that each node needs, by the names that `Family.install` accepts."""
     preparations: tuple[Preparation, ...] = ()
 
 
 class NamedParameter(Struct, frozen=True):
-    """A parameter as people name it: with that of an included wizard in front, and with the default that holds here."""
+    """A wizard parameter with its full name, such as `virtual-ip:ip`, and its effective default."""
 
     name: str
     parameter: WizardParameter
@@ -84,17 +87,17 @@ class NamedParameter(Struct, frozen=True):
 
     @property
     def required(self) -> bool:
-        """Whether it must be given, once its part of the wizard is wanted."""
+        """Whether the user must supply a value when the parameter's part of the wizard is enabled."""
         return self.parameter.required and not self.default
 
     @property
     def is_usual(self) -> bool:
-        """Whether its part of the wizard is there unless people have a reason."""
+        """Whether the parameter belongs to the wizard itself, or to a required or recommended include."""
         return self.part is None or self.part.required or bool(self.part.if_missing)
 
 
 def names() -> list[str]:
-    """The names of all wizards, sorted."""
+    """Return the names of all wizards, sorted."""
     return sorted(path.stem for path in DIRECTORY.glob("*.toml"))
 
 
@@ -118,7 +121,7 @@ def load(name: str) -> Wizard:
 
 
 def _parameter(item: dict[str, Any]) -> WizardParameter:
-    """Its `example_with` has the examples of the families whose paths are others."""
+    """Build a parameter from its TOML table, using the example for this distribution if there is one."""
     example = item.pop("example_with", {}).get(this_family().base, item.get("example", ""))
     return WizardParameter(**(item | {"example": example}))
 
@@ -129,7 +132,7 @@ def _include(item: dict[str, Any]) -> Include:
 
 
 def slots(wizard: Wizard) -> list[NamedParameter]:
-    """All parameters of a wizard, its own first, then those of what it includes."""
+    """Return the wizard's own parameters, followed by the parameters of its includes."""
     found = [NamedParameter(parameter.name, parameter, parameter.default) for parameter in wizard.parameters]
     for include in wizard.includes:
         defaults = dict(include.defaults)

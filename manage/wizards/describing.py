@@ -1,4 +1,4 @@
-"""Wizards for people, and as the values that programs get (`crm script json`)."""
+"""Describe wizards as help text and as JSON values for `crm script json`."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _NAME_WIDTH = 16
 
 
 def list_text() -> str:
-    """All wizards below their categories."""
+    """Return a listing of all wizards, grouped by category."""
     found = sorted((load(name) for name in names()), key=lambda wizard: (wizard.category, wizard.name))
     lines: list[str] = []
     for category, wizards in groupby(found, key=lambda wizard: wizard.category):
@@ -29,9 +29,9 @@ def list_text() -> str:
 
 
 def page_text(wizard: Wizard, given: Mapping[str, str]) -> str:
-    """What a wizard is for, what it asks for, and how nodes are prepared: for the examples, with what is given.
+    """Return a wizard's help page: description, parameters, preparation steps and an example command.
 
-    Raises Refused.
+    Values in `given` replace the example values. Raises WizardError.
     """
     lines = [f"{wizard.name} ({title_of_category(wizard.category)})", wizard.summary, "", wizard.description, ""]
     part = None
@@ -43,20 +43,20 @@ def page_text(wizard: Wizard, given: Mapping[str, str]) -> str:
             lines += ["", f"{load(part.wizard).summary}{wanted}:", ""]
         lines += _slot_lines(slot)
     for title, commands in preparations(wizard, given):
-        lines += ["", f"{title}:", *commands.splitlines()]  # not indented: a here-document has to end at the margin
+        lines += ["", f"{title}:", *commands.splitlines()]  # Not indented: a here-document must end in column 1.
     words = [f"{name}={text}" for name, text in examples(wizard, given).items()]
     return "\n".join([*lines, "", f"Example: {shlex.join(['crm', 'script', 'run', wizard.name, *words])}"])
 
 
 def examples(wizard: Wizard, given: Mapping[str, str]) -> dict[str, str]:
-    """What is given, and the examples for what a usual run needs besides."""
+    """Return the given values, plus example values for the other parameters that a typical run needs."""
     wanted = [slot for slot in slots(wizard) if slot.is_usual or is_wanted(slot, given)]
     needed = [slot for slot in wanted if slot.required or slot.parameter.in_example]
     return {**{slot.name: slot.parameter.example for slot in needed}, **given}
 
 
 def preparations(wizard: Wizard, given: Mapping[str, str]) -> list[tuple[str, str]]:
-    """What people do on the nodes before: where and for what, and the commands. Raises Refused."""
+    """Return the title and shell commands of each preparation step. Raises WizardError."""
     filled = fill(wizard, with_found(wizard.name, examples(wizard, given)))
     steps = [(f"Before, on {each.nodes} node, {each.purpose}", each.commands) for each in filled.preparations()]
     family = this_family()
@@ -72,17 +72,17 @@ def _slot_lines(slot: NamedParameter) -> list[str]:
 
 
 def default_in_words(slot: NamedParameter) -> str:
-    """What is taken where nothing is given, with other parameters in it as `<name>`."""
+    """Return a parameter's default for display, with references to other parameters shown as `<name>`."""
     return re.sub(r"{{ (\w+) }}", r"<\1>", slot.default)
 
 
 def title_of_category(category: str) -> str:
-    """A category as a heading."""
+    """Format a category name as a heading."""
     return category.upper() if category == "nfs" else category.capitalize()
 
 
 def as_entry(wizard: Wizard) -> dict[str, Any]:
-    """What stands for a wizard in a list."""
+    """Return the JSON summary of a wizard for the wizard list."""
     return {
         "category": wizard.category,
         "longdesc": wizard.description,
@@ -92,7 +92,7 @@ def as_entry(wizard: Wizard) -> dict[str, Any]:
 
 
 def as_value(wizard: Wizard) -> dict[str, Any]:
-    """A wizard with all its parameters: a step for its own, and one for each wizard that it includes."""
+    """Return the full JSON description of a wizard, with one step for itself and one for each include."""
     steps = [_step("", wizard.summary, True, [(each, each.default) for each in wizard.parameters])]
     for include in wizard.includes:
         part, defaults = load(include.wizard), dict(include.defaults)

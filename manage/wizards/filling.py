@@ -1,4 +1,4 @@
-"""A wizard with the values that were given for it becomes lines of the configuration."""
+"""Validate the arguments of a wizard, apply its defaults and generate its crm lines."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from manage.wizards.values import KINDS, is_valid, pairs
 
 Value = str | bool
 Values = dict[str, Value]
-"""By the parameter's name; an empty text where nothing was given."""
+"""Values by parameter name. An unset parameter is an empty string."""
 
 
 class WizardError(ValueError):
-    """A wizard cannot do with what was given; `problems` says why, a sentence for each parameter."""
+    """The arguments of a wizard are invalid. `problems` has one message per parameter."""
 
     def __init__(self, problems: Sequence[str]) -> None:
         super().__init__("; ".join(problems))
@@ -28,7 +28,7 @@ class WizardError(ValueError):
 
 
 class Filled:
-    """A wizard whose parameters all have good values. `texts` are those by the names that people give them."""
+    """A wizard with validated values for all its parameters. `texts` maps full parameter names to values."""
 
     def __init__(self, wizard: Wizard, texts: dict[str, str], own: Values, parts: dict[str, Values]) -> None:
         self.wizard = wizard
@@ -37,7 +37,10 @@ class Filled:
         self._parts = parts
 
     def lines(self) -> str:
-        """The configuration text: what is included first, since the wizard's own lines build upon it."""
+        """Return the generated crm lines.
+
+        Included wizards come first, because the main wizard refers to their objects.
+        """
         texts = [
             render_lines(load(name).configuration, values)
             for name, values in self._parts.items()
@@ -46,7 +49,7 @@ class Filled:
         return "".join([*texts, render_lines(self.wizard.configuration, self._variables())])
 
     def preparations(self) -> list[Preparation]:
-        """What people do on the nodes before, with the commands for these values."""
+        """Return the preparation steps, with the parameter values substituted into their commands."""
         variables = {**self._variables(), "family": this_family()}
         filled = [
             replace(each, commands=render_commands(each.commands, variables).strip())
@@ -55,7 +58,7 @@ class Filled:
         return [each for each in filled if each.commands]
 
     def doubts(self) -> list[str]:
-        """A sentence for each usual part that was left out."""
+        """Return a warning for each recommended include that was omitted."""
         left_out = [part for part in self.wizard.includes if not any(self._parts[part.wizard].values())]
         return [part.if_missing for part in left_out if part.if_missing]
 
@@ -64,13 +67,13 @@ class Filled:
 
 
 def is_wanted(slot: NamedParameter, given: Mapping[str, str]) -> bool:
-    """Whether the part of the wizard that the parameter belongs to is made at all."""
+    """Return whether the given arguments enable the part of the wizard that a parameter belongs to."""
     part = slot.part
     return part is None or part.required or any(name.startswith(f"{part.wizard}:") for name in given)
 
 
 def example_of(slot: NamedParameter) -> str:
-    """`, as NAME=VALUE`, for what a person is told."""
+    """Return the suffix `, for example NAME=VALUE` for an error message."""
     return f", as {slot.name}={shlex.quote(slot.parameter.example)}" if slot.parameter.example else ""
 
 
@@ -100,9 +103,9 @@ def _missing(slot: NamedParameter) -> str:
 
 
 def fill(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str] = ()) -> Filled:
-    """Check what was given and complete it by the defaults. Raises WizardError with everything that is wrong.
+    """Validate the given values and apply defaults. Raises WizardError with all problems found.
 
-    `nodes`: the cluster's, where they are known.
+    `nodes` lists the cluster's nodes, if they are known.
     """
     all_slots = slots(wizard)
     known = [slot.name for slot in all_slots]
@@ -119,7 +122,7 @@ def fill(wizard: Wizard, given: Mapping[str, str], nodes: Sequence[str] = ()) ->
         if is_wanted(slot, given):
             text = given.get(slot.name, "")
             if not text and not problems:
-                # Where something is missing already, a default that is made of it would only be wrong too.
+                # After an error, skip the defaults: they may be derived from the invalid value.
                 text = render_value(slot.default, own)
             problem = problem_of(slot, text, nodes) if text else _missing(slot)
             problems += [problem] if problem else []

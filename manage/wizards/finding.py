@@ -1,4 +1,4 @@
-"""What a wizard need not ask for, since it can be found on this machine."""
+"""Detect values for wizard parameters on the local machine."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _VERSION = re.compile(r"/postgresql/(\d[\d.]*)/")
 
 
 def with_found(wizard: str, given: Mapping[str, str]) -> dict[str, str]:
-    """What was given, and what this machine says of the rest."""
+    """Return the given values, plus any missing values that can be detected on this machine."""
     told = {name: text for name, text in given.items() if text}
     found: dict[str, str] = {}
     if wizard == "sbd" and "power_timeout" not in told:
@@ -28,13 +28,13 @@ def with_found(wizard: str, given: Mapping[str, str]) -> dict[str, str]:
 
 
 def _default_interface() -> str:
-    """That of the default route with the lowest metric. Source: proc_net(5)."""
+    """Return the interface of the default route with the lowest metric. Source: proc_net(5)."""
     rows = [line.split() for line in _text("/proc/net/route").splitlines()[1:]]
     return min(((int(row[6]), row[0]) for row in rows if row[7] == "00000000" and row[0] != "*"), default=(0, ""))[1]
 
 
 def _of_postgresql(told: Mapping[str, str]) -> dict[str, str]:
-    """Debian has programs, settings, socket and log where the agent does not look."""
+    """Detect PostgreSQL's paths and port. Debian's locations differ from the agent's defaults."""
     data = Path(told["pgdata"])
     config = told.get("config") or _debian_config(data)
     settings = _settings(config or str(data / "postgresql.conf"))
@@ -52,7 +52,7 @@ def _of_postgresql(told: Mapping[str, str]) -> dict[str, str]:
 
 
 def _debian_config(data: Path) -> str:
-    """The settings of the cluster with these data, as pg_createcluster has put them."""
+    """Return the postgresql.conf that pg_createcluster created for a data directory, or an empty string."""
     for file in sorted(ROOT.glob("etc/postgresql/*/*/postgresql.conf")):
         name = f"/{file.relative_to(ROOT)}"
         if Path(_settings(name).get("data_directory", "")) == data:
@@ -61,7 +61,7 @@ def _debian_config(data: Path) -> str:
 
 
 def _debian_pgctl(data: Path, config: str) -> str:
-    """That of the data's version, or the newest where their disk is elsewhere and no path tells it."""
+    """Return the path of Debian's pg_ctl for the data directory's version, or the newest if that is unknown."""
     programs = ROOT.glob("usr/lib/postgresql/[0-9]*/bin/pg_ctl")
     installed = sorted((each.parts[-3] for each in programs), key=lambda text: list(map(int, re.findall(r"\d+", text))))
     named = _VERSION.search(f"{config} {data}/")

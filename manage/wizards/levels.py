@@ -1,4 +1,4 @@
-"""The fencing levels of a wizard come before all that fences the nodes so far, and replace nothing."""
+"""Insert a wizard's fencing levels ahead of the cluster's existing devices and levels."""
 
 from __future__ import annotations
 
@@ -13,11 +13,14 @@ from manage.wizards.filling import WizardError
 from stonith.topology import UnreadableLevel, levels_for
 
 Ways = dict[tuple[str, str], list[tuple[int, str]]]
-"""By a target's kind and the target: the number and the devices of each of its levels."""
+"""Maps (target kind, target) to the index and devices of each of the target's fencing levels."""
 
 
 def before_others(first: FencingTopology, document: Document) -> FencingTopology:
-    """All levels of the cluster, with these in front for each node. Raises WizardError where nothing would follow."""
+    """Return the cluster's fencing topology with the levels of `first` prepended for each node.
+
+    Raises WizardError if a node would have no fallback device.
+    """
     count = len(first.levels)
     levels: list[FencingLevel] = []
     for (kind, target), ways in _ways(document).items():
@@ -27,7 +30,10 @@ def before_others(first: FencingTopology, document: Document) -> FencingTopology
 
 
 def _ways(document: Document) -> Ways:
-    """The levels that are there. Of a node without any each device is enough, which is to stay so."""
+    """Return the existing fencing levels by target.
+
+    A node without levels gets one level per device, so that any single device still suffices.
+    """
     found: Ways = {}
     for level in fencing_topology(document):
         if level.target:

@@ -1,4 +1,4 @@
-"""The objects of a wizard come into a working copy, under ids that are free."""
+"""Add the objects that a wizard generates to a working copy."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ Named = Primitive | Bundle | Container | Location | Colocation | Order
 
 
 def objects_of(filled: Filled, copy: WorkingCopy) -> list[ConfigurationObject]:
-    """What the wizard makes for this cluster, in its order. Raises WizardError."""
+    """Return the configuration objects that the wizard generates for this cluster. Raises WizardError."""
     things = [parse_line(line) for _, line in logical_lines(filled.lines())]
     return [before_others(each, copy.document) if isinstance(each, FencingTopology) else each for each in things]
 
 
 def place(copy: WorkingCopy, filled: Filled) -> None:
-    """Add the wizard's objects, all or none. Raises WizardError where an id is taken, LanguageError."""
+    """Add the wizard's objects atomically. Raises WizardError if an ID is in use, or LanguageError."""
     things = objects_of(filled, copy)
     problems: list[str] = []
     made: set[str] = set()
@@ -51,7 +51,7 @@ def place(copy: WorkingCopy, filled: Filled) -> None:
 
 
 def _cause(filled: Filled, identifier: str) -> str:
-    """The parameter that an id is made of, with its value: the one that holds most of it."""
+    """Return the `NAME=VALUE` argument from which a generated ID was derived."""
     ids = [
         (slot, text) for slot, text in filled.texts.items() if slot.rpartition(":")[2] == "id" and text in identifier
     ]

@@ -1,6 +1,6 @@
-"""Templates of wizards: the only module that knows jinja2.
+"""Render wizard templates with Jinja2.
 
-What is put into a line of the configuration or a command is quoted where it has to be, so that a value stays one word.
+Values that are substituted into crm lines or shell commands are quoted, so that each value remains one word.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from manage.wizards.values import pairs
 
 
 class _Words(str):
-    """Words that are quoted already."""
+    """A string that is already quoted and must not be quoted again."""
 
     __slots__ = ()
 
@@ -34,7 +34,7 @@ def _for_shell(value: object) -> str:
 
 @pass_context
 def _given(context: Context, *names: str) -> _Words:
-    """`a=1 b=2`: those of the parameters that have a value."""
+    """Format the named parameters as `a=1 b=2`, omitting those that are unset."""
     return _Words(" ".join(f"{name}={_quoted(context[name])}" for name in names if context[name] != ""))
 
 
@@ -54,15 +54,15 @@ def _environment(finalize: Callable[[object], str] | None) -> Environment:
 
 
 def render_lines(template: str, values: Mapping[str, Any]) -> str:
-    """Lines of the configuration."""
+    """Render a template of crm lines, quoting values for crm."""
     return _environment(_quoted).from_string(template).render(values)
 
 
 def render_commands(template: str, values: Mapping[str, Any]) -> str:
-    """Lines for a shell."""
+    """Render a template of shell commands, quoting values for the shell."""
     return _environment(_for_shell).from_string(template).render(values)
 
 
 def render_value(template: str, values: Mapping[str, Any]) -> str:
-    """The value of one parameter, made of others."""
+    """Render a default value that may refer to other parameters."""
     return _environment(None).from_string(template).render(values) if "{" in template else template

@@ -1,4 +1,4 @@
-"""What a wizard's parameter may hold."""
+"""The types of wizard parameters and their validation."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _MAPPED = re.compile(r"[\w.-]+", re.ASCII)
 
 
 class ValueKind(NamedTuple):
-    """A kind of value: what is expected, in words, and whether a text is one."""
+    """A parameter type: a description of the valid values, and a function that validates one."""
 
     expected: str
     accepts: Callable[[str], bool]
@@ -33,7 +33,7 @@ def _is_ipv4_address(text: str) -> bool:
 
 
 def pairs(text: str) -> list[tuple[str, str]]:
-    """The nodes of `n1:a;n2:b`, each with its value, as in pcmk_host_map."""
+    """Parse a map such as `n1:a;n2:b` (the pcmk_host_map format) into (node, value) pairs."""
     return [(node, value) for node, _, value in (item.partition(":") for item in text.replace(";", " ").split())]
 
 
@@ -77,5 +77,5 @@ KINDS = {
 
 
 def is_valid(kind: str, text: str) -> bool:
-    """Whether a text is a value of this kind. Characters that nobody can see are in none."""
+    """Return whether `text` is a valid value of this type. Unprintable characters are never valid."""
     return text.isprintable() and KINDS[kind].accepts(text)
