@@ -39,7 +39,7 @@ def page_text(wizard: Wizard, given: Mapping[str, str]) -> str:
         if slot.part is not part:
             part = slot.part
             assert part is not None
-            wanted = "" if part.required else ", where one of these is given"
+            wanted = "" if part.required else " (optional; created if you set any of these parameters)"
             lines += ["", f"{load(part.wizard).summary}{wanted}:", ""]
         lines += _slot_lines(slot)
     for title, commands in preparations(wizard, given):
@@ -58,16 +58,16 @@ def examples(wizard: Wizard, given: Mapping[str, str]) -> dict[str, str]:
 def preparations(wizard: Wizard, given: Mapping[str, str]) -> list[tuple[str, str]]:
     """Return the title and shell commands of each preparation step. Raises WizardError."""
     filled = fill(wizard, with_found(wizard.name, examples(wizard, given)))
-    steps = [(f"Before, on {each.nodes} node, {each.purpose}", each.commands) for each in filled.preparations()]
+    steps = [(f"Run first on {each.nodes} node, {each.purpose}", each.commands) for each in filled.preparations()]
     family = this_family()
-    installing = (f"Before, on each node, with {family.name}", family.install(*wizard.packages))
+    installing = (f"Run first on each node, to install the {family.name} packages", family.install(*wizard.packages))
     return [installing, *steps] if wizard.packages else steps
 
 
 def _slot_lines(slot: NamedParameter) -> list[str]:
     default = default_in_words(slot)
     mark = " (required)" if slot.required else f" (default: {default})" if default else ""
-    example = f", as {slot.parameter.example}" if slot.parameter.example else ""
+    example = f", for example {slot.parameter.example}" if slot.parameter.example else ""
     return [f"  {slot.name}{mark}", f"      {slot.parameter.summary}: {KINDS[slot.parameter.kind].expected}{example}"]
 
 

@@ -74,7 +74,7 @@ def is_wanted(slot: NamedParameter, given: Mapping[str, str]) -> bool:
 
 def example_of(slot: NamedParameter) -> str:
     """Return the suffix `, for example NAME=VALUE` for an error message."""
-    return f", as {slot.name}={shlex.quote(slot.parameter.example)}" if slot.parameter.example else ""
+    return f", for example {slot.name}={shlex.quote(slot.parameter.example)}" if slot.parameter.example else ""
 
 
 def problem_of(slot: NamedParameter, text: str, nodes: Sequence[str]) -> str:

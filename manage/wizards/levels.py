@@ -58,5 +58,5 @@ def _refuse(unfenced: Sequence[str]) -> None:
     if unfenced:
         names = ", ".join(unfenced)
         raise WizardError(
-            [f"no device fences {names} where the first level fails: begin with 'crm cluster fence-setup'"]
+            [f"no fence device can fence {names} if the first level fails; run 'crm cluster fence-setup' first"]
         )

@@ -59,19 +59,20 @@ def _is_number(text: str) -> bool:
 
 
 KINDS = {
-    "string": ValueKind("a text", lambda text: True),
+    "string": ValueKind("a string", lambda text: True),
     "resource": ValueKind(
-        "an id of letters, digits, '_', '-' and '.', with a letter first", lambda text: bool(_ID.fullmatch(text))
+        "an ID that starts with a letter and contains only letters, digits, '_', '-' and '.'",
+        lambda text: bool(_ID.fullmatch(text)),
     ),
     "node": ValueKind("the name of a node", lambda text: not any(char.isspace() for char in text)),
     "ip_address": ValueKind("an IPv4 or IPv6 address", _is_address),
     "ipv4_address": ValueKind("an IPv4 address", _is_ipv4_address),
-    "node_map": ValueKind("NODE:VALUE once for each node, with ';' between them", _is_node_map),
-    "service": ValueKind("the id of a resource, or of a promotable clone with ':Promoted'", _is_service),
+    "node_map": ValueKind("one NODE:VALUE pair per node, separated by ';'", _is_node_map),
+    "service": ValueKind("a resource ID, or the ID of a promotable clone followed by ':Promoted'", _is_service),
     "integer": ValueKind("a whole number", _is_number),
     "port": ValueKind("a port from 1 to 65535", lambda text: _is_number(text) and 0 < int(text[:6]) < 65536),
-    "path": ValueKind("a path from the root directory on", lambda text: text.startswith("/")),
-    "time": ValueKind("a time such as 30s or 5min", _is_time),
+    "path": ValueKind("an absolute path", lambda text: text.startswith("/")),
+    "time": ValueKind("a duration such as 30s or 5min", _is_time),
     "boolean": ValueKind("yes or no", lambda text: is_true(text) or is_false(text)),
 }
 
